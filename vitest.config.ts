@@ -4,7 +4,10 @@ import { TEST_START_ORDER } from "./test/order.ts";
 
 const isProcessTest = (file: string) => /(?:^|\/)test\/(?:live|docker)\/[^/]+$/.test(file);
 
-/** Unit tests first, for they tell most soonest; of each kind those of `FIRST`, and then the others. */
+/**
+ * Orders test files: unit tests first, because they give the fastest feedback. Within each kind, the files in
+ * `TEST_START_ORDER` run before the others.
+ */
 class UnitFirstSequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const getRank = ({ moduleId }: TestSpecification) => {
@@ -18,20 +21,24 @@ class UnitFirstSequencer extends BaseSequencer {
   }
 }
 
-// `isolate: false` has modules read once a worker and not once a file; so no test may replace a module.
+// `isolate: false` loads modules once per worker instead of once per file, so tests must not mock modules.
 
-/** A worker waits often, and V8 would collect its small heap each time. */
+/**
+ * V8 flags for test workers. A worker is often idle, and by default V8 would garbage-collect its small heap
+ * each time.
+ */
 const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 
-/** Tag a test with `EXTENDED` from test/kit/seldom.ts, or a whole file with a `@module-tag` comment. */
+/** Tag a test with `EXTENDED` from test/kit/seldom.ts, or an entire file with a `@module-tag` comment. */
 const tags = [
   { name: "extended", description: "Slow; runs only with ALL=1.", skip: process.env["TEST_ALL"] !== "1" },
 ];
 
 /**
- * Tests of real processes on a busy machine. scripts/test.mjs retries a file after a wait timeout.
- * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a condition, so
- * timeouts can be generous.
+ * Options for tests that run real processes on a busy host. scripts/test.mjs retries a file after a wait
+ * timeout.
+ * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a
+ * condition, so timeouts can be generous.
  */
 const liveOptions = {
   tags,
@@ -43,7 +50,10 @@ const liveOptions = {
   sequence: { groupOrder: 1 },
 };
 
-/** The attacks, and the tests of processes and containers that hold since they were attacked. */
+/**
+ * The attack tests, plus the process and container tests that guard against vulnerabilities found by earlier
+ * attacks.
+ */
 const ATTACK_TESTS = [
   "test/attack/**/*.test.ts",
   "test/live/rights.test.ts",
@@ -60,7 +70,8 @@ export default defineConfig({
   test: {
     sequence: { sequencer: UnitFirstSequencer },
     projects: [
-      // `make test`: the next three in one. Each project has the sources translated and read anew, by workers of its own.
+      // `make test` runs the next three projects as one, because each project starts its own workers and
+      // transpiles and loads the sources again.
       { test: { ...liveOptions, name: "all", include: [...UNIT_TESTS, LIVE_TESTS, DOCKER_TESTS] } },
       {
         test: {
@@ -73,21 +84,21 @@ export default defineConfig({
         },
       },
       { test: { ...liveOptions, name: "live", include: [LIVE_TESTS] } },
-      // Each file has a Docker engine of its own.
+      // Each test file gets its own Docker engine.
       { test: { ...liveOptions, name: "docker", include: [DOCKER_TESTS] } },
       {
-        // With `make test-kubernetes`, where kubectl reaches one.
+        // Run by `make test-kubernetes`. Requires a Kubernetes cluster that kubectl can reach.
         test: {
           ...liveOptions,
           name: "kubernetes",
           include: ["test/kubernetes/**/*.test.ts"],
-          fileParallelism: false, // a machine that one stops is everybody's
+          fileParallelism: false, // a test may stop a Kubernetes node that all files share
           testTimeout: 600_000,
           hookTimeout: 600_000,
           sequence: { groupOrder: 4 },
         },
       },
-      // With `make attack`, and with `make soak`.
+      // Run by `make attack` and `make soak`.
       {
         test: {
           ...liveOptions,
@@ -98,7 +109,7 @@ export default defineConfig({
         },
       },
       {
-        // Long; only `make soak` asks for it.
+        // Long-running; only `make soak` runs this project.
         test: {
           name: "soak",
           tags,

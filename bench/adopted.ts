@@ -4,7 +4,10 @@ import type { BenchContext } from "./scratch.ts";
 import { measureIdleUsage } from "./steward.ts";
 import { compareThroughput } from "./throughput.ts";
 
-/** The main figures again after the steward was killed with -9 and another one has adopted the nodes. */
+/**
+ * Repeats the main benchmarks after the supervisor was killed with SIGKILL and a new supervisor adopted the
+ * nodes.
+ */
 export async function benchSupervisorRestart(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup);
   await cluster.timeCommand("up");

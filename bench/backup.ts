@@ -15,8 +15,8 @@ const CLI_PATH = resolvePackageFile("dist/vedette.js");
 const LATENCY_WINDOW_MS = 8_000;
 
 /**
- * What a backup costs, beside `redis-cli --rdb` of the same replica, which neither packs nor proves what it has copied.
- * Both are told as megabytes of RDB a second.
+ * Measures the cost of a backup against `redis-cli --rdb` on the same replica, which neither compresses nor
+ * verifies its copy. Both rates are reported in MB of RDB per second.
  */
 export async function benchBackup(bench: BenchContext): Promise<Measurement[]> {
   const megabytes = bench.quick ? 64 : 1024;
@@ -88,7 +88,7 @@ async function createBackup(cluster: ManagedCluster, compression: "none" | "gzip
   return { manifest, peakMb };
 }
 
-/** What people do instead. */
+/** Copies the replica's RDB with `redis-cli --rdb`, the usual alternative to a Vedette backup. */
 async function copyWithRedisCli(cluster: ManagedCluster): Promise<{ ms: number; bytes: number }> {
   const node = cluster.topology.redis.nodes.find(({ id }) => id === REPLICA);
   const file = join(cluster.dir, "copy.rdb");
@@ -100,7 +100,7 @@ async function copyWithRedisCli(cluster: ManagedCluster): Promise<{ ms: number; 
   return { ms, bytes: size };
 }
 
-/** Runs a command of ours and watches the most memory that its process has had. */
+/** Runs a Vedette command and returns its stdout and the peak memory of its process (MB). */
 async function runWithPeakMemory(cwd: string, args: string[]): Promise<{ out: string; peakMb: number }> {
   const child = spawn(process.execPath, [CLI_PATH, ...args], { cwd, stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
@@ -118,7 +118,7 @@ function readPeakMemoryMb(pid: number | undefined): number {
     const peakKb = /^VmHWM:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1];
     return Number(peakKb ?? 0) / 1024;
   } catch {
-    return 0; // it has just ended
+    return 0; // the process has just exited
   }
 }
 
@@ -181,7 +181,10 @@ function summarizeCosts(runs: readonly BackupRun[], small: MeasuredBackup): Meas
   ];
 }
 
-/** Latency of the master's clients, in turns without and during a backup. */
+/**
+ * Measures the p99 latency of the master's clients without a backup, during a backup, and during
+ * `redis-cli --rdb`, in alternation.
+ */
 async function measureClientLatency(bench: BenchContext, cluster: ManagedCluster): Promise<Measurement[]> {
   const [withoutBackup, duringBackup, duringCopy]: [number[], number[], number[]] = [[], [], []];
   const ms = bench.quick ? 2_000 : LATENCY_WINDOW_MS;
@@ -203,7 +206,7 @@ async function measureClientLatency(bench: BenchContext, cluster: ManagedCluster
   ];
 }
 
-/** Everything destroyed, and back again. */
+/** Measures a restore of the latest backup: the total time and the time without a master, per GB of RDB. */
 async function measureRestore(
   bench: BenchContext,
   cluster: ManagedCluster,

@@ -9,7 +9,7 @@ import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
 import { listAllNodes, type Topology } from "../src/topology/model.ts";
 import type { CleanupStack } from "./scratch.ts";
 
-/** A configuration file and how it is run. */
+/** A Redis or Sentinel server to start: its working directory and the text of its configuration file. */
 export interface UnmanagedServer {
   id: string;
   dir: string;
@@ -17,7 +17,9 @@ export interface UnmanagedServer {
   sentinel: boolean;
 }
 
-/** Redis processes started from plain configuration files: what one has without Vedette. */
+/**
+ * A cluster started from plain configuration files, without Vedette. Serves as the baseline in benchmarks.
+ */
 export class UnmanagedCluster {
   private children = new Map<string, ChildProcess>();
 
@@ -39,7 +41,10 @@ export class UnmanagedCluster {
     }
   }
 
-  /** Sentinels first, as anybody would who has seen a failover at shutdown; resolves when all are gone. */
+  /**
+   * Stops all servers and resolves once they have exited. Stops the Sentinels first, so that the shutdown
+   * does not trigger a failover.
+   */
   async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
     for (const isSentinel of [true, false]) {
       const members = this.servers.filter((server) => server.sentinel === isSentinel);
@@ -47,7 +52,7 @@ export class UnmanagedCluster {
     }
   }
 
-  /** Looks at the cluster as Vedette does, with the processes that we know of. */
+  /** Collects a cluster snapshot with Vedette's own code, using the child processes as the process list. */
   observe(topology: Topology): Promise<Snapshot> {
     const processes = listAllNodes(topology).map((node): NodeProcess => {
       const pid = this.children.get(node.id)?.pid ?? null;
@@ -70,13 +75,13 @@ export class UnmanagedCluster {
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
     const exited = once(child, "exit");
     child.kill(signal);
-    const escalate = setTimeout(() => child.kill("SIGKILL"), 30_000); // allow-sleep: the deadline of a polite stop
+    const escalate = setTimeout(() => child.kill("SIGKILL"), 30_000); // allow-sleep: timeout for a graceful stop
     await exited;
     clearTimeout(escalate);
   }
 }
 
-/** Waits for a condition of what is seen; returns ms, or null after the deadline. */
+/** Polls until the condition is true. Returns the elapsed time in ms, or null on timeout. */
 export async function measureTimeUntil(
   timeoutMs: number,
   condition: () => Promise<boolean>,

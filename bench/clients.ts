@@ -10,23 +10,29 @@ import type { BenchContext } from "./scratch.ts";
 const FAULTS = ["kill", "hang", "switchover", "SENTINEL FAILOVER"] as const;
 type Fault = (typeof FAULTS)[number];
 
-/** A client that is silent for so long has not recovered: ms. Longer than the slowest that ever did. */
+/**
+ * A client with no acknowledged write for this long (ms) counts as not recovered. Longer than the slowest
+ * recovery ever measured.
+ */
 const RECOVERY_TIMEOUT_MS = 20_000;
 const WARM_UP_MS = 1_500;
 
-/** What one client went through in one turn. */
+/** The result of one benchmark run for one client. */
 interface ClientOutcome {
   gapMs: number;
   lost: number;
   errors: number;
-  /** It did not write again. */
+  /** True if the client never resumed writing. */
   gone: boolean;
 }
 
 const CLIENT_NAMES = ["ours", "ioredis", "node-redis"] as const;
 type ClientName = (typeof CLIENT_NAMES)[number];
 
-/** Three clients at once on one cluster: each turn they all live through the same failover. */
+/**
+ * Compares three clients that write to one cluster concurrently, so that in each run all of them go through
+ * the same failover.
+ */
 export async function benchClients(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   for (const fault of FAULTS) {
@@ -73,7 +79,7 @@ async function measureFault(bench: BenchContext, fault: Fault): Promise<Record<C
   ] as const;
   const loads = connections.map(({ load }) => load);
   try {
-    // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
+    // allow-sleep: the warm-up before the fault is a fixed period, not a condition
     await systemClock.sleep(WARM_UP_MS);
     const oldMasterPort = cluster.masterPort;
     for (const load of loads) load.resetGap();
@@ -133,7 +139,7 @@ function openDefaultIoredis(cluster: ManagedCluster): OpenClient {
 }
 
 function startIoredisLoad(name: ClientName, redis: Redis): OpenClient {
-  redis.on("error", () => {}); // counted where it hurts: at the writes
+  redis.on("error", () => {}); // errors are counted when a write fails
   const load = new WriteLoad(name, async (key, value) => (await redis.set(key, value)) === "OK");
   return { load, close: () => redis.disconnect() };
 }

@@ -14,7 +14,7 @@ type Fault = (typeof FAULTS)[number];
 
 const RECOVERY_TIMEOUT_MS = 40_000;
 const WARM_UP_MS = 1_500;
-/** How much longer the old master stays cut off after the others have a new one: ms. */
+/** How long the old master stays partitioned after a new master was elected, in ms. */
 const PARTITION_HOLD_MS = 6_000;
 const THROUGHPUT_WINDOW_MS = 2_000;
 const THROUGHPUT_ROUNDS = 3;
@@ -26,7 +26,7 @@ interface FaultOutcome {
   lost: number;
 }
 
-/** What each durability loses, how long it does not write, and what it costs. */
+/** Measures lost writes, the longest write gap and write throughput for each durability mode. */
 export async function benchDurability(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   const outcomes = new Map<string, FaultOutcome[]>();
@@ -57,7 +57,10 @@ export async function benchDurability(bench: BenchContext): Promise<Measurement[
   return [...measurements, ...(await measureThroughputByMode(bench))];
 }
 
-/** Writes a second in each mode, on three clusters that stand side by side and are measured in turns. */
+/**
+ * Measures writes per second in each durability mode, alternating between three clusters that run
+ * concurrently.
+ */
 async function measureThroughputByMode(bench: BenchContext): Promise<Measurement[]> {
   const variants: { mode: Durability; redis: Redis; write: WriteFunction; samples: number[] }[] = [];
   try {
@@ -71,9 +74,9 @@ async function measureThroughputByMode(bench: BenchContext): Promise<Measurement
           write,
           bench.quick ? THROUGHPUT_WINDOW_MS / 4 : THROUGHPUT_WINDOW_MS,
         );
-        if (run >= 0) samples.push(writesPerSecond); // the turn before the first warms up
+        if (run >= 0) samples.push(writesPerSecond); // run -1 is the warm-up
       }
-      variants.push(...variants.splice(0, 1)); // nobody profits from who came before it
+      variants.push(...variants.splice(0, 1)); // rotate the order so that no mode benefits from its position
     }
   } finally {
     for (const { redis } of variants) redis.disconnect();
@@ -99,7 +102,7 @@ async function startBenchCluster(
 function connectViaSentinel({ topology }: ManagedCluster): Redis {
   const sentinels = topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
   const redis = new Redis(sentinelConnector({ sentinels, name: topology.name }));
-  redis.on("error", () => {}); // counted where it hurts: at the writes
+  redis.on("error", () => {}); // errors are counted when a write fails
   return redis;
 }
 
@@ -108,7 +111,7 @@ async function measureFault(bench: BenchContext, mode: Durability, fault: Fault)
   const redis = connectViaSentinel(cluster);
   try {
     const load = new WriteLoad("follows", createWriteFunction(redis, mode));
-    // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
+    // allow-sleep: the warm-up before the fault is a fixed period, not a condition
     await systemClock.sleep(WARM_UP_MS);
     load.resetGap();
     const partitionedLoads =
@@ -138,8 +141,9 @@ async function failMaster(cluster: ManagedCluster, fault: "kill" | "hang"): Prom
 }
 
 /**
- * The logical partition: a password that only one client knows locks replicas, Sentinels and everybody else out of the
- * master, while that client goes on writing to it. Afterwards the password is taken back, and Sentinel demotes it.
+ * Simulates a network partition of the master. Sets a password that locks out the replicas, the Sentinels and
+ * other clients, while one authenticated client keeps writing. After the failover, removes the password so
+ * that Sentinel demotes the old master.
  */
 async function partitionMaster(cluster: ManagedCluster, mode: Durability): Promise<WriteLoad[]> {
   const port = cluster.masterPort;
@@ -151,7 +155,7 @@ async function partitionMaster(cluster: ManagedCluster, mode: Durability): Promi
   });
   partitionedClient.on("error", () => {});
   await new Promise((resolve) => partitionedClient.once("ready", resolve));
-  // Not through the insider: WAIT may hold it up for long.
+  // Use a separate admin connection, because WAIT can block the writing client for a long time.
   const admin = new Redis({ host: "127.0.0.1", port });
   await admin.config("SET", "requirepass", PASSWORD);
   await Promise.all([partitionedClient.auth(PASSWORD), admin.auth(PASSWORD)]);
@@ -159,7 +163,7 @@ async function partitionMaster(cluster: ManagedCluster, mode: Durability): Promi
   await killOtherClients(admin, keptClientIds);
   const load = new WriteLoad("inside", createWriteFunction(partitionedClient, mode));
   await cluster.waitForNewMaster(port, RECOVERY_TIMEOUT_MS);
-  // allow-sleep: how long a partition lasts is its own affair
+  // allow-sleep: the partition lasts a fixed time
   await systemClock.sleep(PARTITION_HOLD_MS);
   await admin.config("SET", "requirepass", "");
   admin.disconnect();
@@ -167,7 +171,10 @@ async function partitionMaster(cluster: ManagedCluster, mode: Durability): Promi
   return [load];
 }
 
-/** Ends every connection but these: replicas, Sentinels and clients. */
+/**
+ * Kills all connections to the server (replicas, Sentinels and clients) except those with the given client
+ * IDs.
+ */
 async function killOtherClients(admin: Redis, keptIds: readonly number[]): Promise<void> {
   const list = String(await admin.client("LIST"));
   for (const [, id] of list.matchAll(/^id=(\d+) /gm)) {
@@ -175,7 +182,10 @@ async function killOtherClients(admin: Redis, keptIds: readonly number[]): Promi
   }
 }
 
-/** How long a fenced master goes on after its replicas fell silent with their connections open, as behind a cut cable: ms. */
+/**
+ * Measures how long (ms) a master in `fenced` mode keeps accepting writes after its replicas stop responding
+ * with their connections still open, as in a network outage.
+ */
 async function measureFenceDelay(bench: BenchContext): Promise<number> {
   const cluster = await startBenchCluster(bench, "fenced", "fastFailover: off\n");
   const [master, ...replicas] = cluster.topology.redis.nodes;
@@ -183,7 +193,7 @@ async function measureFenceDelay(bench: BenchContext): Promise<number> {
   redis.on("error", () => {});
   const load = new WriteLoad("silent", createWriteFunction(redis, "fenced"));
   try {
-    // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
+    // allow-sleep: the warm-up before the fault is a fixed period, not a condition
     await systemClock.sleep(WARM_UP_MS);
     const startedAt = performance.now();
     for (const { id } of replicas) await cluster.injectFault(id, "hang");
@@ -201,7 +211,7 @@ async function measureFenceDelay(bench: BenchContext): Promise<number> {
   }
 }
 
-/** Writers in a closed loop: acknowledged writes a second. */
+/** Runs concurrent writers in a closed loop and returns the number of acknowledged writes per second. */
 async function measureWriteRate(write: WriteFunction, durationMs: number): Promise<number> {
   const end = performance.now() + durationMs;
   let written = 0;

@@ -10,11 +10,13 @@ import { createMeasurement, median, type Measurement, type MeasurementTarget } f
 import { ManagedCluster } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 
-/** What is claimed is a median of so many, however few turns the other benches take. */
+/**
+ * The published failover times are the median of at least this many runs, even if other benchmarks use fewer.
+ */
 const MIN_RUNS = 15;
-/** Writes that are acknowledged before each kill. */
+/** The number of acknowledged writes to wait for before each kill. */
 const WARM_UP_WRITES = 50;
-/** Sentinel may need a second attempt: ms. */
+/** Timeout for one failover, in ms. Allows for a second attempt by Sentinel. */
 const FAILOVER_TIMEOUT_MS = 60_000;
 const NO_SUPERVISOR_FLAG = "--no-steward";
 
@@ -31,7 +33,10 @@ const TARGETS: Record<Milestone, MeasurementTarget[]> = {
   "all replicas linked": [{ field: "ours", bound: "most", value: 3_000 }],
 };
 
-/** `kill -9` of the master under a client that follows the Sentinels, with the steward and without, in turns. */
+/**
+ * Measures failover after `kill -9` of the master while a Sentinel-aware client writes, alternating between a
+ * cluster with the supervisor and one without.
+ */
 export async function benchFailover(bench: BenchContext): Promise<Measurement[]> {
   const runCount = bench.quick ? bench.runs : Math.max(MIN_RUNS, bench.runs);
   const [supervised, unsupervised] = [
@@ -89,7 +94,9 @@ function summarizeTotal(
   return createMeasurement("failover", `kill -9: ${label}`, "in all", [total], { targets });
 }
 
-/** One kill, from a whole cluster to the next. */
+/**
+ * Kills the master of a healthy cluster, measures the failover, and restores the cluster to a healthy state.
+ */
 async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<FailoverRun> {
   const ctx = cluster.createContext();
   const before = await observeCluster(ctx);
@@ -114,7 +121,8 @@ async function killMaster(cluster: ManagedCluster, upArgs: string[]): Promise<Fa
   const probe = await FailoverProbe.open(ctx, oldMaster);
   try {
     await workload.warmUp(WARM_UP_WRITES, "measuring a failover");
-    // Sentinel's polls and pings beat by themselves: a kill must not always fall on the same beat.
+    // Sentinel polls and pings on fixed timers. Wait a random time so that the kill does not always hit the
+    // same phase.
     await systemClock.sleep(500 + Math.random() * 2_000);
     observer.firstFaultAt = ctx.clock.monotonic();
     await cluster.kill(oldMaster.id);
@@ -148,7 +156,10 @@ async function waitFor<T>(condition: () => Promise<T | null | false>, descriptio
   return result;
 }
 
-/** What Sentinels and surviving replicas say, over connections that are open before the kill. */
+/**
+ * Queries the Sentinels and the surviving replicas during a failover. The Sentinel connections are opened
+ * before the kill.
+ */
 class FailoverProbe {
   private constructor(
     private readonly ctx: Context,
@@ -173,7 +184,10 @@ class FailoverProbe {
     return (await this.getAgreedMasterPort()) !== null;
   }
 
-  /** All survivors but the new master have their link to it up. */
+  /**
+   * Returns true if there is exactly one new master and every other surviving node has its replication link
+   * to it up.
+   */
   async areReplicasLinked(): Promise<boolean> {
     const roles = await Promise.all(this.replicas.map((node) => this.queryRole(node)));
     const masters = this.replicas.filter((_, index) => roles[index]?.[0] === "master");
@@ -189,7 +203,10 @@ class FailoverProbe {
     for (const redis of this.sentinels) redis.close();
   }
 
-  /** The port that all Sentinels name, unless it is the old one. */
+  /**
+   * Returns the master port that all Sentinels report, or null if they disagree or still report the old
+   * master.
+   */
   private async getAgreedMasterPort(): Promise<number | null> {
     const replies = await Promise.all(
       this.sentinels.map((redis) =>
@@ -201,7 +218,10 @@ class FailoverProbe {
     return ports.size === 1 && port !== undefined && port !== this.oldMaster.port ? port : null;
   }
 
-  /** A promotion and a demotion kill clients, so each question has a connection of its own. */
+  /**
+   * Sends ROLE over a new connection, because promotion and demotion kill client connections. Returns null on
+   * failure.
+   */
   private async queryRole({ host, port }: RedisNode): Promise<unknown[] | null> {
     try {
       const redis = await connect({ host, port, timeoutMs: 500 });

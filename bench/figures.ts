@@ -1,4 +1,4 @@
-/** One measured figure: ours, what it is compared with in the same run, and what it should be. */
+/** One benchmark result: Vedette's value, the baseline measured in the same benchmark, and the targets. */
 export interface Measurement {
   bench: string;
   label: string;
@@ -6,9 +6,12 @@ export interface Measurement {
   /** The median of `samples`. */
   value: number;
   samples: number[];
-  /** The alternative, measured in turns with ours. */
+  /** The baseline, measured in alternation with Vedette. Null if there is none. */
   baseline: { label: string; value: number; samples: number[] } | null;
-  /** The median of the ratios of each turn, ours to the other: noise that lasts longer than a turn cancels out. */
+  /**
+   * The median of the per-run ratios of Vedette's sample to the baseline sample. Noise that lasts longer than
+   * one run cancels out.
+   */
   ratio: number | null;
   targets: MeasurementTarget[];
 }
@@ -30,6 +33,7 @@ export interface MeasurementTarget {
   value: number;
 }
 
+/** Builds a measurement from raw samples, computing the medians and the ratio to the baseline. */
 export function createMeasurement(
   bench: string,
   label: string,
@@ -53,7 +57,7 @@ export function createMeasurement(
   };
 }
 
-/** Null when the figure has no target. */
+/** Returns whether the measurement meets all of its targets, or null if it has none. */
 export function meetsTargets(measurement: Measurement): boolean | null {
   if (measurement.targets.length === 0) return null;
   return measurement.targets.every(({ field, bound, value }) => {

@@ -15,7 +15,10 @@ import type { BenchContext } from "./scratch.ts";
 const FAULTS = ["kill", "hang", "switchover"] as const;
 type Fault = (typeof FAULTS)[number];
 
-/** redis-cli is a process a write: more would measure that. */
+/**
+ * The write interval of each client, in ms. redis-cli starts a process per write, so a shorter interval would
+ * only measure process startup.
+ */
 const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
   ioredis: 5,
   "node-redis": 5,
@@ -32,7 +35,10 @@ interface ClientOutcome {
   lost: number;
 }
 
-/** The clients of docs/clients.md, with the code that stands there, live through the same failover at once. */
+/**
+ * Runs the client examples from docs/clients.md concurrently through the same failover, and measures write
+ * gaps, errors and lost writes.
+ */
 export async function benchClientGuides(bench: BenchContext): Promise<Measurement[]> {
   const names = RUNNABLE_GUIDES.filter((guide) => guide !== "redis-py" || getRedisPyVersion() !== null);
   const measurements: Measurement[] = [];
@@ -83,7 +89,7 @@ async function measureFault(
   );
   try {
     await Promise.all(clients.map((client) => client.waitForWrites(5)));
-    // allow-sleep: what comes before the fault is a while of undisturbed writing, not a condition
+    // allow-sleep: the warm-up before the fault is a fixed period, not a condition
     await systemClock.sleep(WARM_UP_MS);
     const oldMasterPort = cluster.masterPort;
     for (const client of clients) client.resetStats();

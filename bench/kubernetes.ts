@@ -14,13 +14,16 @@ interface KubernetesRun {
   crash: PodWriteReport;
   alone: PodWriteReport;
   deletion: PodWriteReport;
-  /** Null where no machine may be touched. */
+  /** Null if the benchmark is not allowed to drain or stop a Kubernetes node. */
   drain: PodWriteReport | null;
   loss: PodWriteReport | null;
   lossWithSteward: PodWriteReport | null;
 }
 
-/** The chart on the Kubernetes that kubectl reaches. A release for each turn: the kubelet holds back a container that has crashed before. */
+/**
+ * Benchmarks the Helm chart on the Kubernetes cluster of the current kubectl context. Each run installs a new
+ * release, because the kubelet delays restarting a container that has crashed before.
+ */
 export async function benchKubernetes(bench: BenchContext): Promise<Measurement[]> {
   const runs: KubernetesRun[] = [];
   for (let run = 0; run < bench.runs; run++) {
@@ -28,7 +31,8 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
     const destroy = bench.cleanup.defer(() => cluster.destroy());
     runs.push(await measureRun(cluster));
     bench.log(JSON.stringify(runs.at(-1)));
-    await cluster.kubectl("delete", "namespace", cluster.namespace); // its end would be paid for by the next start
+    // wait here, or the teardown would slow the next run
+    await cluster.kubectl("delete", "namespace", cluster.namespace);
     await destroy();
   }
   const getGaps = (fault: Exclude<keyof KubernetesRun, "firstWriteMs">) =>
@@ -114,7 +118,7 @@ async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
     async (node) => {
       await scaleSupervisor(0);
       await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0");
-      await cluster.signalServer(node, "STOP"); // a dead one would be started again
+      await cluster.signalServer(node, "STOP"); // a killed process would be restarted
     },
     async (node) => void (await Promise.all([cluster.signalServer(node, "KILL"), scaleSupervisor(1)])),
   );

@@ -1,7 +1,10 @@
 import { connect } from "../src/redis/client.ts";
 import type { ManagedCluster } from "./managed.ts";
 
-/** A client that reads and writes one after the other, as long as `meanwhile` lasts: ms of each. */
+/**
+ * Alternates SET and GET on one connection until `activity` settles. Returns the latency of each command in
+ * ms.
+ */
 export async function measureLatencies(
   cluster: ManagedCluster,
   activity: Promise<unknown>,

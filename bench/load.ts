@@ -1,17 +1,26 @@
 import { systemClock } from "../src/clock.ts";
 import { connect } from "../src/redis/client.ts";
 
-/** One write a slot, whatever became of those before it: as an application whose requests do not wait for each other. */
+/**
+ * The interval between writes, in ms. Writes do not wait for earlier ones, as in an application with
+ * independent requests.
+ */
 const WRITE_INTERVAL_MS = 5;
 const AUDIT_BATCH_SIZE = 500;
 
-/** Writes one unique key; true when it counts as written. Rejects when it is known to have failed. */
+/**
+ * Writes one unique key. Resolves to true if the write counts as acknowledged, and rejects if it is known to
+ * have failed.
+ */
 export type WriteFunction = (key: string, value: number) => Promise<boolean>;
 
-/** Unique writes at a steady pace. What was acknowledged is remembered outside of Redis. */
+/**
+ * Writes unique keys at a fixed rate and records the acknowledged keys in memory, to detect lost writes
+ * later.
+ */
 export class WriteLoad {
   readonly acknowledged: string[] = [];
-  /** Writes that failed or are unknown. */
+  /** The number of writes that failed or have an unknown outcome. */
   errors = 0;
   private gapMs = 0;
   private lastAckAt = performance.now();
@@ -25,13 +34,16 @@ export class WriteLoad {
     this.loop = this.run();
   }
 
-  /** Forgets the gaps so far. */
+  /** Resets the write gap measurement. */
   resetGap(): void {
     this.gapMs = 0;
     this.lastAckAt = performance.now();
   }
 
-  /** The longest time without an acknowledgement since `mark`, the present one included: ms. */
+  /**
+   * Returns the longest time without an acknowledged write since `WriteLoad.resetGap`, in ms, including the
+   * current gap.
+   */
   getLongestGapMs(): number {
     return Math.max(this.gapMs, performance.now() - this.lastAckAt);
   }
@@ -40,13 +52,13 @@ export class WriteLoad {
     return performance.now() - this.lastAckAt;
   }
 
-  /** Ends the writing. Writes that still wait for their answer are left to it. */
+  /** Stops writing. Does not wait for writes that are still in flight. */
   async stop(): Promise<void> {
     this.stopping.abort();
     await this.loop;
   }
 
-  /** Acknowledged writes that the node at this port does not have. */
+  /** Returns the number of acknowledged writes that are missing on the node at this port. */
   async countLostWrites(port: number): Promise<number> {
     const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 10_000 });
     try {

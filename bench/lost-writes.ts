@@ -9,14 +9,20 @@ const HEALTHY_TIMEOUT_MS = 300_000;
 const GIGABYTE = 1024 ** 3;
 
 interface FailoverRun {
-  /** From the master's end, and from its freeze, until the Sentinels name another one: ms. */
+  /**
+   * The time from the master's crash (`FailoverRun.crashMs`) or freeze (`FailoverRun.hangMs`) until the
+   * Sentinels report a new master, in ms.
+   */
   crashMs: number;
   hangMs: number;
-  /** From its waking until it follows: ms. */
+  /** The time from resuming the frozen master until it is a replica, in ms. */
   followsMs: number;
 }
 
-/** What it costs beside much data that the last writes of a master are set aside before it follows. */
+/**
+ * Measures how a large data set affects the time to save an old master's unreplicated writes before it
+ * becomes a replica.
+ */
 export async function benchLostWrites(bench: BenchContext): Promise<Measurement[]> {
   const large = await ManagedCluster.create(bench.cleanup, { maxmemory: "3gb" });
   const small = await ManagedCluster.create(bench.cleanup, { maxmemory: "3gb" });
@@ -69,7 +75,7 @@ async function measureRun(cluster: ManagedCluster): Promise<FailoverRun> {
   return { crashMs, hangMs, followsMs: demotionMs };
 }
 
-/** The master of a cluster that is whole. */
+/** Waits until the cluster is healthy and returns its master node. */
 async function waitForHealthyMaster(cluster: ManagedCluster) {
   await cluster.waitForRecovery([], "settled", HEALTHY_TIMEOUT_MS);
   const { master } = await cluster.observe();

@@ -45,7 +45,10 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   tls: benchTls,
   kubernetes: benchKubernetes,
 };
-/** Not the one that makes a cluster wherever kubectl leads. */
+/**
+ * The benchmarks that run when none is named. Excludes `kubernetes`, which would create a cluster in the
+ * current kubectl context.
+ */
 const DEFAULT_BENCHMARKS = Object.keys(BENCHMARKS).filter((name) => name !== "kubernetes");
 const DEFAULT_RUNS = 5;
 const QUICK_RUNS = 2;
@@ -57,7 +60,10 @@ interface BenchOptions {
   markdown: boolean;
 }
 
-/** Returns the exit code: a missed target is a figure like any other, and no failure. */
+/**
+ * Runs the requested benchmarks and returns the exit code. A missed target is reported in the results but is
+ * not a failure.
+ */
 export async function runBenchmarks(args: string[], root: string): Promise<number> {
   const options = parseBenchArgs(args);
   if (options === null) return 2;

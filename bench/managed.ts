@@ -19,16 +19,16 @@ import { measureTimeUntil } from "./by-hand.ts";
 import type { WriteLoad } from "./load.ts";
 import type { CleanupStack } from "./scratch.ts";
 
-/** Ports of one cluster: four Redis nodes, then three Sentinels. */
+/** The number of ports that one cluster uses: four for Redis nodes, followed by three for Sentinels. */
 export const PORTS_PER_CLUSTER = 7;
 export const REDIS_NODE_COUNT = 4;
 
-/** A client that was acknowledged something so short a time ago is writing: ms. */
+/** A client counts as writing if its last acknowledged write is more recent than this, in ms. */
 const MAX_ACTIVE_GAP_MS = 250;
 
 const CLI_PATH = resolvePackageFile("dist/vedette.js");
 
-/** A cluster in a directory and on ports of its own, run through the built command line as its users do. */
+/** A benchmark cluster with its own directory and ports, operated through the built CLI as a user would. */
 export class ManagedCluster {
   private constructor(
     readonly dir: string,
@@ -39,7 +39,7 @@ export class ManagedCluster {
     private readonly interrupted: AbortSignal,
   ) {}
 
-  /** Nothing runs yet. */
+  /** Reserves ports and writes the cluster's configuration file and secrets. Does not start any process. */
   static async create(
     scratch: CleanupStack,
     redisConfig: Record<string, string> = {},
@@ -64,7 +64,7 @@ export class ManagedCluster {
     return cluster;
   }
 
-  /** Runs `vedette ARGS` and returns how long it took: ms. Throws with its output if it failed. */
+  /** Runs `vedette ARGS` and returns its duration in ms. Throws with the command's output if it fails. */
   async timeCommand(...args: string[]): Promise<number> {
     const startedAt = performance.now();
     const options = { cwd: this.dir, signal: this.interrupted };
@@ -72,7 +72,7 @@ export class ManagedCluster {
     return performance.now() - startedAt;
   }
 
-  /** Runs `vedette ARGS` and returns what it printed. Throws if it failed. */
+  /** Runs `vedette ARGS` and returns its stdout. Throws if the command fails. */
   async runCommand(...args: string[]): Promise<string> {
     const options = { cwd: this.dir, signal: this.interrupted };
     return (await promisify(execFile)(process.execPath, [CLI_PATH, ...args], options)).stdout;
@@ -82,7 +82,10 @@ export class ManagedCluster {
     return observeCluster(createContext(this.topology, this.runtime, this.secrets));
   }
 
-  /** As `timed`, with nothing of ours running meanwhile; the exit code does not matter. */
+  /**
+   * Runs `vedette ARGS` synchronously, so that the benchmark process is idle meanwhile, and returns the
+   * duration in ms. Ignores the exit code.
+   */
   timeCommandSync(...args: string[]): number {
     return timeNodeProcess([CLI_PATH, ...args], this.dir);
   }
@@ -95,7 +98,7 @@ export class ManagedCluster {
     return createContext(this.topology, this.runtime, this.secrets);
   }
 
-  /** SIGKILL to one node's process; nothing is noted of it, as nobody would of a crash. */
+  /** Sends SIGKILL to a node's process without recording it in the state, to simulate a crash. */
   async kill(node: NodeId): Promise<void> {
     await this.runtime.injectFault(node, "kill");
   }
@@ -104,7 +107,7 @@ export class ManagedCluster {
     return this.topology.redis.nodes[0].port;
   }
 
-  /** The port of the node that a majority of the Sentinels names. */
+  /** Returns the port of the master that a majority of the Sentinels reports. */
   async queryMasterPort(): Promise<number> {
     const { master } = await this.observe();
     if (master === null) throw new Error(`no majority names a master of the cluster in ${this.dir}`);
@@ -115,7 +118,7 @@ export class ManagedCluster {
     return this.runtime.injectFault(node, kind);
   }
 
-  /** One command to one node or Sentinel, over a connection of its own. */
+  /** Sends one command to a Redis node or Sentinel over a new connection. */
   async call(port: number, command: string, ...args: string[]): Promise<unknown> {
     const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 2_000 });
     try {
@@ -129,14 +132,17 @@ export class ManagedCluster {
     return this.call(this.topology.sentinel.nodes[0].port, command, ...args);
   }
 
-  /** Waits until a majority names another node than the one on this port. */
+  /** Waits until a majority of the Sentinels reports a master other than the node on this port. */
   async waitForNewMaster(port: number, timeoutMs: number): Promise<void> {
     const hasMoved = async () => ![null, port].includes((await this.observe()).master?.port ?? null);
     if ((await measureTimeUntil(timeoutMs, hasMoved)) === null)
       throw new Error(`nobody took over from port ${port}`);
   }
 
-  /** Waits until the cluster is whole, or until every client writes again; gives up silently, for that is a figure. */
+  /**
+   * Waits until the cluster is healthy (`settled`) or every client writes again (`writing`). Does not throw
+   * on timeout, because a failure to recover is a benchmark result.
+   */
   async waitForRecovery(
     loads: readonly WriteLoad[],
     goal: "settled" | "writing",
@@ -154,7 +160,10 @@ export class ManagedCluster {
     return pid;
   }
 
-  /** The steward dies as by a crash, and the next `up` starts another, which adopts what runs. Returns ms of `up`. */
+  /**
+   * Kills the supervisor and runs `up`, which starts a new one that adopts the running processes. Returns the
+   * duration of `up` in ms.
+   */
   async replaceSupervisor(): Promise<number> {
     process.kill(await this.getSupervisorPid(), "SIGKILL");
     return this.timeCommand("up");
@@ -167,13 +176,14 @@ export class ManagedCluster {
       await Promise.all(all.map(({ id }) => this.runtime.stop(id, "kill", 10_000)));
       return (await this.runtime.inspect()).every(({ state }) => state === "stopped");
     };
-    // Twice in a row: after an interrupted `up` a start script may still be on its way.
+    // Require two clean passes in a row: after an interrupted `up`, a start script may still be about to
+    // launch a node.
     while (!(await stopAll()) || !(await stopAll()));
     this.release();
   }
 }
 
-/** Wall time of `node ARGS`: ms. */
+/** Runs `node ARGS` synchronously and returns its wall-clock time in ms. */
 export function timeNodeProcess(args: readonly string[], cwd: string): number {
   const startedAt = performance.now();
   spawnSync(process.execPath, args, { cwd, stdio: "ignore" });

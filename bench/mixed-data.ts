@@ -1,7 +1,10 @@
 import { connect } from "../src/redis/client.ts";
 import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
 
-/** Of each type a hundred keys or so a call, with values that half compress, as those of people do. */
+/**
+ * A Lua script that writes about a hundred keys of mixed types per call. The values are about 50%
+ * compressible, like typical application data.
+ */
 const FILL_SCRIPT = `
 math.randomseed(tonumber(ARGV[1]))
 local function text(n)
@@ -24,7 +27,7 @@ for i = 1, 100 do
   end
 end`;
 
-/** Writes to the master on this port until its data takes so much memory. */
+/** Writes mixed data to the master on this port until its used memory reaches `bytes`. */
 export async function fillWithMixedData(port: number, bytes: number): Promise<void> {
   const redis = await connect({ host: "127.0.0.1", port, timeoutMs: 60_000 });
   try {

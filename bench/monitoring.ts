@@ -9,13 +9,14 @@ import type { BenchContext } from "./scratch.ts";
 
 const MEGABYTE = 1024 * 1024;
 const SCRAPE_COUNT = 200;
-/** The default of a topology: s. */
+/** The default scrape interval, in seconds. */
 const SCRAPE_INTERVAL_SECONDS = 15;
 const NODE = "redis-master";
 
 /**
- * What it costs to be watched. CPU time is told in hundredths of a second, so that one scrape is too short for it: many
- * are made one after the other, and the cost of one is a fifteenth of theirs for each second.
+ * Measures the overhead of monitoring. CPU time has a resolution of 10 ms, too coarse for one scrape, so the
+ * benchmark averages many consecutive scrapes. The cost per second is that average divided by the 15 s scrape
+ * interval.
  */
 export async function benchMonitoring(bench: BenchContext): Promise<Measurement[]> {
   const ports = await reservePorts(9, Date.now());
@@ -71,7 +72,7 @@ async function measureScrapeCost(cluster: ManagedCluster, scrapes: number) {
   return { wallMs, nodeMs, exporterMs };
 }
 
-/** Prometheus and all exporters together, at their own pace. */
+/** Measures the resource usage of Prometheus and the exporters at the normal scrape interval. */
 async function measurePrometheusCost(bench: BenchContext, cluster: ManagedCluster): Promise<Measurement[]> {
   const windowMs = (bench.quick ? 2 : 8) * SCRAPE_INTERVAL_SECONDS * 1000;
   const services = await cluster.inspectAuxServices();

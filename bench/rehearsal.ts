@@ -2,14 +2,17 @@ import { createMeasurement, type Measurement } from "./figures.ts";
 import { ManagedCluster } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 
-/** What it costs that real servers try a configuration before nodes get it: once, and then nothing. */
+/**
+ * Measures the time that a config dry run on real servers adds to `up`. The result is cached, so each
+ * configuration pays this cost once.
+ */
 export async function benchConfigDryRun(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup);
   const originalCacheHome = process.env["XDG_CACHE_HOME"];
   const samples: number[] = [];
-  cluster.timeCommandSync("up", "--dry-run"); // reads the programs into the page cache
+  cluster.timeCommandSync("up", "--dry-run"); // loads the binaries into the page cache
   for (let run = 0; run < bench.runs * 4; run++) {
-    process.env["XDG_CACHE_HOME"] = bench.cleanup.createTempDir(); // where it is remembered
+    process.env["XDG_CACHE_HOME"] = bench.cleanup.createTempDir(); // start with an empty dry run cache
     const uncachedMs = cluster.timeCommandSync("up", "--dry-run");
     samples.push(uncachedMs - cluster.timeCommandSync("up", "--dry-run"));
   }

@@ -2,7 +2,7 @@ import { meetsTargets, type Measurement, type MeasurementTarget, type Measuremen
 
 const HEADER = ["Bench", "What", "Vedette", "Compared with", "Ratio", "Target", "Met"];
 
-/** A table for Markdown, or for a terminal. */
+/** Renders the measurements as a Markdown table or as plain text for a terminal. */
 export function renderResultsTable(measurements: readonly Measurement[], markdown: boolean): string {
   const rows = [HEADER, ...measurements.map(toTableRow)];
   const widths = HEADER.map((_, column) => Math.max(...rows.map((cells) => cells[column]?.length ?? 0)));

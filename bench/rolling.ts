@@ -22,7 +22,9 @@ interface OperationRun {
   lost: number;
 }
 
-/** Changes under writing clients, each beside what it would cost otherwise: a restart of all nodes at once. */
+/**
+ * Measures rolling operations while clients write. The baseline for each is a restart of all nodes at once.
+ */
 export async function benchRollingOperations(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup, { maxmemory: "0" });
   await cluster.timeCommand("up");
@@ -87,7 +89,10 @@ async function repeatRuns(
   return results;
 }
 
-/** Leaves the cluster with the data for all that follows. */
+/**
+ * Measures switchovers to and from an adopted server. Leaves the data in the cluster for the measurements
+ * that follow.
+ */
 async function measureAdoption(bench: BenchContext, cluster: ManagedCluster): Promise<OperationRun[]> {
   const externalMaster = await StandaloneServer.start(null, ["--maxmemory", "0"]);
   const stop = bench.cleanup.defer(() => externalMaster.stop());
@@ -113,7 +118,10 @@ async function measureUpgrades(bench: BenchContext, cluster: ManagedCluster): Pr
   );
 }
 
-/** Clients know nothing of it. Afterwards all is as before. */
+/**
+ * Measures an access migration (new ports, users and TLS) while clients keep their old settings, then reverts
+ * it.
+ */
 async function measureAccessMigration(bench: BenchContext, cluster: ManagedCluster): Promise<OperationRun> {
   const file = join(cluster.dir, "vedette.yaml");
   const originalYaml = readFileSync(file, "utf8");
@@ -132,7 +140,10 @@ async function measureAccessMigration(bench: BenchContext, cluster: ManagedClust
   }
 }
 
-/** @param edit of the topology file, once clients write */
+/**
+ * Runs a command while clients write, and measures its duration, the longest write gap and the lost writes.
+ * @param edit changes the configuration file after the clients have started writing
+ */
 async function measureUnderLoad(
   bench: BenchContext,
   cluster: ManagedCluster,

@@ -4,18 +4,27 @@ import { join } from "node:path";
 
 type Cleanup = () => Promise<void> | void;
 
-/** Everything that the benches started or made, to be taken back in reverse order whatever happens. */
+/**
+ * Collects cleanup functions for everything that the benchmarks start or create, and runs them in reverse
+ * order, also after a failure.
+ */
 export class CleanupStack {
   private readonly cleanups: Cleanup[] = [];
   private disposal: Promise<void> | null = null;
   private readonly interrupt = new AbortController();
 
-  /** Aborted when the end begins: a command under way must not start what has just been undone. */
+  /**
+   * A signal that aborts when cleanup starts, so that a running command cannot restart what was just cleaned
+   * up.
+   */
   get interrupted(): AbortSignal {
     return this.interrupt.signal;
   }
 
-  /** Returns the undo for those that want to be earlier; doing it twice must be harmless. */
+  /**
+   * Registers a cleanup function and returns it, so that the caller can run it earlier. The function must be
+   * idempotent.
+   */
   defer(cleanup: Cleanup): Cleanup {
     this.cleanups.push(cleanup);
     return cleanup;
@@ -44,11 +53,11 @@ export class CleanupStack {
   }
 }
 
-/** What a bench works with. */
+/** The options and services that every benchmark receives. */
 export interface BenchContext {
-  /** Turns of each measurement. */
+  /** The number of times to repeat each measurement. */
   runs: number;
-  /** Shorter and smaller: to see that a bench works. Its figures are no figures. */
+  /** Use shorter runs and less data, to check that a benchmark works. The results are not meaningful. */
   quick: boolean;
   cleanup: CleanupStack;
   log: (line: string) => void;

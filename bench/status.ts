@@ -2,7 +2,10 @@ import { createMeasurement, type Measurement } from "./figures.ts";
 import { ManagedCluster, timeNodeProcess } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 
-/** A command line that is not quick is not typed: its wall time against that of a Node.js that does nothing. */
+/**
+ * Measures the wall-clock time of `vedette status` and `vedette --version` against an empty Node.js process.
+ * Interactive commands must respond quickly.
+ */
 export async function benchCliStartup(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup);
   await cluster.timeCommand("up");
@@ -14,7 +17,7 @@ export async function benchCliStartup(bench: BenchContext): Promise<Measurement[
       emptyNode: timeNodeProcess(["-e", "0"], cluster.dir),
       version: cluster.timeCommandSync("--version"),
     };
-    if (run < 0) continue; // the files were not in the page cache yet
+    if (run < 0) continue; // the warm-up run fills the page cache
     samples.status.push(measured.status);
     samples.emptyNode.push(measured.emptyNode);
     samples.version.push(measured.version);

@@ -6,7 +6,7 @@ import type { BenchContext } from "./scratch.ts";
 
 const MEGABYTE = 1024 * 1024;
 
-/** What the steward costs while nothing happens, with 1, 5 and 20 clusters on the machine. */
+/** Measures the idle CPU and memory use of the supervisor with 1, 5 and 20 clusters on the host. */
 export async function benchSupervisor(bench: BenchContext): Promise<Measurement[]> {
   const clusters: ManagedCluster[] = [];
   const measurements: Measurement[] = [];
@@ -22,7 +22,9 @@ export async function benchSupervisor(bench: BenchContext): Promise<Measurement[
   return measurements;
 }
 
-/** Memory and CPU of the worst of the clusters' stewards over a while of doing nothing. */
+/**
+ * Measures the supervisors of idle clusters over a fixed period and reports the highest memory and CPU use.
+ */
 export async function measureIdleUsage(
   bench: BenchContext,
   name: string,
@@ -30,7 +32,7 @@ export async function measureIdleUsage(
 ): Promise<Measurement[]> {
   const [settleMs, windowMs] = bench.quick ? [2_000, 8_000] : [10_000, 40_000];
   const pids = await Promise.all(clusters.map((cluster) => cluster.getSupervisorPid()));
-  await systemClock.sleep(settleMs); // its own start is no idling
+  await systemClock.sleep(settleMs); // exclude the supervisor's startup
   const before = pids.map(requireProcessUsage);
   const startedAt = performance.now();
   await systemClock.sleep(windowMs);

@@ -3,17 +3,20 @@ import { connect, type RedisConnection } from "../src/redis/client.ts";
 import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
 import type { Topology } from "../src/topology/model.ts";
 
-/** Between two writes of one client: ms. */
+/** The pause between two writes of one client, in ms. */
 const WRITE_INTERVAL_MS = 2;
 const CONNECTION_TIMEOUT_MS = 5_000;
 const AUDIT_BATCH_SIZE = 1_000;
 
-/** Clients that ask the Sentinels once, write to whom they were sent, and ask again only when they are refused. */
+/**
+ * A write load whose clients get the master's address from the Sentinels once, and query them again only
+ * after a write fails.
+ */
 export class StickyLoad {
-  /** Keys of acknowledged writes. */
+  /** The keys of acknowledged writes. */
   readonly acknowledged: string[] = [];
   errors = 0;
-  /** When each write was acknowledged: monotonic ms. */
+  /** The time of each acknowledgment, in monotonic ms. */
   private readonly ackTimes: number[] = [];
   private stopping = false;
   private loops: Promise<void>[] = [];
@@ -33,14 +36,14 @@ export class StickyLoad {
     await Promise.all(this.loops);
   }
 
-  /** The longest time without an acknowledged write since `from`: ms. */
+  /** Returns the longest time without an acknowledged write since `from` (monotonic ms), in ms. */
   getLongestGapMs(from: number): number {
     const times = [from, ...this.ackTimes.filter((at) => at >= from)];
-    // Too many for the arguments of one call.
+    // The array is too large to spread into `Math.max`.
     return times.reduce((longest, at, i) => Math.max(longest, at - (times[i - 1] ?? at)), 0);
   }
 
-  /** Acknowledged writes that the master which the Sentinels name does not have. */
+  /** Returns the number of acknowledged writes that are missing on the current master. */
   async countLostWrites(): Promise<number> {
     const redis = await this.connectToMaster();
     try {
@@ -69,7 +72,7 @@ export class StickyLoad {
         redis?.close();
         redis = null;
       }
-      await delay(WRITE_INTERVAL_MS); // allow-sleep: the pace of the load
+      await delay(WRITE_INTERVAL_MS); // allow-sleep: sets the write rate
     }
     redis?.close();
   }

@@ -7,9 +7,12 @@ import { ManagedCluster } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 
 const CLIENT_COUNT = 4;
-/** Sentinel tells an old master that is alive after some 11 s; by hand one waits for that. ms. */
+/**
+ * Timeout for the cluster to become healthy, in ms. Without the supervisor, Sentinel takes about 11 s to
+ * demote an old master that is still running.
+ */
 const HEALTHY_TIMEOUT_MS = 120_000;
-/** A plain failover costs half a minute each, and every one of them loses writes. */
+/** Limits the SENTINEL FAILOVER runs: each takes about 30 s, and every one loses writes. */
 const MAX_BASELINE_RUNS = 5;
 
 interface SwitchoverRun {
@@ -19,7 +22,10 @@ interface SwitchoverRun {
   lost: number;
 }
 
-/** Moving the master under a writing load, with `vedette switchover` and with SENTINEL FAILOVER as documentation has it. */
+/**
+ * Compares `vedette switchover` with a plain SENTINEL FAILOVER, as the Redis documentation describes it,
+ * under write load.
+ */
 export async function benchSwitchover(bench: BenchContext): Promise<Measurement[]> {
   const switchoverRuns = await measureRuns(bench, "switchover", bench.runs, ["up"], runSwitchover);
   const baselineRunCount = Math.min(bench.runs, MAX_BASELINE_RUNS);
@@ -94,7 +100,10 @@ async function measureRuns(
   return runs;
 }
 
-/** Whole, and the last move old enough for the next one. */
+/**
+ * Waits until the cluster has been healthy for four Sentinel hello periods, so that the next switchover can
+ * start.
+ */
 async function waitUntilStable(cluster: ManagedCluster): Promise<void> {
   const { topology } = cluster;
   const stableMs = 4 * topology.sentinel.periods.publish;
@@ -117,7 +126,10 @@ async function runSwitchover(cluster: ManagedCluster): Promise<number> {
   return pausedMs;
 }
 
-/** Returns when every Sentinel names another master and the old one has become its replica. */
+/**
+ * Sends SENTINEL FAILOVER and waits until every Sentinel reports a new master and the old master replicates
+ * from it. Returns 0, because writes are never paused.
+ */
 async function runSentinelFailover(cluster: ManagedCluster): Promise<number> {
   const { topology } = cluster;
   const oldMaster = (await cluster.observe()).master?.node;

@@ -11,7 +11,10 @@ import type { BenchContext } from "./scratch.ts";
 
 const VALUE_BYTES = 64;
 const KEYSPACE_SIZE = 100_000;
-/** Turns for each run asked for: many short ones, as each of the servers has luck with the cores for a second or two. */
+/**
+ * Rounds per requested run. Many short rounds average out CPU scheduling, which can favor one server for a
+ * second or two.
+ */
 const ROUNDS_PER_RUN = 5;
 export const THROUGHPUT_CASES = [
   { test: "set", pipeline: 1 },
@@ -22,29 +25,35 @@ export const THROUGHPUT_CASES = [
 
 type ThroughputCase = (typeof THROUGHPUT_CASES)[number];
 
-/** A server to measure, and how one gets in. */
+/** A server to benchmark, with its access settings. */
 export interface BenchServer {
   port: number;
   access: ConnectionCredentials;
-  /** What redis-benchmark needs for that. */
+  /** The redis-benchmark arguments for these access settings. */
   args: string[];
 }
 
-/** The managed master against a bare one: same configuration file, same replicas, started by hand. */
+/**
+ * Compares the throughput of a managed master with an unmanaged one that has the same configuration file and
+ * number of replicas.
+ */
 export async function benchThroughput(bench: BenchContext): Promise<Measurement[]> {
   const cluster = await ManagedCluster.create(bench.cleanup);
   await cluster.timeCommand("up");
   return compareThroughput(bench, "throughput", cluster, true);
 }
 
-/** `alone`: also a bare server without replicas, to show what replication itself costs. */
+/**
+ * Measures the throughput of a managed cluster against an unmanaged copy.
+ * @param includeStandalone also measure an unmanaged server without replicas, to show the cost of replication
+ */
 export async function compareThroughput(
   bench: BenchContext,
   name: string,
   cluster: ManagedCluster,
   includeStandalone: boolean,
 ): Promise<Measurement[]> {
-  const twin = await ManagedCluster.create(bench.cleanup); // never started: its ports and its configuration only
+  const twin = await ManagedCluster.create(bench.cleanup); // never started; only provides ports and configuration
   const unmanaged = await startUnmanagedMaster(bench, twin, twin.topology.redis.nodes.length);
   const standaloneConfig = includeStandalone ? await ManagedCluster.create(bench.cleanup) : null;
   const standalone =
@@ -104,7 +113,10 @@ async function startUnmanagedMaster(
   return { port, stop: () => cluster.stop("SIGKILL") };
 }
 
-/** Samples of each side. The order changes from turn to turn, so that no side profits from who came before it. */
+/**
+ * Returns requests-per-second samples for each server. The order changes every round, so that no server
+ * benefits from its position.
+ */
 export async function sampleThroughput(
   bench: BenchContext,
   testCase: ThroughputCase,
@@ -118,7 +130,7 @@ export async function sampleThroughput(
       const server = servers[index];
       if (server === undefined) continue;
       const rate = await runRedisBenchmark(bench, testCase, server);
-      if (round >= 0) samples[index]?.push(rate); // the turn before the first warms up, and fills the key space
+      if (round >= 0) samples[index]?.push(rate); // round -1 warms up and fills the keyspace
     }
   }
   return samples;
@@ -153,7 +165,10 @@ async function runRedisBenchmark(
   return rate;
 }
 
-/** Replicas that still catch up, and a rewrite of the append-only file, would be paid for by the next measurement. */
+/**
+ * Waits until the replicas have caught up and no AOF rewrite or RDB save is running, because those would slow
+ * the next measurement.
+ */
 export async function waitUntilServerIdle({
   port,
   access,

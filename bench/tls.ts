@@ -5,7 +5,10 @@ import { ManagedCluster } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 import { THROUGHPUT_CASES, sampleThroughput, type BenchServer } from "./throughput.ts";
 
-/** What TLS costs: the same cluster with it and without, clients, replicas and Sentinels included. */
+/**
+ * Compares the throughput of two identical clusters, one with TLS on all connections (clients, replicas and
+ * Sentinels) and one without.
+ */
 export async function benchTls(bench: BenchContext): Promise<Measurement[]> {
   const [secured, plain] = [
     await startBenchServer(bench, "security: { tls: on }"),

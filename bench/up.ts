@@ -8,14 +8,20 @@ import { createMeasurement, type Measurement, type MeasurementTarget } from "./f
 import { ManagedCluster } from "./managed.ts";
 import type { BenchContext } from "./scratch.ts";
 
-/** The alternative may wait for Sentinel's INFO period several times. A turn that takes longer counts as this. */
+/**
+ * The longest time recorded for a startup, in ms; slower runs count as this value. The unmanaged cluster may
+ * wait for several Sentinel INFO periods.
+ */
 const STARTUP_TIMEOUT_MS = 60_000;
 const KEY_COUNT = 10_000;
 
 const PHASES = ["up, new", "down", "up, with data"] as const;
 type PhaseDurations = Record<(typeof PHASES)[number], number>;
 
-/** From nothing to "all links up, all Sentinels know every replica and agree", and back. */
+/**
+ * Measures `up` and `down` against an unmanaged cluster. Startup is complete when all replication links are
+ * up and all Sentinels know every replica and agree on the master.
+ */
 export async function benchUpAndDown(bench: BenchContext): Promise<Measurement[]> {
   const managedRuns: PhaseDurations[] = [];
   const unmanagedRuns: PhaseDurations[] = [];
@@ -54,7 +60,7 @@ async function measureManagedRun(bench: BenchContext): Promise<PhaseDurations> {
 }
 
 async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations> {
-  const { topology, dir } = await ManagedCluster.create(bench.cleanup); // never started: it lends its ports
+  const { topology, dir } = await ManagedCluster.create(bench.cleanup); // never started; only provides ports
   const cluster = new UnmanagedCluster(bench.cleanup, buildStockServers(topology, join(dir, "by-hand")));
   const start = async () => {
     cluster.start();
@@ -72,7 +78,10 @@ async function measureUnmanagedRun(bench: BenchContext): Promise<PhaseDurations>
   return { "up, new": firstStartMs, down: stopMs, "up, with data": secondStartMs };
 }
 
-/** Static files as guides show them: the same roles and limits, and Redis's own settings for everything else. */
+/**
+ * Builds static configuration files as tutorials show them: the same roles and limits as the managed cluster,
+ * and Redis defaults for everything else.
+ */
 function buildStockServers(topology: Topology, dir: string): UnmanagedServer[] {
   const [master] = topology.redis.nodes;
   const redisServers = topology.redis.nodes.map((node): UnmanagedServer => {

@@ -7,7 +7,7 @@ import type { BenchContext } from "./scratch.ts";
 const WAIT_TIMEOUT_MS = 60_000;
 const CLIENT_COUNT = 8;
 const WARM_UP_WRITES = 50 * CLIENT_COUNT;
-/** The old master sleeps for so long after another one was named: ms. */
+/** How long the old master stays frozen after the Sentinels report a new one, in ms. */
 const FREEZE_HOLD_MS = 1_000;
 
 const VARIANTS = [
@@ -26,7 +26,10 @@ interface StaleWrites {
   ms: number;
 }
 
-/** What a master takes after its replacement, from clients that keep their connections and ask nobody. */
+/**
+ * Measures the writes that an old master accepts after it was replaced, from clients that keep their
+ * connections and never query the Sentinels.
+ */
 export async function benchStaleMasterWrites(bench: BenchContext): Promise<Measurement[]> {
   const measurements: Measurement[] = [];
   for (const [scenario, replaceMaster] of Object.entries(SCENARIOS)) {
@@ -89,19 +92,21 @@ async function measureRun(
   }
 }
 
-/** Returns when the frozen master wakes: monotonic ms. */
+/**
+ * Freezes the master until it is replaced, then resumes it. Returns the time of resumption, in monotonic ms.
+ */
 async function freezeAndResumeMaster(cluster: ManagedCluster): Promise<number> {
   const [master] = cluster.topology.redis.nodes;
   await cluster.injectFault(master.id, "hang");
   await cluster.waitForNewMaster(master.port, WAIT_TIMEOUT_MS);
-  // allow-sleep: how long it sleeps on is its own affair
+  // allow-sleep: the freeze lasts a fixed time
   await systemClock.sleep(FREEZE_HOLD_MS);
   const resumedAt = performance.now();
   await cluster.injectFault(master.id, "continue");
   return resumedAt;
 }
 
-/** Returns when another node is master as well: monotonic ms. */
+/** Sends SENTINEL FAILOVER and waits until a replica is promoted. Returns that time, in monotonic ms. */
 async function forceSentinelFailover(cluster: ManagedCluster): Promise<number> {
   await cluster.callSentinel("SENTINEL", "FAILOVER", cluster.topology.name);
   const [, ...replicas] = cluster.topology.redis.nodes;

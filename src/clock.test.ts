@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
 import { pollUntil, type Clock } from "./clock.ts";
 
-/** A clock on which a sleep takes no time of ours. */
+/** Creates a fake clock whose `sleep` advances the time and returns immediately. */
 function createFakeClock(): Clock {
   let now = 0;
   return { now: () => now, monotonic: () => now, sleep: async (ms) => void (now += ms) };
 }
 
-it("gives up at the deadline, or at once when it is told to", async () => {
+it("returns null at the timeout, or immediately if the signal is aborted", async () => {
   const clock = createFakeClock();
   expect(await pollUntil(async () => false, { timeoutMs: 100, intervalMs: 30, clock })).toBeNull();
   expect(clock.monotonic()).toBe(100);
@@ -16,7 +16,7 @@ it("gives up at the deadline, or at once when it is told to", async () => {
   expect(clock.monotonic()).toBe(100);
 });
 
-it("waits on while something comes further", async () => {
+it("restarts the timeout while progress changes", async () => {
   const clock = createFakeClock();
   const getProgress = () => Math.min(clock.monotonic(), 350);
   const progress = async () => getProgress();
@@ -33,7 +33,7 @@ it.each([
   [5, 100],
   [50, 200],
   [1_000, 300],
-])("after an answer that took %i ms it rests for %i", async (durationMs, sleepMs) => {
+])("backs off after a check that took %i ms by sleeping %i ms", async (durationMs, sleepMs) => {
   const clock = createFakeClock();
   const checkTimes: number[] = [];
   const slowCheck = async () => {

@@ -1,16 +1,22 @@
 import { setTimeout as delay } from "node:timers/promises";
 
-/** Time as an argument: tests of long timeouts pass their own. All times are milliseconds. */
+/** An injectable time source, so that tests of long timeouts can use a fake clock. All times are in ms. */
 export interface Clock {
-  /** Wall clock, ms since the epoch: for records that people and other machines read. */
+  /**
+   * Returns the wall-clock time in ms since the Unix epoch. Use it for timestamps that users or other hosts
+   * read.
+   */
   now(): number;
-  /** Monotonic, ms since an arbitrary start: for durations and deadlines. */
+  /** Returns the monotonic time in ms since an arbitrary start. Use it for durations and deadlines. */
   monotonic(): number;
-  /** Resolves after `ms`, or at once (without an error) when `signal` aborts. */
+  /** Resolves after `ms`, or immediately and without an error when `signal` aborts. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
-/** As long as a timer can be, 24 days in ms: a frozen process answers whenever it wakes. */
+/**
+ * The longest delay that a timer supports, in ms (about 24 days). Used as the timeout for a frozen process,
+ * which replies whenever it resumes.
+ */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export const systemClock: Clock = {
@@ -25,35 +31,41 @@ export const systemClock: Clock = {
   },
 };
 
-/** How `until` asks, and for how long. */
+/** The polling interval and timeout for `pollUntil`. */
 export interface PollOptions {
-  /** ms. */
+  /** How long to poll before giving up, in ms. */
   timeoutMs: number;
   intervalMs?: number;
   /**
-   * For a condition that is work: after an answer that took long it rests longer, up to this (ms). On a busy machine the asking
-   * would hold up what it waits for.
+   * The maximum polling interval, in ms. Set it for an expensive condition: the interval then grows after a
+   * slow check, so that polling on a busy host does not delay the awaited event.
    */
   maxIntervalMs?: number;
   clock?: Clock;
   signal?: AbortSignal;
   /**
-   * For what takes longer the more data there is: how far it is. The deadline begins anew whenever this has changed.
+   * Returns a progress indicator for work whose duration depends on the amount of data. The timeout restarts
+   * whenever the value changes.
    */
   progress?: () => unknown;
 }
 
-/** How often progress is looked at within a deadline: it may cost more than the condition. */
+/**
+ * How many times progress is read per timeout period. Reading it can cost more than checking the condition.
+ */
 const PROGRESS_CHECKS_PER_TIMEOUT = 10;
 
-/** With `slowestMs`: how many times as long as an answer took it rests. */
+/**
+ * The polling interval as a multiple of the last check's duration. Only applies if
+ * `PollOptions.maxIntervalMs` is set.
+ */
 const BACKOFF_FACTOR = 4;
 
 /**
- * Asks `condition` again and again until it gives something other than null, undefined or false.
+ * Polls `condition` until it returns something other than null, undefined or false.
  *
- * Returns that value, or null once `deadlineMs` has passed (the condition is asked at least once, and once
- * more at the deadline).
+ * @returns that value, or null on timeout or abort. The condition is checked at least once, and once more at
+ *   the deadline.
  */
 export async function pollUntil<T>(
   condition: () => Promise<T | null | undefined | false>,
@@ -88,7 +100,10 @@ export async function pollUntil<T>(
   }
 }
 
-/** As `until`, for whoever has to tell how far it came: returns what was read last, whether that was enough or not. */
+/**
+ * Polls `read` until `isDone` accepts its result. Returns the last result, also on timeout, so that the
+ * caller can report how far the wait got.
+ */
 export async function pollLastValue<T>(
   read: () => Promise<T>,
   isDone: (last: T) => boolean,
@@ -96,10 +111,13 @@ export async function pollLastValue<T>(
 ): Promise<T> {
   let last: T | undefined;
   await pollUntil(async () => isDone((last = await read())), options);
-  return last as T; // `until` asks at least once
+  return last as T; // `pollUntil` checks at least once
 }
 
-/** As `until`, for as long as it takes. Throws the reason of `signal` once that has aborted. */
+/**
+ * Polls `condition` without a timeout until it returns a value. Throws the reason of `signal` when that
+ * aborts.
+ */
 export async function pollIndefinitely<T>(
   options: Pick<PollOptions, "intervalMs" | "clock"> & { signal: AbortSignal },
   condition: () => Promise<T | null>,

@@ -1,12 +1,13 @@
 /**
- * Errors as people meet them: what we were doing, to whom, why it failed, and what to do next.
+ * An expected runtime failure (exit code 1). The error states what was attempted, on which node, why it
+ * failed, and what to do next.
  *
- * `VedetteError` is an expected failure of the world (exit code 1), `UsageError` a wrong command line or
- * configuration (exit code 2). Anything else that reaches the top is a bug and is reported as one.
+ * `UsageError` reports an invalid command line or configuration (exit code 2). Any other error that reaches
+ * the top level is reported as a bug.
  */
 export class VedetteError extends Error {
   override readonly name: string = "VedetteError";
-  /** The user's next step: one sentence, usually with the command to type. */
+  /** The suggested next step for the user: one sentence, usually with the command to run. */
   readonly next: string | null;
 
   constructor(message: string, options: { cause?: unknown; next?: string | null | undefined } = {}) {
@@ -19,12 +20,12 @@ export class VedetteError extends Error {
   }
 }
 
-/** The refusal of an operation that has changed nothing yet. */
+/** Creates the error for an operation that was refused before it changed anything. */
 export function createRefusalError(message: string, next: string): VedetteError {
   return new VedetteError(`${message}; nothing was touched`, { next });
 }
 
-/** Wrong usage or configuration; nothing was touched. */
+/** An invalid command line or configuration (exit code 2). Nothing was changed. */
 export class UsageError extends VedetteError {
   override readonly name = "UsageError";
 
@@ -33,12 +34,15 @@ export class UsageError extends VedetteError {
   }
 }
 
-/** Text of others as a part of one line of ours: what follows a line end would look as if we had said it. */
+/**
+ * Replaces line breaks with spaces, so that external text embedded in a message cannot pass for a separate
+ * line of Vedette's output.
+ */
 export function toSingleLine(text: string): string {
   return text.replaceAll(/\s*[\n\v\f\r\u0085\u2028\u2029]\s*/g, " ");
 }
 
-/** The chain of messages from `error` down to its root cause, joined as one sentence. */
+/** Joins the messages of `error` and its chain of causes into one string. */
 export function describeError(error: unknown): string {
   if (!(error instanceof Error)) return toSingleLine(String(error));
   const rawMessage = error.message || error.name;
@@ -48,13 +52,16 @@ export function describeError(error: unknown): string {
   return message.includes(cause) ? message : `${message}: ${cause}`;
 }
 
-/** The `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. */
+/** Returns the `code` of a Node.js system error (`ENOENT`, `ECONNREFUSED`, …), or null. */
 export function getErrorCode(error: unknown): string | null {
   if (typeof error !== "object" || error === null || !("code" in error)) return null;
   return typeof error.code === "string" ? error.code : null;
 }
 
-/** For `catch`: what stands for a system error of this code. Any other is thrown on. */
+/**
+ * Returns a `catch` handler that yields `value` for a system error with this code and rethrows any other
+ * error.
+ */
 export function fallbackOnErrorCode<T>(code: string, value: T): (error: unknown) => T {
   return (error) => {
     if (getErrorCode(error) === code) return value;
@@ -62,7 +69,7 @@ export function fallbackOnErrorCode<T>(code: string, value: T): (error: unknown)
   };
 }
 
-/** Null when it throws, whatever for. */
+/** Returns the result of `read`, or null if it throws any error. */
 export function tryOrNull<T>(read: () => T): T | null {
   try {
     return read();

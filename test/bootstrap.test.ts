@@ -7,8 +7,8 @@ import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
 import { pollUntil } from "../src/clock.ts";
 
-// The script runs on a PATH of its own: the few tools it may use, and stubs that write down how they were
-// called. Nothing of this machine is installed, started or stopped.
+// The script runs with an isolated PATH that contains a few basic tools and stubs that record their calls.
+// Nothing is installed, started or stopped on the real host.
 
 const script = fileURLToPath(new URL("../scripts/bootstrap.sh", import.meta.url));
 const tools = "sh cat chmod env find grep mkdir mktemp rm sleep tail touch true".split(" ");
@@ -19,7 +19,7 @@ interface FakeHost {
   bin: string;
   policy: string;
   units: string;
-  /** Adds an executable; every call is recorded as one line `name arguments`. */
+  /** Adds a stub executable. Each call is recorded as one line: `name arguments`. */
   stub(name: string, body?: string): Promise<void>;
   calls(): Promise<string[]>;
   environment(): NodeJS.ProcessEnv;
@@ -52,7 +52,10 @@ async function createFakeCheckout(checkout: string): Promise<void> {
   }
 }
 
-/** A machine with Node and npm, packages installed and built; without Redis unless `redis` says so. `all`: ALL=1. */
+/**
+ * Creates a fake host with Node.js, npm and an up-to-date build. `redis` adds the Redis binaries, and `all`
+ * simulates `ALL=1`.
+ */
 async function createFakeHost(options: { redis: boolean; all?: boolean }): Promise<FakeHost> {
   const directory = await mkdtemp(join(tmpdir(), "vedette-bootstrap-"));
   tempDirs.push(directory);
@@ -105,7 +108,10 @@ async function createFakeHost(options: { redis: boolean; all?: boolean }): Promi
   return host;
 }
 
-/** A machine that has what `make test` takes from Debian, but for `lacks`. */
+/**
+ * Creates a fake host with all the Debian packages that `make test` needs, except the binaries that start
+ * with a name in `missing`.
+ */
 async function createHostForTests(missing: readonly string[], all = false): Promise<FakeHost> {
   const host = await createFakeHost({ redis: !missing.includes("redis-server"), all });
   const swift = ["proxy", "account", "container", "object"].map((part) => `swift-${part}-server`);
@@ -116,13 +122,13 @@ async function createHostForTests(missing: readonly string[], all = false): Prom
   return host;
 }
 
-/** `micromamba create -y -q -p PREFIX`, of a program that is called as the prefix is. */
+/** A stub for `micromamba create -y -q -p PREFIX` that installs a binary named after the prefix directory. */
 const MICROMAMBA_STUB = 'mkdir -p "$5/bin" && touch "$5/bin/${5##*/}" && chmod 755 "$5/bin/${5##*/}"';
 
 const renderRedisVersionStub = (version: string) =>
   `echo "Redis server v=${version} sha=00000000:0 malloc=jemalloc bits=64"`;
 
-/** Shell lines after which the machine has Redis, as far as the script can see. */
+/** Returns shell code that simulates installing Redis by creating stub binaries and systemd units. */
 function renderRedisInstallStub(host: FakeHost): string {
   return `
 touch "${host.units}/redis-server.service" "${host.units}/redis-sentinel.service"
@@ -133,7 +139,10 @@ for binary in ${redisBinaries.join(" ")}; do
 done`;
 }
 
-/** The behaviour of apt-get: dpkg asks the policy before it starts a service. */
+/**
+ * Returns a stub for `apt-get` that installs Redis and, like dpkg, consults `policy-rc.d` before starting
+ * each service.
+ */
 function renderAptGetStub(host: FakeHost): string {
   return `
 case "$*" in *" -y install "*) ;; *) exit 0 ;; esac
@@ -143,8 +152,8 @@ done
 ${renderRedisInstallStub(host)}`;
 }
 
-describe("a machine that has everything", () => {
-  test("prints nothing and starts nothing but two version checks", async () => {
+describe("a host with all dependencies installed", () => {
+  test("prints nothing and runs only two version checks", async () => {
     const host = await createFakeHost({ redis: true });
     await host.stub("apt-get");
     expect(host.run()).toEqual({ code: 0, output: "" });
@@ -154,7 +163,7 @@ describe("a machine that has everything", () => {
   test.each([
     ["redis-server", "6.0.16", "needs Redis 6.2 or newer"],
     ["redis-server", "5.0.7", "needs Redis 6.2 or newer"],
-  ])("refuses %s %s", async (binary, version, message) => {
+  ])("rejects %s %s", async (binary, version, message) => {
     const host = await createFakeHost({ redis: true });
     await host.stub(binary, renderRedisVersionStub(version));
     const { code, output } = host.run();
@@ -163,7 +172,7 @@ describe("a machine that has everything", () => {
     expect(output).toContain(version);
   });
 
-  test.each(["v18.20.4", "v20.18.3"])("refuses Node.js %s", async (version) => {
+  test.each(["v18.20.4", "v20.18.3"])("rejects Node.js %s", async (version) => {
     const host = await createFakeHost({ redis: true });
     await host.stub("node", `echo ${version}`);
     const { code, output } = host.run();
@@ -171,13 +180,13 @@ describe("a machine that has everything", () => {
     expect(output).toMatch(new RegExp(`Node\\.js 20\\.19 or newer.*${version}`));
   });
 
-  test("says that Node.js is missing", async () => {
+  test("reports that Node.js is missing", async () => {
     const host = await createFakeHost({ redis: true });
     await rm(join(host.bin, "node"));
     expect(host.run().output).toMatch(/no `node` on the PATH.*nodejs\.org/);
   });
 
-  test("the smallest Node.js is the one that package.json promises", async () => {
+  test("requires the same minimum Node.js version as package.json", async () => {
     const text = await readFile(script, "utf8");
     const manifest: unknown = JSON.parse(await readFile(new URL("../package.json", import.meta.url), "utf8"));
     expect(manifest).toMatchObject({ engines: { node: `>=${/^node_minimum=(.+)$/m.exec(text)?.[1]}` } });
@@ -185,7 +194,7 @@ describe("a machine that has everything", () => {
 });
 
 describe("npm packages and the build", () => {
-  test("npm ci runs when the lock file is newer, once", async () => {
+  test("runs npm ci once when the lock file is newer than node_modules", async () => {
     const host = await createFakeHost({ redis: true });
     const later = new Date(Date.now() + 120_000);
     await utimes(join(host.directory, "checkout/package-lock.json"), later, later);
@@ -197,7 +206,7 @@ describe("npm packages and the build", () => {
     expect(installs).toEqual(["npm ci --include=dev --no-audit --no-fund --loglevel=error"]);
   });
 
-  test("a failing npm ci ends with one sentence", async () => {
+  test("exits with a one-line explanation when npm ci fails", async () => {
     const host = await createFakeHost({ redis: true });
     await rm(join(host.directory, "checkout/node_modules"), { recursive: true });
     await host.stub("npm", "echo ENETUNREACH >&2; exit 1");
@@ -207,7 +216,7 @@ describe("npm packages and the build", () => {
     expect(output.trimEnd()).toMatch(/npm ci failed.*reachable\?.*again\.$/);
   });
 
-  test.each(["src/index.ts", "package.json"])("a change of %s builds", async (file) => {
+  test.each(["src/index.ts", "package.json"])("rebuilds when %s changes", async (file) => {
     const host = await createFakeHost({ redis: true });
     const later = new Date(Date.now() + 120_000);
     await utimes(join(host.directory, "checkout", file), later, later);
@@ -215,14 +224,14 @@ describe("npm packages and the build", () => {
     expect(await host.calls()).toContain("node scripts/build.mjs");
   });
 
-  test("`build` asks for no Redis", async () => {
+  test("does not require Redis in `build` mode", async () => {
     const host = await createFakeHost({ redis: false });
     expect(host.run("build")).toEqual({ code: 0, output: "" });
   });
 });
 
 describe("root on Debian without Redis", () => {
-  test("installs, lets no service of the packages start, now or after a reboot", async () => {
+  test("installs Redis and prevents its services from starting now or after a reboot", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("apt-get", renderAptGetStub(host));
     const { code, output } = host.run();
@@ -256,7 +265,7 @@ describe("root on Debian without Redis", () => {
     expect((await host.calls()).filter((call) => call.endsWith("update"))).toHaveLength(1);
   });
 
-  test("a failed installation leaves no policy and says so in one message", async () => {
+  test("removes policy-rc.d and reports the error when the installation fails", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub(
       "apt-get",
@@ -269,30 +278,27 @@ describe("root on Debian without Redis", () => {
     expect(existsSync(host.policy)).toBe(false);
   });
 
-  test.each(["runtime", "test"])(
-    "Ctrl-C in the middle of `%s` ends it and removes the policy",
-    async (mode) => {
-      const host = await createFakeHost({ redis: false });
-      const reached = join(host.directory, "reached");
-      // `exec`: Ctrl-C must end this stub as it ends apt-get.
-      await host.stub("apt-get", `case "$*" in *" -y install "*) touch "${reached}"; exec sleep 60 ;; esac`);
-      const child = spawn("/bin/sh", [join(host.directory, "checkout/scripts/bootstrap.sh"), mode], {
-        env: host.environment(),
-        stdio: "ignore",
-        detached: true,
-      });
-      const exited = new Promise<number | null>((resolve) => child.on("exit", resolve));
-      expect(await pollUntil(async () => existsSync(reached), { timeoutMs: 5_000 })).toBe(true);
-      expect(existsSync(host.policy)).toBe(true);
-      // The terminal sends it to the whole foreground group.
-      process.kill(-child.pid!, "SIGINT");
-      expect(await exited).not.toBe(0);
-      expect(existsSync(host.policy)).toBe(false);
-      expect((await host.calls()).filter((call) => call.includes("-y install"))).toHaveLength(1);
-    },
-  );
+  test.each(["runtime", "test"])("exits and removes policy-rc.d on Ctrl-C during `%s`", async (mode) => {
+    const host = await createFakeHost({ redis: false });
+    const reached = join(host.directory, "reached");
+    // `exec` lets SIGINT terminate the stub as it would terminate apt-get.
+    await host.stub("apt-get", `case "$*" in *" -y install "*) touch "${reached}"; exec sleep 60 ;; esac`);
+    const child = spawn("/bin/sh", [join(host.directory, "checkout/scripts/bootstrap.sh"), mode], {
+      env: host.environment(),
+      stdio: "ignore",
+      detached: true,
+    });
+    const exited = new Promise<number | null>((resolve) => child.on("exit", resolve));
+    expect(await pollUntil(async () => existsSync(reached), { timeoutMs: 5_000 })).toBe(true);
+    expect(existsSync(host.policy)).toBe(true);
+    // A terminal sends SIGINT to the entire foreground process group.
+    process.kill(-child.pid!, "SIGINT");
+    expect(await exited).not.toBe(0);
+    expect(existsSync(host.policy)).toBe(false);
+    expect((await host.calls()).filter((call) => call.includes("-y install"))).toHaveLength(1);
+  });
 
-  test("a policy that an administrator wrote stays as it is", async () => {
+  test("leaves an existing policy-rc.d unchanged", async () => {
     const host = await createFakeHost({ redis: false });
     const existingPolicy = "#!/bin/sh\nexit 0\n";
     await writeFile(host.policy, existingPolicy);
@@ -300,11 +306,11 @@ describe("root on Debian without Redis", () => {
     await host.stub("apt-get", renderAptGetStub(host));
     expect(host.run().code).toBe(0);
     expect(await readFile(host.policy, "utf8")).toBe(existingPolicy);
-    // It allowed the start, so stopping is all the more needed.
+    // The existing policy allowed the service to start, so the script must stop it.
     expect(await host.calls()).toContain("systemctl disable --now redis-server");
   });
 
-  test("a redis-server that was there before is not touched", async () => {
+  test("leaves a previously installed redis-server and its services unchanged", async () => {
     const host = await createFakeHost({ redis: true });
     await rm(join(host.bin, "redis-sentinel"));
     await rm(join(host.bin, "redis-benchmark"));
@@ -320,7 +326,7 @@ describe("root on Debian without Redis", () => {
   });
 });
 
-describe("an ordinary user", () => {
+describe("a non-root user", () => {
   async function createNonRootHost(): Promise<FakeHost> {
     const host = await createFakeHost({ redis: false });
     await host.stub("id", "echo 1000");
@@ -328,7 +334,7 @@ describe("an ordinary user", () => {
     return host;
   }
 
-  test("without sudo gets the exact command, and nothing is touched", async () => {
+  test("prints the installation command and changes nothing if sudo is missing", async () => {
     const host = await createNonRootHost();
     await rm(join(host.directory, "checkout/node_modules"), { recursive: true });
     const { code, output } = host.run();
@@ -340,14 +346,14 @@ describe("an ordinary user", () => {
     expect(await host.calls()).toEqual(["node --version", "id -u"]);
   });
 
-  test("whose sudo asks for a password gets the command too", async () => {
+  test("fails without installing if sudo requires a password", async () => {
     const host = await createNonRootHost();
     await host.stub("sudo", "exit 1");
     expect(host.run().code).toBe(1);
     expect(await host.calls()).toEqual(["node --version", "id -u", "sudo -n true"]);
   });
 
-  test("with passwordless sudo is told, and it is used", async () => {
+  test("announces and uses passwordless sudo", async () => {
     const host = await createNonRootHost();
     await host.stub("sudo", 'shift; exec "$@"');
     const { code, output } = host.run();
@@ -358,14 +364,14 @@ describe("an ordinary user", () => {
 });
 
 describe("other systems", () => {
-  test("dnf as root", async () => {
+  test("installs Redis with dnf as root", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("dnf", renderRedisInstallStub(host));
     expect(host.run().code).toBe(0);
     expect(await host.calls()).toContain("dnf install -y -q redis");
   });
 
-  test("Homebrew as an ordinary user, without sudo", async () => {
+  test("installs Redis with Homebrew as a non-root user, without sudo", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("id", "echo 501");
     await host.stub("sudo");
@@ -376,20 +382,20 @@ describe("other systems", () => {
     expect((await host.calls()).filter((call) => call.startsWith("sudo"))).toEqual([]);
   });
 
-  test("Homebrew refuses root, so we do not try", async () => {
+  test("does not run Homebrew as root", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("brew", renderRedisInstallStub(host));
     expect(host.run().output).toMatch(/ordinary user.*brew install redis/);
     expect((await host.calls()).filter((call) => call.startsWith("brew"))).toEqual([]);
   });
 
-  test("`redis-server --sentinel` does where there is no redis-sentinel and no apt-get", async () => {
+  test("accepts a missing redis-sentinel binary if apt-get is unavailable", async () => {
     const host = await createFakeHost({ redis: true });
     await rm(join(host.bin, "redis-sentinel"));
     expect(host.run()).toEqual({ code: 0, output: "" });
   });
 
-  test("an unknown system is told what is missing", async () => {
+  test("lists the missing binaries on a system without a known package manager", async () => {
     const host = await createFakeHost({ redis: false });
     const { code, output } = host.run();
     expect(code).toBe(1);
@@ -397,20 +403,20 @@ describe("other systems", () => {
   });
 });
 
-describe("a cluster in containers", () => {
+describe("Docker and optional test dependencies", () => {
   const stubDocker = async (host: FakeHost) => {
     await host.stub("docker");
     await host.stub("docker-compose");
   };
 
-  test("needs Docker and Compose, and no Redis", async () => {
+  test("requires Docker and Compose but not Redis in `docker` mode", async () => {
     const host = await createFakeHost({ redis: false });
     await stubDocker(host);
     expect(host.run("docker")).toEqual({ code: 0, output: "" });
     expect(await host.calls()).toEqual(["node --version"]);
   });
 
-  test("is known by how it was started, and by its topology file", async () => {
+  test("detects the Docker runtime from vedette.yaml or from the cluster's state", async () => {
     const host = await createFakeHost({ redis: false });
     await stubDocker(host);
     const checkout = join(host.directory, "checkout");
@@ -422,7 +428,7 @@ describe("a cluster in containers", () => {
     expect(host.run()).toEqual({ code: 0, output: "" });
   });
 
-  test("gets what is missing from Debian, and its engine is left to start", async () => {
+  test("installs Docker and Compose from Debian without disabling the Docker service", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub(
       "apt-get",
@@ -438,7 +444,7 @@ describe("a cluster in containers", () => {
     expect(existsSync(host.policy)).toBe(false);
   });
 
-  test("cannot be had without root, and the command is told", async () => {
+  test("fails and prints the installation command for Docker when not run as root", async () => {
     const host = await createFakeHost({ redis: false });
     await host.stub("id", "echo 1000");
     await host.stub("apt-get");
@@ -449,7 +455,7 @@ describe("a cluster in containers", () => {
     expect(code).toBe(1);
   });
 
-  test("an S3 server for the tests of backups comes the same way, and starts nothing after a reboot either", async () => {
+  test("installs an S3 server for the backup tests and disables its services", async () => {
     const host = await createHostForTests(["swift"]);
     await host.stub(
       "apt-get",
@@ -502,7 +508,7 @@ done`,
     expect(await runTestMode(false)).toMatch(/need chromium\. Installing/);
   });
 
-  test("is tested where an engine can be installed, without starting its service; elsewhere not", async () => {
+  test("installs Docker for the tests without starting it, and skips it when not run as root", async () => {
     const host = await createHostForTests(["docker", "iptables"]);
     await host.stub(
       "apt-get",
@@ -517,7 +523,7 @@ done`,
   });
 });
 
-describe("the tests on a new machine", () => {
+describe("test dependencies on a fresh host", () => {
   const listInstalledPackages = async (host: FakeHost) =>
     (await host.calls()).flatMap((call) => / -y install --no-install-recommends (.+)/.exec(call)?.[1] ?? []);
 
@@ -527,11 +533,11 @@ describe("the tests on a new machine", () => {
     return host;
   }
 
-  /** Shell lines that end when `file` is there, and fail when it does not come. */
+  /** Returns shell code that waits for `file` to exist and fails after 20 s. */
   const renderWaitForFile = (file: string) =>
     `n=0; until [ -e "${file}" ]; do [ $((n += 1)) -lt 400 ] || exit 1; sleep 0.05; done`;
 
-  test("have all packages from one run of apt-get, while npm is at work", async () => {
+  test("installs all packages in one apt-get run, concurrently with npm", async () => {
     const host = await createFreshHost();
     const [apt, npm] = [join(host.directory, "apt"), join(host.directory, "npm")];
     const proxy = `touch "${host.bin}/haproxy"; chmod 755 "${host.bin}/haproxy"`;
@@ -545,14 +551,14 @@ describe("the tests on a new machine", () => {
     expect(await host.calls()).toContain("policy redis-server.service 101");
   });
 
-  test("have the others where one cannot be had", async () => {
+  test("installs the remaining packages if one is unavailable", async () => {
     const host = await createFreshHost();
     await host.stub("apt-get", `case "$*" in *haproxy*) exit 100 ;; esac\n${renderAptGetStub(host)}`);
     expect(host.run("test")).toEqual({ code: 0, output: expect.stringContaining("goes without it.") });
     expect(await listInstalledPackages(host)).toContain("redis-server redis-sentinel redis-tools");
   });
 
-  test("do not begin when npm fails, though apt-get does not", async () => {
+  test("fails if npm fails, even though apt-get succeeds", async () => {
     const host = await createFreshHost();
     await host.stub("apt-get", renderAptGetStub(host));
     await host.stub("npm", "exit 1");
@@ -561,7 +567,7 @@ describe("the tests on a new machine", () => {
   });
 });
 
-test("Helm comes from conda-forge where there is a micromamba, once; elsewhere it says what is skipped", async () => {
+test("installs Helm once from conda-forge if micromamba exists, and otherwise reports the skipped tests", async () => {
   const host = await createFakeHost({ redis: true });
   for (const executable of ["helm", "micromamba"]) await rm(join(host.bin, executable));
   expect(host.run("test")).toEqual({ code: 0, output: expect.stringMatching(/helm.*will be skipped/) });
@@ -570,14 +576,14 @@ test("Helm comes from conda-forge where there is a micromamba, once; elsewhere i
   expect(host.run("test")).toEqual({ code: 0, output: "" });
 });
 
-describe("what watches the cluster", () => {
+describe("monitoring and proxy dependencies", () => {
   const renderMonitoringAptStub = (host: FakeHost) => `
 case "$*" in *" -y install "*) ;; *) exit 0 ;; esac
 for service in prometheus.service prometheus-redis-exporter.service cron; do
   "${host.policy}" --quiet $service start; echo "policy $service $?" >>"${host.directory}/calls"
 done`;
 
-  test("is installed without starting its services", async () => {
+  test("installs Prometheus and the exporter without starting their services", async () => {
     const host = await createFakeHost({ redis: true });
     await host.stub("apt-get", renderMonitoringAptStub(host));
     const { code, output } = host.run("monitoring");
@@ -590,7 +596,7 @@ done`;
     expect(existsSync(host.policy)).toBe(false);
   });
 
-  test("has an Alertmanager where the topology has one, and for the tests", async () => {
+  test("installs Alertmanager if it is configured, and for the tests", async () => {
     const host = await createFakeHost({ redis: true });
     for (const executable of ["prometheus", "redis_exporter"]) await host.stub(executable);
     await host.stub("apt-get");
@@ -610,7 +616,7 @@ done`;
     });
   });
 
-  test("is not looked for where the topology has none, or it is there", async () => {
+  test("installs nothing if monitoring is off or already installed", async () => {
     const host = await createFakeHost({ redis: true });
     await host.stub("apt-get");
     const file = join(host.directory, "checkout/vedette.yaml");
@@ -622,7 +628,7 @@ done`;
     expect(await host.calls()).toEqual([]);
   });
 
-  test("is joined by HAProxy where the topology has a proxy, and for the tests", async () => {
+  test("installs HAProxy if a proxy is configured, and for the tests", async () => {
     const host = await createFakeHost({ redis: true });
     for (const executable of ["prometheus", "redis_exporter", "alertmanager"]) await host.stub(executable);
     await host.stub(
@@ -645,7 +651,7 @@ done`;
     expect((await createHostForTests(["haproxy"])).run("test")).toMatchObject({ code: 0, output: needed });
   });
 
-  test("is gone without where it cannot be had, and says how to have it", async () => {
+  test("continues without monitoring if it cannot be installed, and prints the installation command", async () => {
     const host = await createFakeHost({ redis: true });
     await host.stub("apt-get", "exit 100");
     expect(host.run("monitoring")).toMatchObject({

@@ -16,7 +16,7 @@ const RELEASE_METADATA = {
   labels: { "app.kubernetes.io/managed-by": "Helm" },
   annotations: { "meta.helm.sh/release-name": "cache", "meta.helm.sh/release-namespace": "default" },
 };
-/** Of a release before this one. */
+/** A Secret left by a previous release. */
 const EXISTING_SECRET = {
   apiVersion: "v1",
   kind: "Secret",
@@ -36,7 +36,7 @@ afterAll(() => [currentKubernetes, oldKubernetes].forEach((each) => each.stop())
 
 type RenderedObject = KubernetesObject & { data?: Record<string, string> };
 
-/** The size limit of a Secret, and with it of a release: bytes. */
+/** The maximum size of a Secret in bytes, which also limits the size of a Helm release. */
 const MAX_SECRET_BYTES = 1024 * 1024;
 
 async function renderChart(values: object, kubernetes = currentKubernetes): Promise<RenderedObject[]> {
@@ -50,13 +50,16 @@ async function renderChart(values: object, kubernetes = currentKubernetes): Prom
 const findObject = (objects: readonly RenderedObject[], kind: string, name: string) =>
   objects.find((each) => each.kind === kind && each.metadata.name === name);
 
-/** The topology file that the pods get. */
+/** Returns the `vedette.yaml` that the chart provides to the pods. */
 const getConfigFile = (objects: readonly RenderedObject[]) =>
   objects.find(({ kind }) => kind === "ConfigMap")?.data?.["vedette.yaml"] ?? "";
 
 const loadYaml = (text: string) => parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 
-/** By kind and name, without who made them, and without the marks that only have pods replaced. */
+/**
+ * Indexes objects by kind and name for comparison. Omits Secrets, the objects that hold Vedette's bundle, the
+ * `managed-by` label, and annotations, which only trigger pod replacement.
+ */
 function toComparable(objects: readonly KubernetesObject[]): Record<string, unknown> {
   const omitIgnoredFields = (key: string, value: unknown) =>
     key === "app.kubernetes.io/managed-by" || key === "annotations" ? undefined : value;
@@ -74,7 +77,7 @@ async function listSchemaErrors(version: string, objects: readonly RenderedObjec
   return (await Promise.all(objects.map((each) => findSchemaErrors(version, each)))).flat();
 }
 
-/** Values that add to the objects. */
+/** Chart values that enable the optional fields and objects. */
 const ALL_OPTIONAL_VALUES = {
   replica: { persistence: { storageClass: "fast" } },
   resources: { requests: { memory: "3Gi" }, limits: { memory: "6Gi", cpu: "2" } },
@@ -90,17 +93,17 @@ const ALL_OPTIONAL_VALUES = {
 };
 
 describe.skipIf(HELM_SKIP_REASON !== null)(
-  `the Helm chart${HELM_SKIP_REASON === null ? "" : ` (${HELM_SKIP_REASON})`}`,
+  `Helm chart${HELM_SKIP_REASON === null ? "" : ` (${HELM_SKIP_REASON})`}`,
   () => {
-    it.each([{}, ALL_OPTIONAL_VALUES])("is without a fault for `helm lint`: %#", async (chartValues) => {
+    it.each([{}, ALL_OPTIONAL_VALUES])("passes `helm lint` with value set %#", async (chartValues) => {
       const output = await runHelm(["lint", "--strict", "chart", "--values=-"], JSON.stringify(chartValues));
       expect(output).toContain("0 chart(s) failed");
     });
 
     const cases: [string, object, object][] = [
-      ["nothing", {}, { redis: { nodes: { length: 4 } }, security: { auth: "acl" } }],
+      ["default values", {}, { redis: { nodes: { length: 4 } }, security: { auth: "acl" } }],
       [
-        "other numbers, names and disks",
+        "custom counts, names and volumes",
         {
           fullnameOverride: "orders",
           replica: { replicas: 0, persistence: { size: "20Gi", storageClass: "fast" } },
@@ -111,7 +114,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         { name: "orders", redis: { nodes: { length: 1 } }, sentinel: { quorum: 4, downAfterMs: 1500 } },
       ],
       [
-        "images of one's own",
+        "custom images",
         {
           engine: "valkey",
           image: { registry: "registry.example:5000", tag: "8.1.0" },
@@ -121,7 +124,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         { docker: { engine: "valkey", images: { redis: "registry.example:5000/valkey/valkey:8.1.0" } } },
       ],
       [
-        "what pods may use, and where",
+        "resources and scheduling",
         {
           ...ALL_OPTIONAL_VALUES,
           config: { redis: { config: { maxmemory: "2gb" } } },
@@ -129,7 +132,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         { kubernetes: { networkPolicy: true, labels: { team: "shop" } } },
       ],
       [
-        "a Secret of one's own, and whatever else a topology has",
+        "an existing Secret and additional configuration",
         {
           auth: { usersExistingSecret: "redis-users" },
           config: {
@@ -147,12 +150,12 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         },
       ],
       [
-        "TLS, and a way to a bucket",
+        "TLS and bucket credentials",
         { tls: { existingSecret: "cache-certificate" }, vedette: { environmentSecret: "bucket" } },
         { security: { auth: "acl", tls: { secret: { name: "cache-certificate" } } } },
       ],
       [
-        "monitoring, with alerts of one's own, behind a network policy",
+        "monitoring with custom alerts and a network policy",
         {
           metrics: {
             enabled: true,
@@ -166,13 +169,13 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         { monitoring: { alerts: { RedisLowHitRate: null } } },
       ],
       [
-        "monitoring with TLS, of a cache that is alone",
+        "monitoring with TLS and no replicas",
         { metrics: { enabled: true }, tls: { existingSecret: "ours" }, replica: { replicas: 0 } },
         { monitoring: { grafana: null } },
       ],
       ["no passwords", { auth: { enabled: false } }, { security: { auth: "off" } }],
     ];
-    it.each(cases)("makes the same as `vedette up`: %s", async (_, chartValues, expected) => {
+    it.each(cases)("renders the same objects as `vedette up`: %s", async (_, chartValues, expected) => {
       const rendered = await renderChart(chartValues);
       const file = getConfigFile(rendered);
       const topology = loadYaml(file);
@@ -186,39 +189,46 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
     });
 
     it.each([
-      ["a value that it does not know", { replica: { count: 3 } }, /replica.*count/],
-      ["a key that no topology has", { config: { durabilty: "fenced" } }, /config.*durabilty/],
-      ["a name that no object can have", { fullnameOverride: "My.Cache" }, /My\.Cache: .*lower-case/],
-      ["a label that it sets itself", { commonLabels: { "vedette.io/role": "master" } }, /vedette.io.role/],
-      ["memory without a limit", { config: { redis: { config: { maxmemory: "2gb" } } } }, /set resources/],
-    ])("refuses %s", async (_, values, expectedError) => {
+      ["an unknown chart value", { replica: { count: 3 } }, /replica.*count/],
+      ["an unknown configuration key", { config: { durabilty: "fenced" } }, /config.*durabilty/],
+      ["an invalid object name", { fullnameOverride: "My.Cache" }, /My\.Cache: .*lower-case/],
+      ["a reserved label", { commonLabels: { "vedette.io/role": "master" } }, /vedette.io.role/],
+      [
+        "a custom maxmemory without resources",
+        { config: { redis: { config: { maxmemory: "2gb" } } } },
+        /set resources/,
+      ],
+    ])("rejects %s", async (_, values, expectedError) => {
       await expect(renderChart(values)).rejects.toThrow(expectedError);
     });
 
     it.each([
-      ["has no disk yet", "other-redis-0", true],
-      ["has one from an earlier release", "cache-redis-2", false],
-    ])("has its first master wait for no one only where the cluster %s", async (_, node, isNew) => {
-      const namespace = "/api/v1/namespaces/default";
-      const disk = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: `data-${node}` } };
-      const withDisk = new OfflineHelmRenderer("policy/v1", {
-        [`${namespace}/serviceaccounts/default`]: {
-          apiVersion: "v1",
-          kind: "ServiceAccount",
-          metadata: { name: "default" },
-        },
-        [`${namespace}/persistentvolumeclaims`]: {
-          apiVersion: "v1",
-          kind: "PersistentVolumeClaimList",
-          items: [disk],
-        },
-      });
-      const rendered = await renderChart({}, withDisk).finally(() => withDisk.stop());
-      const bootstrapUntil = Number(
-        findObject(rendered, "ConfigMap", "cache-topology")?.data?.["newborn"] ?? 0,
-      );
-      expect(bootstrapUntil > Date.now() / 1000).toBe(isNew);
-    });
+      ["has no volume yet", "other-redis-0", true],
+      ["has a volume from an earlier release", "cache-redis-2", false],
+    ])(
+      "enables the bootstrap window only for a new cluster, tested with one that %s",
+      async (_, node, isNew) => {
+        const namespace = "/api/v1/namespaces/default";
+        const disk = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { name: `data-${node}` } };
+        const withDisk = new OfflineHelmRenderer("policy/v1", {
+          [`${namespace}/serviceaccounts/default`]: {
+            apiVersion: "v1",
+            kind: "ServiceAccount",
+            metadata: { name: "default" },
+          },
+          [`${namespace}/persistentvolumeclaims`]: {
+            apiVersion: "v1",
+            kind: "PersistentVolumeClaimList",
+            items: [disk],
+          },
+        });
+        const rendered = await renderChart({}, withDisk).finally(() => withDisk.stop());
+        const bootstrapUntil = Number(
+          findObject(rendered, "ConfigMap", "cache-topology")?.data?.["newborn"] ?? 0,
+        );
+        expect(bootstrapUntil > Date.now() / 1000).toBe(isNew);
+      },
+    );
 
     it.each([
       ["redis-1", { replica: { replicas: 2 } }, /redis-1 is master.*switchover --to redis-0/],
@@ -231,7 +241,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
       ["nobody", { replica: { replicas: 2 } }, /replica.replicas: .*with 3 first/],
       ["nobody", { auth: { enabled: false }, replica: { persistence: { size: "20Gi" } } }, /^made$/],
     ])(
-      "beside four nodes with %s as master, refuses what pods cannot take: %j",
+      "rejects only unsafe upgrades of four nodes with %s as master: %j",
       async (master, chartValues, expected) => {
         const createApiEntry = (group: string, kind: string, name: string, fields: object, labels = {}) => [
           `/${group === "v1" ? "api" : "apis"}/${group}/namespaces/default/${kind.toLowerCase()}s/${name}`,
@@ -259,7 +269,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
       },
     );
 
-    it("keeps the passwords that are there, makes those that are not, and uses what an old Kubernetes has", async () => {
+    it("keeps existing passwords, generates missing ones, and uses the API versions of an old Kubernetes", async () => {
       const rendered = await renderChart(ALL_OPTIONAL_VALUES, oldKubernetes);
       const { app, operator } = findObject(rendered, "Secret", "cache-users")?.data ?? {};
       expect(app).toBe(PASSWORD);
@@ -270,11 +280,11 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
   },
 );
 
-describe("the schemas of Kubernetes", () => {
+describe("Kubernetes schema validation", () => {
   it.each([
     [KUBERNETES_1_19_MODELS, "policy/v1beta1"],
     [KUBERNETES_LATEST_MODELS, "policy/v1"],
-  ])("%s take all that `vedette up` makes", async (version, pdbApiVersion) => {
+  ])("accepts all objects from `vedette up` on Kubernetes %s", async (version, pdbApiVersion) => {
     const file =
       "name: cache\nruntime: kubernetes\nsecurity: on\nmonitoring: on\nkubernetes: { networkPolicy: on }\n";
     const bundle = { parts: [""], id: "", scripts: [] };
@@ -293,24 +303,24 @@ describe("the schemas of Kubernetes", () => {
 
   it.each([
     [
-      "a value",
+      "a value of the wrong type",
       KUBERNETES_LATEST_MODELS,
       { selector: {}, template },
       /StatefulSet cache: .*containers\/0\/image must be string/,
     ],
     [
-      "a field",
+      "an unknown field",
       KUBERNETES_LATEST_MODELS,
       { selector: {}, template: {}, replicaz: 3 },
       /cache: spec\.replicaz is not known/,
     ],
     [
-      "one of later",
+      "a field from a later version",
       KUBERNETES_1_19_MODELS,
       { selector: {}, template: {}, minReadySeconds: 3 },
       /minReadySeconds is not/,
     ],
-  ])("name what is wrong: %s", async (_, version, spec, expectedError) => {
+  ])("reports %s", async (_, version, spec, expectedError) => {
     expect(
       (await findSchemaErrors(version, createStatefulSet({ serviceName: "cache", ...spec }))).join(),
     ).toMatch(expectedError);

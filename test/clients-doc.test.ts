@@ -14,7 +14,7 @@ const cluster = buildClientConnectionConfig(topology, getInitialClientAddresses(
 describe("docs/clients.md", () => {
   const text = readFileSync(FILE, "utf8");
 
-  it("has the code of every client, as `vedette connect-info` prints it for the defaults", async () => {
+  it("contains each client's example as `vedette connect-info` prints it for the defaults", async () => {
     let filled = text;
     for (const { name, language, render } of CLIENT_SNIPPETS) {
       const sectionPattern = new RegExp(`<!-- ${name} -->[\\s\\S]*?<!-- end -->`);
@@ -25,13 +25,13 @@ describe("docs/clients.md", () => {
     await expect(await formatMarkdown(filled)).toMatchFileSnapshot(`../${FILE}`);
   });
 
-  it("has it letter by letter, so that whoever tests the document tests the command", () => {
+  it("contains the examples verbatim, so that testing the document also tests the command", () => {
     const documented = readGuideExamples();
     for (const { name, render } of CLIENT_SNIPPETS)
       expect([name, documented.get(name)]).toEqual([name, render(cluster)]);
   });
 
-  it("and the command's help name the same clients", () => {
+  it("covers the same clients as the command's help", () => {
     const spec = COMMANDS.find(({ usage }) => usage === "connect-info");
     const clientsInHelp = spec?.options?.[0]?.[1].split(/, | or /);
     expect(clientsInHelp).toEqual(CLIENT_SNIPPETS.map(({ name }) => name));

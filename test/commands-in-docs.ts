@@ -1,10 +1,16 @@
 import { parse } from "shell-quote";
 import type { CodeSnippet } from "./markdown.ts";
 
-/** The languages of blocks that are typed at a shell; the rest is configuration, programs, output. */
+/**
+ * The code block languages that contain shell commands. Other blocks contain configuration, source code or
+ * output.
+ */
 const SHELL_LANGUAGES = new Set(["sh", "bash", "shell", "console"]);
 
-/** The words of every `PROGRAM …` in shell blocks, behind the prompt of other blocks, and in code within sentences. */
+/**
+ * Returns the arguments of every invocation of an executable in shell blocks, after a `$` prompt in other
+ * blocks, and in inline code.
+ */
 export function findInvocations(executable: string, code: readonly CodeSnippet[]): string[][] {
   return code
     .flatMap(listCommandLines)
@@ -22,7 +28,10 @@ function listCommandLines({ language, text }: CodeSnippet): string[] {
   return lines.filter((line) => line.startsWith("$ ")).map((line) => line.slice(2));
 }
 
-/** Each of those that `&&`, `|`, `;` and their like put in one line, without where its output goes. */
+/**
+ * Splits a shell line into commands at operators such as `&&`, `|` and `;`, and drops redirections and
+ * comments.
+ */
 function splitShellCommands(line: string): string[][] {
   const commands: string[][] = [[]];
   let skip = false;
@@ -38,7 +47,10 @@ function splitShellCommands(line: string): string[][] {
   return commands.filter((argv) => argv.length > 0);
 }
 
-/** The words that may stand before a program: settings of its environment, and programs that run another. */
+/**
+ * Returns whether a token can precede the executable: an environment assignment, a shell keyword, or a
+ * wrapper such as `sudo`.
+ */
 function isCommandPrefix(word: string): boolean {
   return /^[A-Z_][A-Z0-9_]*=/.test(word) || ["npx", "sudo", "do", "then", "time"].includes(word);
 }

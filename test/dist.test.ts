@@ -20,10 +20,11 @@ const findDistFiles = (pattern: RegExp) =>
 const runNode = (...args: string[]) =>
   execFileSync(process.execPath, args, { encoding: "utf8", stdio: "pipe" });
 
-it("every part of what is built can be loaded: most commands of tests run from the sources", () => {
+it("loads every module of the built bundles, which most other tests do not use", () => {
   const [script = ""] = findDistFiles(/^programs-\w+\.cjs$/);
   const text = readFileSync(script, "latin1");
-  // As esbuild writes a module that is set up when it is first imported. Those of the programs themselves would run them.
+  // Match esbuild's lazy module initializers. Skip the entry points, because initializing them would run
+  // them.
   const modules = [...text.matchAll(/(init_\w+)=\s*__esm\(\s*\{\s*"src\/(?!cli\/(?:bin|\w+-main)\.ts)/g)];
   expect(modules.length).toBeGreaterThan(500);
   const initCalls = modules.map(([, initializer]) => `${initializer}();`).join("");
@@ -34,7 +35,7 @@ it("every part of what is built can be loaded: most commands of tests run from t
   runNode("--input-type=module", "-e", chunks.map((file) => `import ${JSON.stringify(file)};`).join(""));
 });
 
-it("a command writes nothing into the install directory", () => {
+it("writes nothing to the installation directory when a command runs", () => {
   const before = readdirSync(dist);
   expect(runNode(vedette, "--version")).toMatch(/^\d+\.\d+\.\d+/);
   expect(readdirSync(dist)).toEqual(before);

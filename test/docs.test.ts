@@ -24,7 +24,7 @@ const getPage = (path: string): MarkdownPage => {
 
 const isExternal = (link: string) => /^[a-z][a-z+.-]*:/i.test(link);
 
-/** The problem with a link of a document to the repository; null when there is none. */
+/** Returns the problem with a document's link into the repository, or null if the link is valid. */
 function checkInternalLink(from: string, link: string): string | null {
   const [path = "", anchor] = decodeURI(link).split("#");
   const target = path === "" ? from : posix.join(posix.dirname(from), path).replace(/\/$/, "");
@@ -34,7 +34,10 @@ function checkInternalLink(from: string, link: string): string | null {
   return `${link}: ${target} has no such heading`;
 }
 
-/** The problem with a link to elsewhere, by its form alone: a test asks no other machine. */
+/**
+ * Returns the problem with an external link, or null if it is valid. Checks only the syntax, because tests do
+ * not access the network.
+ */
 function checkExternalLink(link: string): string | null {
   if (!URL.canParse(link)) return `${link}: is no URL`;
   const { protocol, hostname } = new URL(link);
@@ -42,7 +45,10 @@ function checkExternalLink(link: string): string | null {
   return protocol === "https:" || (protocol === "http:" && isLocal) ? null : `${link}: is not https`;
 }
 
-/** The command line's refusal of these words, whose command is not run; null when it takes them. */
+/**
+ * Parses the arguments with the CLI without running the command. Returns the error, or null if they are
+ * valid.
+ */
 async function checkVedetteArgs(args: readonly string[]): Promise<string | null> {
   let output = "";
   const io = {
@@ -52,7 +58,7 @@ async function checkVedetteArgs(args: readonly string[]): Promise<string | null>
   return (await runCli(args, io)) === 0 ? null : `vedette ${args.join(" ")}: ${output}`;
 }
 
-/** As the tables write commands, with their arguments: `start <node>`. */
+/** The usage strings of the commands as reference tables show them, such as `start <node>`. */
 const usages = new Set(COMMANDS.map(({ usage }) => usage));
 
 async function findInvalidCommands(code: MarkdownPage["code"]): Promise<string[]> {
@@ -65,7 +71,10 @@ async function findInvalidCommands(code: MarkdownPage["code"]): Promise<string[]
   return omitNulls(await Promise.all(calls.filter((args) => args.length > 0).map(checkVedetteArgs)));
 }
 
-/** The refusal by make of these words, whose commands it only prints; null when it and Vedette take them. */
+/**
+ * Dry-runs make with these arguments. Returns the error, or null if both make and the Vedette commands that
+ * it prints are valid.
+ */
 async function checkMakeArgs(args: readonly string[]): Promise<string | null> {
   const command = `make ${args.join(" ")}`;
   const variables = args.flatMap((word) => /^([A-Z][A-Z0-9_]*)=/.exec(word)?.[1] ?? []);
@@ -93,13 +102,13 @@ const omitNulls = (results: readonly (string | null)[]) => results.filter((each)
 const createInlineCode = (text: string) => ({ language: null, text });
 const createShellBlock = (text: string) => ({ language: "sh", text });
 
-// The command line is the real one; only what a command does is taken out of it.
+// Use the real CLI parser, but stub the implementation of every command.
 beforeAll(() => {
   for (const spec of COMMANDS) vi.spyOn(spec, "load").mockResolvedValue(async () => 0);
 });
 afterAll(() => void vi.restoreAllMocks());
 
-test("who names a test finds it under that name", () => {
+test("finds every test title that a document cites in the linked test file", () => {
   const citations = documents.flatMap((from) =>
     [...readRepoFile(from).matchAll(/\[([^\]]+)\]\(\.\.\/(test\/[\w/-]+\.test\.ts)\)/g)].map(
       ([, title = "", path = ""]) =>
@@ -110,8 +119,8 @@ test("who names a test finds it under that name", () => {
   expect(omitNulls(citations)).toEqual([]);
 });
 
-describe("the checks see", () => {
-  test("links and headings as GitHub does", () => {
+describe("documentation checks", () => {
+  test("extracts links and heading anchors as GitHub does", () => {
     const { links, anchors } = parseMarkdownPage(
       "# Why `three`?\n## A-b *c*\n## A-b c\n[a](b.md#c) `[x](y)` <https://z> ![i](d/e.png)\n\n| [t](t.md) |\n|-|\n\n[q]\n\n[q]: f.md",
     );
@@ -119,7 +128,7 @@ describe("the checks see", () => {
     expect([...anchors]).toEqual(["why-three", "a-b-c", "a-b-c-1"]);
   });
 
-  test("a link to nowhere", () => {
+  test("detects broken and malformed links", () => {
     expect(checkInternalLink("docs/findings.md", "operations.md#forget-what-is-gone")).toBeNull();
     expect(checkInternalLink("docs/findings.md", "../config")).toBeNull();
     expect(checkInternalLink("docs/findings.md", "operations.md#forget")).toMatch(/no such heading/);
@@ -131,7 +140,7 @@ describe("the checks see", () => {
     expect([checkExternalLink("http://redis.io"), checkExternalLink("https://")]).not.toContain(null);
   });
 
-  test("what is typed, and not what is told", () => {
+  test("extracts commands and ignores output and comments", () => {
     const output = { language: "text", text: "$ vedette ps\nvedette nonsense" };
     const lines =
       "cd x && A=1 vedette up --yes > log  # vedette no\nsudo vedette logs -n 5 \\\n  redis-master | less";
@@ -140,7 +149,7 @@ describe("the checks see", () => {
     ).toEqual([["up", "--yes"], ["logs", "-n", "5", "redis-master"], ["ps"], []]);
   });
 
-  test("commands that do not exist", async () => {
+  test("detects invalid commands, options and arguments", async () => {
     expect(
       await findInvalidCommands([
         createInlineCode("vedette status"),
@@ -159,7 +168,7 @@ describe("the checks see", () => {
     ).toHaveLength(3);
   });
 
-  test("targets that do not exist, and what they run", async () => {
+  test("detects unknown make targets and variables, and invalid commands in their recipes", async () => {
     const good =
       "make up RUNTIME=docker\nmake connect-slave-2\nmake pause ARGS='--for 30m --reason \"new kernel\"'";
     expect(await findInvalidTargets([createShellBlock(good)])).toEqual([]);
@@ -172,9 +181,9 @@ describe("the checks see", () => {
 });
 
 describe("documents", () => {
-  test("are found", () => expect(documents.length).toBeGreaterThan(5));
+  test("finds the Markdown files", () => expect(documents.length).toBeGreaterThan(5));
 
-  test.each(documents)("%s links to what exists", (path) => {
+  test.each(documents)("finds only valid links in %s", (path) => {
     const links = [...new Set(getPage(path).links)];
     expect(
       links.flatMap(
@@ -183,15 +192,15 @@ describe("documents", () => {
     ).toEqual([]);
   });
 
-  test.each(documents)("%s has commands that Vedette takes", async (path) => {
+  test.each(documents)("finds only valid Vedette commands in %s", async (path) => {
     expect(await findInvalidCommands(getPage(path).code)).toEqual([]);
   });
 
-  test.each(documents)("%s has targets that make takes", async (path) => {
+  test.each(documents)("finds only valid make targets in %s", async (path) => {
     expect(await findInvalidTargets(getPage(path).code)).toEqual([]);
   });
 
-  test("README.md has every target that runs a cluster", () => {
+  test("finds every make target for operating a cluster in README.md", () => {
     const documented = findInvocations("make", getPage("README.md").code).map(([target = ""]) => target);
     const lines = readRepoFile("Makefile").split("\n");
     const operationTargets = [...makeTargets].filter(
@@ -203,7 +212,7 @@ describe("documents", () => {
     ).toEqual([]);
   });
 
-  test("README.md has every command, as the command line knows it", () => {
+  test("finds the usage of every CLI command in README.md", () => {
     const documented = new Set(getPage("README.md").code.map(({ text }) => text));
     expect(COMMANDS.length).toBeGreaterThan(25);
     expect(COMMANDS.map(({ usage }) => `vedette ${usage}`).filter((usage) => !documented.has(usage))).toEqual(
@@ -212,8 +221,8 @@ describe("documents", () => {
   });
 });
 
-describe("what Vedette says", () => {
-  /** `vedette NAME … --option` in its texts, up to where the sentence goes on. */
+describe("references in Vedette's messages", () => {
+  /** Matches `vedette NAME … --option` in source text, up to the next punctuation mark. */
   const commandPattern = /vedette ([a-z][a-z-]*)((?: (?!-- )[^;,`"\n()|:]*?)?)(?=[;,`"\n()|:]|$| -- )/g;
   const listOptions = (first: string) =>
     COMMANDS.filter(({ usage }) => usage.split(" ")[0] === first)
@@ -221,7 +230,7 @@ describe("what Vedette says", () => {
       .map(([flags]) => flags)
       .join(" ");
 
-  /** Names and options that the command line does not have. */
+  /** Returns the invocations in a text that use an unknown command or option. */
   const findUnknownCommands = (text: string) =>
     [...text.matchAll(commandPattern)].flatMap(([call, first = "", rest = ""]) => {
       const isKnownCommand =
@@ -233,7 +242,7 @@ describe("what Vedette says", () => {
         : [call];
     });
 
-  test("is looked through for commands", () => {
+  test("detects unknown commands and options in text", () => {
     expect(findUnknownCommands("`vedette status --watch`, then vedette logs redis-master")).toEqual([]);
     expect(findUnknownCommands("vedette sattus; vedette monitor --slow shows them")).toEqual([
       "vedette sattus",
@@ -243,7 +252,7 @@ describe("what Vedette says", () => {
 
   const sources = repoFiles.filter((path) => /^src\/.*(?<!\.test)\.ts$/.test(path));
 
-  test("names commands that exist", () => {
+  test("mentions only commands and options that exist", () => {
     const invalid = sources.flatMap((path) =>
       findUnknownCommands(readRepoFile(path).replaceAll("the vedette package", "")).map(
         (call) => `${path}: ${call}`,
@@ -252,7 +261,7 @@ describe("what Vedette says", () => {
     expect(invalid).toEqual([]);
   });
 
-  test("names documents that exist", () => {
+  test("mentions only documents and headings that exist", () => {
     const links = new Set(
       sources.flatMap((path) => readRepoFile(path).match(/\bdocs\/[\w/-]+\.md(?:#[\w-]+)?/g) ?? []),
     );

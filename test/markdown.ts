@@ -3,27 +3,28 @@ import { marked, type Token, type Tokens } from "marked";
 import { format } from "oxfmt";
 import STYLE from "../.oxfmtrc.json" with { type: "json" };
 
-/** The parts of a Markdown document that the tests ask for. */
+/** The links, headings and code of a parsed Markdown document. */
 export interface MarkdownPage {
-  /** Where links and images lead to, as they are written. */
+  /** The targets of links and images, exactly as written. */
   links: string[];
-  /** Of its headings, as GitHub makes them. */
+  /** The heading anchors, as GitHub generates them. */
   anchors: Set<string>;
   headings: { level: number; text: string }[];
   code: CodeSnippet[];
 }
 
 export interface CodeSnippet {
-  /** Of a block, empty when it has none; null for code within a sentence. */
+  /** The language of a code block, empty if it has none; null for inline code. */
   language: string | null;
   text: string;
 }
 
-/** As `npm run format` leaves it. */
+/** Formats Markdown the same way as `npm run format`. */
 export async function formatMarkdown(markdown: string): Promise<string> {
   return (await format("page.md", markdown, STYLE)).code;
 }
 
+/** Parses a Markdown document into its links, headings, anchors and code. */
 export function parseMarkdownPage(markdown: string): MarkdownPage {
   const page: MarkdownPage = { links: [], anchors: new Set(), headings: [], code: [] };
   const slugger = new GithubSlugger();
@@ -51,7 +52,7 @@ function isTokenType<Kind extends keyof TokenTypes>(token: Token, kind: Kind): t
   return token.type === kind;
 }
 
-/** As it is read, without the marks of code, links and emphasis. */
+/** Returns the text of inline tokens without code, link or emphasis markup. */
 function toPlainText(tokens: readonly Token[]): string {
   return tokens
     .map((token) =>

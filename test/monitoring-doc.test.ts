@@ -57,7 +57,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
 describe("docs/monitoring.md", () => {
   const text = readFileSync(FILE, "utf8");
 
-  it("tells of every series, alert, figure and panel that there is", async () => {
+  it("documents every recording rule, alert, metric and panel", async () => {
     let filled = text;
     for (const [name, section] of Object.entries(SECTIONS)) {
       const sectionPattern = new RegExp(`<!-- ${name} -->[\\s\\S]*?<!-- end -->`);
@@ -68,7 +68,7 @@ describe("docs/monitoring.md", () => {
     await expect(await formatMarkdown(filled)).toMatchFileSnapshot(`../${FILE}`);
   });
 
-  it("has queries that Prometheus would take", () => {
+  it("contains only valid PromQL queries", () => {
     const blocks = [...text.matchAll(/```promql\n([\s\S]*?)```/g)].map(([, block = ""]) => block);
     expect(blocks.length).toBeGreaterThan(0);
     for (const query of blocks.flatMap((block) => block.split("\n\n"))) {

@@ -22,8 +22,9 @@ import type { Snapshot } from "../src/cluster/snapshot.ts";
 import type { RedisNode, Topology } from "../src/topology/model.ts";
 import { buildDefaultCluster } from "./kit/cluster.ts";
 
-// Safe start with stubs in the place of Redis: `redis-cli` answers from files, `redis-server` notes its arguments
-// and sleeps. The directory's name has what shells and configurations stumble over.
+// Tests safe start with stub binaries: `redis-cli` replies from files, and `redis-server` records its
+// arguments and sleeps. The name of the test directory contains characters that need quoting in shells and
+// configuration files.
 
 const SCRIPT = resolve("assets/node-start.sh");
 
@@ -71,13 +72,16 @@ exec sleep 60
 `;
 
 interface SentinelView {
-  /** Port of the master it names. */
+  /** Port of the master that the Sentinel reports to clients. */
   masterPort: number;
-  /** Port of the master in its table: another one while it ends a failover. */
+  /**
+   * Port of the master in the `SENTINEL MASTER` reply. It differs from the reported port while the Sentinel
+   * completes a failover.
+   */
   monitoredPort?: number;
   epoch?: number;
   flags?: string;
-  /** That it knows of. */
+  /** Number of replicas that the Sentinel has discovered. */
   replicas?: number;
   id?: string;
 }
@@ -104,7 +108,7 @@ afterEach(async () => {
     try {
       process.kill(-(child.pid ?? NaN), "SIGKILL");
     } catch {
-      // ended already
+      // The process has already exited.
     }
   }
   rmSync(resolve(dir, ".."), { recursive: true, force: true });
@@ -115,7 +119,10 @@ function writeStub(name: string, text: string): void {
   chmodSync(join(dir, "bin", name), 0o755);
 }
 
-/** Lays out the state directory of every data node: with data, as the initial configuration makes them. */
+/**
+ * Makes this the current topology and creates each data node's state directory, with data and the initial
+ * configuration.
+ */
 function setUpTopology(desired: Topology): void {
   topology = { ...desired, stateDir: join(dir, "state") };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
@@ -127,7 +134,7 @@ function setUpTopology(desired: Topology): void {
     mkdirSync(join(node.dataDir, "appendonlydir"), { recursive: true });
     writeFileSync(join(node.dataDir, "appendonlydir", "appendonly.aof.1.incr.aof"), "data");
     writeRedisConf(node.id, node === first ? null : first.port);
-    // The Sentinels that it met at its last start.
+    // The IDs of the Sentinels that the node saw at its last start.
     writeNodeFile(node.id, "sentinels", topology.sentinel.nodes.map(({ port }) => `id-${port}\n`).join(""));
   }
 }
@@ -151,7 +158,9 @@ function writeNodeFile(id: string, file: string, text: string): void {
   writeFileSync(join(paths.redis(id), file), text);
 }
 
-/** The Sentinels' answers, in their order; null does not answer. */
+/**
+ * Sets the reply of each Sentinel, in topology order. A Sentinel with a null or missing view does not reply.
+ */
 function setSentinelViews(...views: (SentinelView | null)[]): void {
   topology.sentinel.nodes.forEach(({ port }, index) => {
     const file = join(stubDataDir, `${port}.sentinel`);
@@ -211,7 +220,7 @@ function spawnScript(id: string, env: Record<string, string> = {}): ChildProcess
   return child;
 }
 
-/** Arguments of every start of the server. */
+/** Returns the arguments of every start of the stub server. */
 function listServerStarts(): string[][] {
   const file = join(stubDataDir, "started");
   if (!existsSync(file)) return [];
@@ -225,7 +234,10 @@ function readSentCommands(): string {
   return existsSync(join(stubDataDir, "asked")) ? readFileSync(join(stubDataDir, "asked"), "utf8") : "";
 }
 
-/** How a start goes: the server's arguments behind the configuration, or why it waits. */
+/**
+ * Runs the script and returns the server's arguments after the configuration file, or the reason why the node
+ * waits.
+ */
 async function startNode(id: string): Promise<string> {
   spawnScript(id);
   const outcome = await pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), {
@@ -244,7 +256,10 @@ function readWaitReason(id: string): string | null {
   return existsSync(paths.wait(id)) ? `waits: ${readFileSync(paths.wait(id), "utf8").trim()}` : null;
 }
 
-/** Starts the first Sentinel with this configuration and returns what it finds when it runs. */
+/**
+ * Starts the first Sentinel with the given configuration and returns the content of `sentinel.conf` once it
+ * runs.
+ */
 async function startSentinel(confText: string, env: Record<string, string> = {}): Promise<string> {
   const [sentinel] = topology.sentinel.nodes;
   const nodeDir = paths.sentinel(sentinel.id);
@@ -269,8 +284,8 @@ const REPLICA_ARGS = "--replica-priority 0 --min-replicas-to-write 0 --min-repli
 const MASTER_PORT = 6379;
 const [SELF, OTHER] = [{ masterPort: 6379 }, { masterPort: 6380 }];
 
-describe("what a node starts as", () => {
-  /** The kernel's table of sockets, in which a user listens on ports of 127.0.0.1. */
+describe("role selection at startup", () => {
+  /** Writes a fake `/proc/net/tcp` in which the given user listens on the given ports of 127.0.0.1. */
   const setListeners = (uid: number, ports: number[]) => {
     const [host, none] = [endianness() === "LE" ? "0100007F" : "7F000001", "00000000:0000"];
     const rows = ports.map((port, index) => {
@@ -282,7 +297,7 @@ describe("what a node starts as", () => {
   const waitForOutcome = (id: string) =>
     pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), { timeoutMs: 10_000, intervalMs: 10 });
 
-  it("says no password to a master that is no node of the cluster, whoever names it", async () => {
+  it("does not send the password to a master outside the cluster, even if all Sentinels report it", async () => {
     const foreignMaster = { masterPort: 7777, epoch: 1 };
     setSentinelViews(foreignMaster, foreignMaster, foreignMaster);
     writeNodeFile("redis-slave-1", "secret", "password");
@@ -298,7 +313,7 @@ describe("what a node starts as", () => {
     [7777, "", /^waits/],
     [7778, "yes", /^waits/],
   ])(
-    "that has copied %i goes on with that server alone, and only in a container (%j)",
+    "resumes replication from external port %i only if the Sentinels report that port and the node is in a container (%j)",
     async (previousMasterPort, inContainer, expected) => {
       const adopted = { masterPort: 7777, epoch: 1 };
       setSentinelViews(adopted, adopted, adopted);
@@ -330,7 +345,7 @@ describe("what a node starts as", () => {
     expect(readFileSync(join(stubDataDir, "heard"), "utf8").split("\n")).not.toContain(String(first));
   });
 
-  it("is master behind the fence when a majority names it", async () => {
+  it("starts as a fenced master when a majority reports it as master", async () => {
     setSentinelViews(SELF, null, SELF);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     expect(listServerStarts()[0]?.[0]).toBe(join(paths.redis("redis-master"), "redis.conf"));
@@ -338,7 +353,7 @@ describe("what a node starts as", () => {
     expect(readWaitReason("redis-master")).toBeNull();
   });
 
-  it("is a replica, not to be promoted, of another that a majority names", async () => {
+  it("starts as a replica with priority 0 when a majority reports another master", async () => {
     setSentinelViews({ ...OTHER, epoch: 3 }, { ...OTHER, epoch: 3 }, null);
     expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
     expect(readRedisConf("redis-master")).toBe(
@@ -346,42 +361,42 @@ describe("what a node starts as", () => {
     );
   });
 
-  it("replaces whom it followed before", async () => {
+  it("replaces the previous `replicaof` line", async () => {
     setSentinelViews({ ...OTHER, epoch: 3 }, { ...OTHER, epoch: 3 }, null);
     await startNode("redis-slave-2");
     expect(readRedisConf("redis-slave-2").match(/replicaof .*/g)).toEqual(["replicaof 127.0.0.1 6380"]);
   });
 
-  it("follows whom it followed last, though the Sentinels have forgotten every failover", async () => {
+  it("replicates from its last master even if the Sentinels have lost their config epoch", async () => {
     writeRedisConf("redis-slave-2", 6380);
     writeNodeFile("redis-slave-2", "started", "3 replica 127.0.0.1 6380\n");
     setSentinelViews(OTHER, OTHER, OTHER);
     expect(await startNode("redis-slave-2")).toBe(REPLICA_ARGS);
   });
 
-  it("keeps a configuration with a password to its owner", async () => {
+  it("makes a configuration that contains a password readable only by its owner", async () => {
     setSentinelViews(SELF, SELF, SELF);
     await startNode("redis-master");
     expect(statSync(join(paths.redis("redis-master"), "redis.conf")).mode & 0o077).toBe(0);
   });
 
-  it("follows the highest epoch, whoever answers first", async () => {
+  it("uses the master with the highest config epoch, regardless of reply order", async () => {
     setSentinelViews({ ...SELF, epoch: 1 }, { ...OTHER, epoch: 2 }, { ...OTHER, epoch: 2 });
     expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
   });
 
-  it("goes with the majority when one Sentinel says otherwise at the same epoch", async () => {
+  it("uses the majority's master when one Sentinel disagrees at the same config epoch", async () => {
     setSentinelViews(SELF, OTHER, OTHER);
     expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
   });
 
-  it("asks all Sentinels at once when one answers late or never, as on a machine that is gone", async () => {
+  it("queries all Sentinels in parallel when one replies late or never", async () => {
     writeFileSync(join(stubDataDir, "meet-sentinels"), "3");
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("asks all peers at once, when it must know what they hold", async () => {
+  it("queries all peers in parallel when it needs their key counts", async () => {
     wipeDataDir("redis-master");
     for (const { id } of topology.redis.nodes.slice(1)) setInfoReply(id, EMPTY_REPLICA_INFO);
     setSentinelViews(SELF, SELF, SELF);
@@ -389,7 +404,7 @@ describe("what a node starts as", () => {
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("asks no peer when it has its data and knows the Sentinels", async () => {
+  it("queries no peer when it has data and recognizes the Sentinels", async () => {
     setSentinelViews(SELF, SELF, SELF);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     const queriedFile = join(stubDataDir, "looked");
@@ -397,7 +412,7 @@ describe("what a node starts as", () => {
     expect(peers.filter((port) => port !== "" && Number(port) !== MASTER_PORT)).toEqual([]);
   });
 
-  it("asks nobody about data when `vedette up` has just seen that there is none", async () => {
+  it("skips the peer data check when `vedette up` has just marked the cluster as new", async () => {
     wipeDataDir("redis-master");
     setSentinelViews(SELF, SELF, SELF);
     writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
@@ -405,7 +420,7 @@ describe("what a node starts as", () => {
     expect(existsSync(join(paths.redis("redis-master"), "newborn"))).toBe(false);
   });
 
-  it("works with one Sentinel and no replica", async () => {
+  it("starts as master with one Sentinel and no replica", async () => {
     const { topology } = buildDefaultCluster();
     const [first] = topology.redis.nodes;
     const [sentinel] = topology.sentinel.nodes;
@@ -418,7 +433,7 @@ describe("what a node starts as", () => {
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("needs three of five Sentinels", async () => {
+  it("waits until three of five Sentinels reply", async () => {
     setUpTopology(buildDefaultCluster().sentinels(2).topology);
     setSentinelViews(SELF, SELF, null, null, null);
     expect(await startNode("redis-master")).toBe(
@@ -430,10 +445,10 @@ describe("what a node starts as", () => {
   });
 });
 
-describe("a node waits", () => {
+describe("waiting at startup", () => {
   it.each<[string, () => void, RegExp]>([
     [
-      "before Sentinels that answer with errors alone",
+      "when most Sentinels reply only with errors",
       () => {
         setSentinelViews(SELF, SELF, SELF);
         for (const { port } of topology.sentinel.nodes.slice(1))
@@ -445,7 +460,7 @@ describe("a node waits", () => {
       /^waits: only 1 of 3 Sentinels answer, and 2 must/,
     ],
     [
-      "when its own record follows another, in the old word and with quotes",
+      "when its configuration has a quoted `slaveof` line",
       () => {
         setSentinelViews(SELF, SELF, SELF);
         const text = 'port 1\nreplicaof 127.0.0.1 1\nslaveof "127.0.0.1" 6380\nappendonly yes\n';
@@ -453,11 +468,15 @@ describe("a node waits", () => {
       },
       /by its own record it followed 127\.0\.0\.1 6380:/,
     ],
-    ["without Sentinels", () => setSentinelViews(), /^waits: only 0 of 3 Sentinels answer, and 2 must/],
-    ["with a minority of them", () => setSentinelViews(SELF), /^waits: only 1 of 3/],
-    ["while they disagree", () => setSentinelViews(SELF, OTHER), /do not agree .*1 of 3 name/],
     [
-      "when only one knows the highest epoch, and others are up through whom it can tell",
+      "when no Sentinel replies",
+      () => setSentinelViews(),
+      /^waits: only 0 of 3 Sentinels answer, and 2 must/,
+    ],
+    ["when only a minority of the Sentinels replies", () => setSentinelViews(SELF), /^waits: only 1 of 3/],
+    ["while the Sentinels disagree", () => setSentinelViews(SELF, OTHER), /do not agree .*1 of 3 name/],
+    [
+      "when only one Sentinel has the highest epoch and can still propagate it through a running node",
       () => {
         setSentinelViews({ ...SELF, epoch: 4 }, SELF, SELF);
         setInfoReply("redis-slave-3", ["loading:0", "role:slave", "slave_priority:100"]);
@@ -469,19 +488,23 @@ describe("a node waits", () => {
       () => setSentinelViews(SELF, { ...SELF, flags: "master,failover_in_progress" }, SELF),
       /a failover is in progress/,
     ],
-    ["when held", () => writeRestartHold(60), /held back from starting as master: a failover is asked for/],
     [
-      "when it followed another",
+      "during a restart hold",
+      () => writeRestartHold(60),
+      /held back from starting as master: a failover is asked for/,
+    ],
+    [
+      "when it was last configured as a replica",
       () => writeRedisConf("redis-master", 6381),
       /by its own record it followed 127.0.0.1 6381/,
     ],
     [
-      "when it lived through a later epoch",
+      "when its start record has a later epoch",
       () => writeNodeFile("redis-master", "started", "2 master \n"),
       /epoch 0, but this node has lived through epoch 2/,
     ],
     [
-      "when it was reconfigured after a later epoch",
+      "when it was promoted since its last start but the Sentinels report the old epoch",
       () => writeNodeFile("redis-master", "started", "0 replica 127.0.0.1 6380\n"),
       /lived through epoch 1/,
     ],
@@ -509,7 +532,7 @@ describe("a node waits", () => {
       /empty although config epoch 1/,
     ],
     [
-      "with an empty directory when that there is no data was seen long ago",
+      "with an empty directory and an expired bootstrap marker",
       () => {
         wipeDataDir("redis-master");
         writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) - 1}\n`);
@@ -517,7 +540,7 @@ describe("a node waits", () => {
       /3 of 3 other nodes have not said yet/,
     ],
     [
-      "with an empty directory after a failover, whatever was seen before",
+      "with an empty directory after a failover, despite a bootstrap marker",
       () => {
         wipeDataDir("redis-master");
         writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
@@ -527,7 +550,7 @@ describe("a node waits", () => {
       /empty although config epoch 1/,
     ],
     [
-      "with an empty directory once a master has had replicas, whatever was seen before",
+      "with an empty directory once the master has had replicas, despite a bootstrap marker",
       () => {
         wipeDataDir("redis-master");
         writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
@@ -536,7 +559,7 @@ describe("a node waits", () => {
       /3 of 3 other nodes have not said yet/,
     ],
     [
-      "with an empty directory until all peers have said the same",
+      "with an empty directory until all peers report that they are empty too",
       () => {
         wipeDataDir("redis-master");
         setInfoReply("redis-slave-1", EMPTY_REPLICA_INFO);
@@ -555,21 +578,21 @@ describe("a node waits", () => {
       /its data is in dump.rdb alone/,
     ],
     [
-      "before Sentinels it has never met that know of no failover, until a majority of the nodes is up",
+      "for a majority of the nodes when the Sentinels are unknown and report no failover",
       () => {
         writeNodeFile("redis-master", "sentinels", "");
         setInfoReply("redis-slave-1", EMPTY_REPLICA_INFO);
       },
       /not the ones this node knew, and only 1 of 3 other nodes/,
     ],
-  ])("%s", async (_, arrange, expected) => {
+  ])("waits %s", async (_, arrange, expected) => {
     setSentinelViews(SELF, SELF, SELF);
     arrange();
     expect(await startNode("redis-master")).toMatch(expected);
     expect(listServerStarts()).toEqual([]);
   });
 
-  it("for one and the same reason, whichever of two Sentinels that disagree answers first", async () => {
+  it("keeps the same wait reason regardless of which of two disagreeing Sentinels replies first", async () => {
     const [first, second] = topology.sentinel.nodes.map(({ port }) => join(stubDataDir, `late-${port}`));
     const countSentinelReplies = () => readFileSync(join(stubDataDir, "heard"), "utf8").split("\n").length;
     setSentinelViews(SELF, OTHER);
@@ -584,7 +607,7 @@ describe("a node waits", () => {
     expect(readWaitReason("redis-master")).toBe(firstReason);
   });
 
-  it("and goes on as soon as the reason is gone", async () => {
+  it("starts as soon as the wait reason no longer applies", async () => {
     setSentinelViews(SELF);
     await startNode("redis-master");
     setSentinelViews(SELF, SELF);
@@ -592,13 +615,13 @@ describe("a node waits", () => {
     expect(readWaitReason("redis-master")).toBeNull();
   });
 
-  it("until a hold has expired", async () => {
+  it("ignores an expired restart hold", async () => {
     setSentinelViews(SELF, SELF, SELF);
     writeRestartHold(-1);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("rather than start in its old role when its new one cannot be written down", async () => {
+  it("waits instead of starting in its old role when it cannot persist the new role", async () => {
     writeStub(
       "mv",
       `#!/bin/sh\nfor last; do :; done\ncase $last in *redis.conf) exit 1 ;; esac\nexec /bin/mv "$@"\n`,
@@ -609,7 +632,7 @@ describe("a node waits", () => {
     expect(listServerStarts()).toEqual([]);
   });
 
-  it("is not held back for hours: a clock that was ahead has noted that", async () => {
+  it("ignores a restart hold that expires hours from now, which indicates a clock error", async () => {
     setSentinelViews(SELF, SELF, SELF);
     writeRestartHold(7200);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
@@ -624,10 +647,11 @@ describe("a node waits", () => {
 });
 
 /**
- * The master dies, and while the Sentinels put redis-slave-1 in its place a second one of them all. Nobody may wait for a
- * node that is itself held back. `first` leads the failover; the second to die is away in what the others say.
+ * The master dies, and a second process dies while the Sentinels promote redis-slave-1. No process may wait
+ * for a node that is itself being held back. The first Sentinel leads the failover, and the stub replies show
+ * the second failed process as down.
  */
-describe("two failures in a row", () => {
+describe("a second failure during a failover", () => {
   const [OLD_MASTER_PORT, NEW_MASTER_PORT] = [6379, 6380];
   const leaderFlags = "master,s_down,o_down,failover_in_progress";
   const before: SentinelView = { masterPort: OLD_MASTER_PORT, flags: "master,s_down" };
@@ -649,21 +673,22 @@ describe("two failures in a row", () => {
     | "all replicas";
   type Outcome = "master" | "replica" | "waits";
 
-  // The roles that the old master and its successor are started in, and whether the Sentinels can replace them should they stay down.
+  // For the old master and its successor: the expected start role, and whether the Sentinels can replace the
+  // node if it stays down.
   it.each<[keyof typeof PHASES, SecondFailure, old: [Outcome, boolean], next: [Outcome, boolean]]>([
-    // Sentinel gives up after its timeout, and chooses another one.
+    // The leader aborts the failover after its timeout and selects another replica.
     ["chosen", "successor", ["waits", true], ["replica", false]],
     ["chosen", "successor, with a Sentinel away", ["waits", true], ["replica", false]],
     ["chosen", "leader", ["master", true], ["replica", false]],
     ["chosen", "other Sentinel", ["waits", true], ["replica", false]],
     ["chosen", "all replicas", ["waits", false], ["replica", false]],
-    // It tells the others within a tick, through a node that is up.
+    // The leader informs the other Sentinels within one tick, through a running node.
     ["promoted and seen", "successor", ["waits", true], ["waits", false]],
     ["promoted and seen", "successor, with a Sentinel away", ["waits", true], ["waits", false]],
     ["promoted and seen", "leader", ["master", true], ["replica", false]],
     ["promoted and seen", "all replicas", ["waits", false], ["master", false]],
     ["told", "successor", ["replica", false], ["master", true]],
-    // The leader waits for the successor without end, and the other one is no majority.
+    // The leader waits for the successor indefinitely, and the remaining Sentinel is not a majority.
     ["told", "successor, with a Sentinel away", ["replica", false], ["master", false]],
     ["told", "leader", ["replica", false], ["master", true]],
     ["told", "all replicas", ["replica", false], ["master", false]],
@@ -671,29 +696,32 @@ describe("two failures in a row", () => {
     ["over", "successor, with a Sentinel away", ["replica", false], ["master", true]],
     ["over", "leader", ["replica", false], ["master", true]],
     ["over", "all replicas", ["replica", false], ["master", false]],
-  ])("%s, then %s", async (phase, second, old, next) => {
-    const { leader, others } = PHASES[phase];
-    const isSentinelDown = second === "other Sentinel" || second.includes("away");
-    const views = [second === "leader" ? null : leader, others, isSentinelDown ? null : others];
-    const up = second === "all replicas" ? [] : ["redis-slave-2", "redis-slave-3"];
-    setSentinelViews(...views);
-    for (const id of up)
-      setInfoReply(id, ["loading:0", "role:slave", "slave_priority:100", "db0:keys=1,expires=0"]);
-    if (phase !== "chosen") writeRedisConf("redis-slave-1", null); // as its promotion has written it
-    const snapshot = createSnapshot(views, up);
-    for (const [id, [outcome, canBeReplaced]] of [
-      ["redis-master", old] as const,
-      ["redis-slave-1", next] as const,
-    ]) {
-      expect(canReplaceMaster(topology, snapshot, id), `${id} can be replaced`).toBe(canBeReplaced);
-      const result = await startNode(id);
-      expect(
-        result.startsWith("waits") ? "waits" : result === FENCED_MASTER_ARGS ? "master" : "replica",
-        id,
-      ).toBe(outcome);
-      rmSync(join(stubDataDir, "started"), { force: true });
-    }
-  });
+  ])(
+    "starts both nodes in the expected roles (failover phase: %s; second failure: %s)",
+    async (phase, second, old, next) => {
+      const { leader, others } = PHASES[phase];
+      const isSentinelDown = second === "other Sentinel" || second.includes("away");
+      const views = [second === "leader" ? null : leader, others, isSentinelDown ? null : others];
+      const up = second === "all replicas" ? [] : ["redis-slave-2", "redis-slave-3"];
+      setSentinelViews(...views);
+      for (const id of up)
+        setInfoReply(id, ["loading:0", "role:slave", "slave_priority:100", "db0:keys=1,expires=0"]);
+      if (phase !== "chosen") writeRedisConf("redis-slave-1", null); // The promotion has rewritten the configuration.
+      const snapshot = createSnapshot(views, up);
+      for (const [id, [outcome, canBeReplaced]] of [
+        ["redis-master", old] as const,
+        ["redis-slave-1", next] as const,
+      ]) {
+        expect(canReplaceMaster(topology, snapshot, id), `${id} can be replaced`).toBe(canBeReplaced);
+        const result = await startNode(id);
+        expect(
+          result.startsWith("waits") ? "waits" : result === FENCED_MASTER_ARGS ? "master" : "replica",
+          id,
+        ).toBe(outcome);
+        rmSync(join(stubDataDir, "started"), { force: true });
+      }
+    },
+  );
 
   function createSnapshot(views: (SentinelView | null)[], up: string[]): Snapshot {
     const { snapshot } = buildDefaultCluster();
@@ -723,20 +751,20 @@ describe("a node without an append-only file", () => {
     setSentinelViews(SELF, SELF, SELF);
   });
 
-  it("leaves the decision to the Sentinels after a crash", async () => {
+  it("waits for the Sentinels to decide after a crash", async () => {
     expect(await startNode("redis-master")).toMatch(
       /did not stop cleanly, so redis-slave-1 may hold newer writes/,
     );
   });
 
-  it("comes up beside newer data where the Sentinels wait for it, so that they can choose again", async () => {
+  it("starts as a replica of a node with newer data when a failover is waiting for it, so the Sentinels can select again", async () => {
     const flags = "master,s_down,failover_in_progress";
     setSentinelViews({ ...SELF, epoch: 1, monitoredPort: 6381, flags }, { ...SELF, epoch: 1 }, null);
     expect(await startNode("redis-master")).toBe(REPLICA_ARGS);
     expect(readRedisConf("redis-master")).toContain("replicaof 127.0.0.1 6380\n");
   });
 
-  it("comes back as master after a clean stop, once", async () => {
+  it("restarts as master after a clean stop and removes the clean-stop marker", async () => {
     writeNodeFile("redis-master", "clean-stop", "");
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     expect(existsSync(join(paths.redis("redis-master"), "clean-stop"))).toBe(false);
@@ -744,7 +772,7 @@ describe("a node without an append-only file", () => {
 });
 
 describe("--force-master", () => {
-  it("starts without asking anybody, once, and unfenced", async () => {
+  it("starts as an unfenced master without any Sentinel and removes the force marker", async () => {
     writeFileSync(paths.force("redis-slave-1"), "");
     setSentinelViews();
     writeNodeFile("redis-slave-1", "started", "3 replica 127.0.0.1 6379\n");
@@ -755,7 +783,7 @@ describe("--force-master", () => {
     expect(existsSync(paths.force("redis-slave-1"))).toBe(false);
   });
 
-  it("does not lock out the node when the Sentinels turn it back into a replica", async () => {
+  it("restarts as a replica after the Sentinels have demoted the forced master", async () => {
     writeFileSync(paths.force("redis-slave-1"), "");
     const view = { masterPort: MASTER_PORT, epoch: 3 };
     setSentinelViews(view, view, view);
@@ -767,7 +795,7 @@ describe("--force-master", () => {
   });
 });
 
-describe("records after a power cut", () => {
+describe("state files after a power failure", () => {
   it.each(["", "\0\0\0\0", "3 mas", "x master \n"])(
     "does not start as master with the start record %j",
     async (record) => {
@@ -777,9 +805,9 @@ describe("records after a power cut", () => {
     },
   );
 
-  it("follows only its previous master with an empty start record", async () => {
+  it("starts with an empty start record only as a replica of its previous master", async () => {
     setSentinelViews(SELF, SELF, SELF);
-    writeRedisConf("redis-slave-1", null); // it was promoted, and the Sentinels have lost that
+    writeRedisConf("redis-slave-1", null); // The node was promoted, and the Sentinels have lost that state.
     for (const id of ["redis-slave-1", "redis-slave-2"]) writeNodeFile(id, "started", "");
     expect(await startNode("redis-slave-1")).toMatch(/^waits: its start record/);
     expect(await startNode("redis-slave-2")).toBe(REPLICA_ARGS);
@@ -803,7 +831,8 @@ describe("records after a power cut", () => {
   });
 
   it("syncs each record before its rename, and the directories before the server starts", async () => {
-    // Records only paths that exist, so a temporary file that was already renamed is missing from the list.
+    // The stub records only paths that exist, so a temporary file that was already renamed is missing from
+    // the list.
     writeStub("sync", '#!/bin/sh\nfor path; do [ ! -e "$path" ] || echo "$path" >>"$FAKE/synced"; done\n');
     writeFileSync(join(stubDataDir, "synced"), "");
     setSentinelViews(SELF, SELF, SELF);
@@ -847,8 +876,8 @@ describe("in a container", () => {
     pollUntil(async () => getLastStartArgs() ?? readWaitReason(id), { timeoutMs: 10_000, intervalMs: 10 });
   const getTemplatePath = () => join(dir, "template.conf");
 
-  it("gives a steward time to hold it back, before it becomes master again", async () => {
-    // The hold comes in the very moment that the script leaves for it.
+  it("gives the supervisor time to place a restart hold before it restarts as master", async () => {
+    // The stub writes the restart hold exactly during the script's grace period.
     const holdRecord = `${Math.floor(Date.now() / 1000) + 60} a failover is asked for`;
     writeStub(
       "sleep",
@@ -861,7 +890,7 @@ describe("in a container", () => {
     expect(await pollUntil(async () => getLastStartArgs(), { timeoutMs: 5_000 })).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("keeps the fence up while it is held, if the hold came too late for the start", async () => {
+  it("stays fenced during a restart hold that was placed after the start", async () => {
     setSentinelViews(SELF, SELF, SELF);
     setInfoReply("redis-master", ["loading:0", "role:master"]);
     writeFileSync(paths.hold("redis-master"), "0 none\n");
@@ -870,7 +899,7 @@ describe("in a container", () => {
       paths.hold("redis-master"),
       `${Math.floor(Date.now() / 1000) + 60} a failover is asked for\n`,
     );
-    await systemClock.sleep(2_000); // allow-sleep: nothing may happen in this window
+    await systemClock.sleep(2_000); // allow-sleep: verifies that no command is sent in this window
     expect(readSentCommands()).toBe("");
     rmSync(paths.hold("redis-master"));
     expect(
@@ -878,7 +907,7 @@ describe("in a container", () => {
     ).not.toBeNull();
   });
 
-  it("makes its working copy at its first start, with the password, for nobody else to read", async () => {
+  it("creates its configuration from the template at first start, with the password and mode 0600", async () => {
     writeFileSync(getTemplatePath(), "port 6380\nreplicaof 127.0.0.1 6379\n");
     const secret = join(dir, "secret");
     writeFileSync(secret, "pass");
@@ -898,7 +927,7 @@ describe("in a container", () => {
     expect(readFileSync(`${file}.rendered`, "utf8")).toContain("masterauth pass\n");
   });
 
-  it("leaves a working copy that is there alone", async () => {
+  it("keeps an existing configuration instead of using the template", async () => {
     writeFileSync(getTemplatePath(), "port 7\n");
     setSentinelViews(SELF, SELF, SELF);
     spawnScript("redis-slave-1", { TEMPLATE: getTemplatePath() });
@@ -906,7 +935,7 @@ describe("in a container", () => {
     expect(readRedisConf("redis-slave-1")).toContain("appendonly yes\n");
   });
 
-  it("says what it cannot read", async () => {
+  it("exits and reports the path when the template is unreadable", async () => {
     rmSync(join(paths.redis("redis-slave-1"), "redis.conf"));
     const child = spawnScript("redis-slave-1", { TEMPLATE: join(dir, "nowhere.conf") });
     const output = child.stdout?.setEncoding("utf8").toArray();
@@ -916,17 +945,17 @@ describe("in a container", () => {
   });
 });
 
-describe("after the start", () => {
-  it("lifts the fence only after looks that were calm for more than a second", async () => {
+describe("after the server has started", () => {
+  it("lifts the fence only after the Sentinels have reported a healthy master for over a second", async () => {
     const down = { ...SELF, flags: "master,s_down" };
     setSentinelViews(SELF, down, down);
     setInfoReply("redis-master", ["loading:0", "role:master"]);
-    // Looks in quick succession: that there were some is not enough, their time is what counts.
+    // Poll in quick succession to show that the elapsed time counts, not the number of polls.
     writeStub("sleep", '#!/bin/sh\n[ "$1" != 0.6 ] || set -- 0.02\nexec /bin/sleep "$@"\n');
     await startNode("redis-master");
-    await systemClock.sleep(1_500); // allow-sleep: nothing may happen in this window
+    await systemClock.sleep(1_500); // allow-sleep: verifies that no command is sent in this window
     expect(readSentCommands()).toBe("");
-    setSentinelViews(SELF, down, SELF); // one that cannot reach the master begins no failover
+    setSentinelViews(SELF, down, SELF); // A single Sentinel that cannot reach the master cannot start a failover.
     const stableSince = performance.now();
     await pollUntil(async () => readSentCommands().includes("min-replicas-to-write"), { timeoutMs: 8_000 });
     expect(performance.now() - stableSince).toBeGreaterThan(1_150);
@@ -935,7 +964,7 @@ describe("after the start", () => {
     );
   });
 
-  it("waits for longer while a Sentinel says nothing, which may be replacing it out of its reach", async () => {
+  it("stays fenced longer while a Sentinel is unreachable, because it may be running a failover", async () => {
     setSentinelViews(SELF, SELF, SELF);
     setInfoReply("redis-master", ["loading:0", "role:master"]);
     await startNode("redis-master");
@@ -946,7 +975,7 @@ describe("after the start", () => {
     expect(performance.now() - startedAt).toBeGreaterThan(4_500);
   });
 
-  it("turns a fenced node into a replica when the Sentinels have moved on", async () => {
+  it("demotes a fenced master when the Sentinels report a new master", async () => {
     setSentinelViews(SELF, SELF, SELF);
     await startNode("redis-master");
     const view = { ...OTHER, epoch: 1 };
@@ -959,7 +988,7 @@ describe("after the start", () => {
     expect(readSentCommands()).not.toContain("min-replicas");
   });
 
-  it("gives a replica its priority after its sync, not before", async () => {
+  it("restores a replica's priority only after its sync has completed", async () => {
     setSentinelViews(SELF, SELF, SELF);
     const synced = ["# Persistence", "loading:0", "async_loading:0", "# Replication", "role:slave"];
     synced.push("master_link_status:up", "master_sync_in_progress:0");
@@ -972,7 +1001,7 @@ describe("after the start", () => {
     await startNode("redis-slave-1");
     for (const reply of unsyncedReplies) {
       setInfoReply("redis-slave-1", reply);
-      await systemClock.sleep(700); // allow-sleep: nothing may happen in this window
+      await systemClock.sleep(700); // allow-sleep: verifies that no command is sent in this window
       expect(readSentCommands(), reply.join()).toBe("");
     }
     setInfoReply("redis-slave-1", synced);
@@ -980,22 +1009,22 @@ describe("after the start", () => {
     expect(readSentCommands()).toContain("127.0.0.1 6380 CONFIG SET replica-priority 100\n");
   });
 
-  it("leaves the server no child to wait for", async () => {
+  it("leaves no child process for the server to reap", async () => {
     setSentinelViews(SELF, SELF, SELF);
     await startNode("redis-master");
     expect(listChildPids(children[0]?.pid ?? 0)).toEqual([]);
   });
 });
 
-describe("one process a node", () => {
+describe("PID file locking", () => {
   beforeEach(() => setSentinelViews(SELF, SELF, SELF));
 
   it.each<[string, () => string]>([
     ["a dead process", () => `${spawnSync("true").pid} 1 ${getBootId()}`],
-    ["a process that has the pid now", () => `${process.pid} 1 ${getBootId()}`],
-    ["another boot", () => `${process.pid} ${getProcessIdentity(process.pid)?.start} 0-0-0`],
-    ["a disk that was full", () => ""],
-  ])("is not kept from starting by the pid file of %s", async (_, content) => {
+    ["a process whose PID was reused", () => `${process.pid} 1 ${getBootId()}`],
+    ["a previous boot", () => `${process.pid} ${getProcessIdentity(process.pid)?.start} 0-0-0`],
+    ["a start on a full disk", () => ""],
+  ])("starts despite a stale PID file from %s", async (_, content) => {
     writeFileSync(paths.pid("redis-master"), `${content()}\n`);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
     const [pid, started] = readFileSync(paths.pid("redis-master"), "utf8").split(" ");
@@ -1003,7 +1032,7 @@ describe("one process a node", () => {
     expect(started).toBe(getProcessIdentity(Number(pid))?.start);
   });
 
-  it.runIf(process.platform === "linux")("takes a zombie for dead", async () => {
+  it.runIf(process.platform === "linux")("treats a zombie process as dead", async () => {
     const parent = spawn("sh", ["-c", "sleep 0 & exec sleep 60"], { detached: true });
     children.push(parent);
     const zombie = await pollUntil(
@@ -1014,7 +1043,7 @@ describe("one process a node", () => {
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
   });
 
-  it("leaves a living one alone", async () => {
+  it("exits without starting a server when the node is already running", async () => {
     const pidRecord = `${process.pid} ${getProcessIdentity(process.pid)?.start} ${getBootId()}\n`;
     writeFileSync(paths.pid("redis-master"), pidRecord);
     const [code] = await once(spawnScript("redis-master"), "exit");
@@ -1024,29 +1053,32 @@ describe("one process a node", () => {
   });
 
   it.each([
-    ["to clear a dead pid file away", "rm", '"-f "*.pid'],
-    ["between seeing that it is dead and clearing it away", "ln", "*.clear"],
-  ])("of several starters one wins, also when one is slow %s", async (_, tool, slowArgsPattern) => {
-    const real = `exec /bin/${tool} "$@"`;
-    writeStub(
-      tool,
-      `#!/bin/sh\ncase $* in ${slowArgsPattern}) [ -z "$SLOW" ] || sleep 0.5 ;; esac\n${real}\n`,
-    );
-    writeFileSync(paths.pid("redis-master"), `${process.pid} 1 ${getBootId()}\n`);
-    const slow = spawnScript("redis-master", { SLOW: "yes" });
-    // Time for it to see that the file is dead, and not enough to remove it.
-    await systemClock.sleep(250); // allow-sleep: it has no sign to give before it is done
-    const others = [spawnScript("redis-master"), spawnScript("redis-master"), spawnScript("redis-master")];
-    const all = [slow, ...others];
-    const countExited = () => all.filter((each) => each.exitCode !== null).length;
-    await pollUntil(async () => countExited() === 3 && listServerStarts().length > 0, { timeoutMs: 8_000 });
-    expect(countExited()).toBe(3);
-    expect(listServerStarts()).toHaveLength(1);
-    const winner = all.find((each) => each.exitCode === null)?.pid;
-    expect(readFileSync(paths.pid("redis-master"), "utf8")).toMatch(new RegExp(`^${winner} `));
-  });
+    ["while removing a stale PID file", "rm", '"-f "*.pid'],
+    ["between detecting and removing a stale PID file", "ln", "*.clear"],
+  ])(
+    "starts exactly one server from concurrent scripts when one is delayed %s",
+    async (_, tool, slowArgsPattern) => {
+      const real = `exec /bin/${tool} "$@"`;
+      writeStub(
+        tool,
+        `#!/bin/sh\ncase $* in ${slowArgsPattern}) [ -z "$SLOW" ] || sleep 0.5 ;; esac\n${real}\n`,
+      );
+      writeFileSync(paths.pid("redis-master"), `${process.pid} 1 ${getBootId()}\n`);
+      const slow = spawnScript("redis-master", { SLOW: "yes" });
+      // Long enough for the slow script to detect the stale PID file, but too short for it to remove the file.
+      await systemClock.sleep(250); // allow-sleep: the script gives no signal of its progress
+      const others = [spawnScript("redis-master"), spawnScript("redis-master"), spawnScript("redis-master")];
+      const all = [slow, ...others];
+      const countExited = () => all.filter((each) => each.exitCode !== null).length;
+      await pollUntil(async () => countExited() === 3 && listServerStarts().length > 0, { timeoutMs: 8_000 });
+      expect(countExited()).toBe(3);
+      expect(listServerStarts()).toHaveLength(1);
+      const winner = all.find((each) => each.exitCode === null)?.pid;
+      expect(readFileSync(paths.pid("redis-master"), "utf8")).toMatch(new RegExp(`^${winner} `));
+    },
+  );
 
-  it("fails at once where it cannot write its pid file", async () => {
+  it("fails immediately when it cannot write its PID file", async () => {
     rmSync(paths.run, { recursive: true });
     const [code] = await once(spawnScript("redis-master"), "exit");
     expect(code).toBe(1);
@@ -1068,36 +1100,32 @@ function listChildPids(parent: number): number[] {
     .flatMap(([ppid, pid]) => (ppid === parent && pid ? [pid] : []));
 }
 
-/** The fields of /proc/PID/stat behind the command. */
+/** Returns the fields of `/proc/PID/stat` that follow the command name. */
 function readProcStat(pid: number): string[] {
   const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ");
 }
 
-describe("a Sentinel", () => {
+describe("starting a Sentinel", () => {
   const MONITOR = "sentinel monitor mymaster 127.0.0.1 6379 2\n";
   const formatDownAfter = (ms: number, name = "mymaster") =>
     `sentinel down-after-milliseconds ${name} ${ms}\nsentinel failover-timeout ${name} 4000\n`;
   const OTHER_LINES = "sentinel myid 0123\nuser default on nopass\n";
 
   it.each([
-    ["too short for the periods it starts with", formatDownAfter(1000), formatDownAfter(1500)],
-    ["short enough as it is", formatDownAfter(1500), formatDownAfter(1500)],
-    ["raised by a pause", formatDownAfter(1_800_000), formatDownAfter(1_800_000)],
-    [
-      "of another master, which is not ours to set",
-      formatDownAfter(300, "other"),
-      formatDownAfter(300, "other"),
-    ],
-    ["not written at all", "", ""],
-  ])("starts with a down-after that is safe: one that is %s", async (_, before, after) => {
+    ["too short for the default ping period", formatDownAfter(1000), formatDownAfter(1500)],
+    ["already at the minimum", formatDownAfter(1500), formatDownAfter(1500)],
+    ["raised by a failover pause", formatDownAfter(1_800_000), formatDownAfter(1_800_000)],
+    ["set for another, unmanaged master", formatDownAfter(300, "other"), formatDownAfter(300, "other")],
+    ["not set", "", ""],
+  ])("starts with a safe down-after when the configured value is %s", async (_, before, after) => {
     topology.sentinel.startDownAfterMs = 1500;
     expect(await startSentinel(MONITOR + before + OTHER_LINES)).toBe(MONITOR + after + OTHER_LINES);
     const [sentinel] = topology.sentinel.nodes;
     expect(statSync(join(paths.sentinel(sentinel.id), "sentinel.conf")).mode & 0o777).toBe(0o600);
   });
 
-  describe("in a container, which stays when its Sentinel starts anew", () => {
+  describe("in a container that keeps running while its Sentinel restarts", () => {
     const getExportedConfPath = () => join(dir, "rest");
     const startWrapperShell = async () => {
       const nodeDir = paths.sentinel(topology.sentinel.nodes[0].id);
@@ -1111,7 +1139,7 @@ describe("a Sentinel", () => {
     const expectEventually = async (condition: () => boolean) =>
       expect(await pollUntil(async () => condition(), { timeoutMs: 10_000, intervalMs: 10 })).toBe(true);
 
-    it("hands its configuration out, and takes what comes back", async () => {
+    it("exports its configuration on SIGHUP and restarts with the updated one", async () => {
       const shell = await startWrapperShell();
       shell.kill("SIGHUP");
       await expectEventually(() => existsSync(getExportedConfPath()));
@@ -1125,21 +1153,24 @@ describe("a Sentinel", () => {
       expect(existsSync(`${getExportedConfPath()}.next`)).toBe(false);
     });
 
-    it.each(["while it runs", "while it rests"])("ends with it when told to %s", async (when) => {
-      const shell = await startWrapperShell();
-      if (when === "while it rests") {
-        shell.kill("SIGHUP");
-        await expectEventually(() => existsSync(getExportedConfPath()));
-      }
-      const exited = once(shell, "exit");
-      shell.kill("SIGTERM");
-      await exited;
-      expect(listServerStarts()).toHaveLength(1);
-    });
+    it.each(["while it runs", "while it rests"])(
+      "exits on SIGTERM without restarting the Sentinel %s",
+      async (when) => {
+        const shell = await startWrapperShell();
+        if (when === "while it rests") {
+          shell.kill("SIGHUP");
+          await expectEventually(() => existsSync(getExportedConfPath()));
+        }
+        const exited = once(shell, "exit");
+        shell.kill("SIGTERM");
+        await exited;
+        expect(listServerStarts()).toHaveLength(1);
+      },
+    );
 
-    it("ends when its Sentinel does, so that the engine starts it again", async () => {
+    it("exits when its Sentinel exits, so that Docker restarts the container", async () => {
       const shell = await startWrapperShell();
-      // The shell's own, until it has started the server.
+      // The PID file holds the shell's PID until the shell has started the server.
       const readRunningPid = () =>
         Number(readFileSync(paths.pid(topology.sentinel.nodes[0].id), "utf8").split(" ")[0]);
       await expectEventually(() => readRunningPid() !== shell.pid);
@@ -1149,7 +1180,7 @@ describe("a Sentinel", () => {
     });
   });
 
-  it("does not start when its configuration cannot be made safe", async () => {
+  it("exits without starting when it cannot read or correct its configuration", async () => {
     const [sentinel] = topology.sentinel.nodes;
     const nodeDir = paths.sentinel(sentinel.id);
     mkdirSync(nodeDir, { recursive: true });

@@ -1,7 +1,7 @@
 /**
- * Long tests in the order in which they begin: the longest first, or the processors are idle at the end; those that work
- * much between those that wait much; and those of containers one after the other, for three engines at once slow each other
- * down. Where a file stands here is a matter of time and of nothing else.
+ * The long test files, in the order in which they start. The longest come first so that no CPU is idle at the
+ * end. CPU-heavy tests alternate with tests that mostly wait. Docker tests are spaced apart, because three
+ * concurrent engines slow each other down. The order affects only the total run time.
  */
 export const TEST_START_ORDER = [
   "test/node-start.test.ts",

@@ -30,14 +30,15 @@ const sources = repoFiles
   .map((path) => parseSource(path, readRepoFile(path)));
 const isTest = ({ path }: ParsedSource) => path.endsWith(".test.ts") || !path.startsWith("src/");
 const productSources = sources.filter((source) => !isTest(source));
-// The worker goes on with other files, and would collect its garbage among these trees until the end.
+// Release the syntax trees. The worker goes on to run other test files, and its garbage collector would keep
+// scanning them.
 afterAll(() => void (sources.length = productSources.length = 0));
 
-describe("the rules see what they forbid", () => {
+describe("source rules", () => {
   const violations: [string, (source: ParsedSource) => string[], string, string][] = [
     ["an upward import", checkImportLayers, "src/redis/a.ts", 'import { x } from "../cluster/observe.ts";'],
     [
-      "a verb that knows Kubernetes",
+      "an operation that imports the Kubernetes runtime",
       checkImportLayers,
       "src/operations/a.ts",
       'import { x } from "../runtimes/kubernetes/deploy.ts";',
@@ -56,35 +57,35 @@ describe("the rules see what they forbid", () => {
     ],
     ["an upward re-export", checkImportLayers, "src/topology/a.ts", 'export { x } from "../render/a.ts";'],
     [
-      "a chosen runtime",
+      "an import of a specific runtime",
       checkImportLayers,
       "src/steward/a.ts",
       'import { x } from "../runtimes/local/local.ts";',
     ],
-    ["an unknown part", checkImportLayers, "src/helpers/a.ts", ""],
+    ["an unknown top-level module", checkImportLayers, "src/helpers/a.ts", ""],
     ["I/O in a pure file", checkPurity, "src/render/a.ts", 'import { readFile } from "node:fs/promises";'],
     ["a clock in a pure file", checkPurity, "src/topology/a.ts", "const now = Date.now();"],
-    ["today in a pure file", checkPurity, "src/cluster/findings.ts", "const now = new Date();"],
+    ["the current date in a pure file", checkPurity, "src/cluster/findings.ts", "const now = new Date();"],
     ["the environment in a pure file", checkPurity, "src/cluster/can.ts", "const home = process.env;"],
     [
-      "an impure import of ours",
+      "an import of an impure project file",
       checkPurity,
       "src/operations/plans/plan-up.ts",
       'import { x } from "../../redis/client.ts";',
     ],
     [
-      "a verb in a plan",
+      "a plan that imports an operation",
       checkOperationLayers,
       "src/operations/plans/a.ts",
       'import type { X } from "../switchover.ts";',
     ],
     [
-      "a room on the same floor",
+      "an import from a module in the same layer",
       checkOperationLayers,
       "src/operations/logs/a.ts",
       'import { x } from "../inspect/a.ts";',
     ],
-    ["an unknown room", checkOperationLayers, "src/operations/things/a.ts", ""],
+    ["an unknown operations module", checkOperationLayers, "src/operations/things/a.ts", ""],
     ["a default export", checkNoDefaultExport, "src/cli/a.ts", "export default function a() {}"],
     [
       "a barrel",
@@ -94,34 +95,44 @@ describe("the rules see what they forbid", () => {
     ],
     ["a long file", checkFileLength, "src/cli/a.ts", "x;\n".repeat(501)],
     ["a sleep", checkNoFixedSleep, "test/a.ts", "await clock.sleep(2 * 1_000);"],
-    ["another way out", checkNoDirectOutput, "src/cli/commands/a.ts", "process.stdout.write(theirs);"],
-    ["a way out by its stream", checkNoDirectOutput, "src/cli/a.ts", "show({ output: process.stderr });"],
     [
-      "a question of a command's own",
+      "a direct write to stdout",
+      checkNoDirectOutput,
+      "src/cli/commands/a.ts",
+      "process.stdout.write(theirs);",
+    ],
+    [
+      "a direct reference to stderr",
+      checkNoDirectOutput,
+      "src/cli/a.ts",
+      "show({ output: process.stderr });",
+    ],
+    [
+      "a command that prompts for confirmation itself",
       checkNoPromptInCli,
       "src/cli/commands/a.ts",
       "if (!(await confirmAction(io, yes, question, name))) return 1;",
     ],
     [
-      "an answer of a printer's own",
+      "a JSON builder in a CLI printer",
       checkNoJsonBuilderInCli,
       "src/cli/print/a.ts",
       "export function aJson() {}",
     ],
     [
-      "an answer that a command shapes",
+      "JSON output built in a command",
       checkNoJsonBuilderInCli,
       "src/cli/commands/a.ts",
       "printJson(io, { names: all.map(({ id }) => id) });",
     ],
     [
-      "a file in the state directory, past the store",
+      "a write to the state directory that bypasses the store",
       checkNoDirectStateWrites,
       "src/operations/a.ts",
       'import { readFileSync, writeFileSync } from "node:fs"; writeFileSync(`${topology.stateDir}/a`, "");',
     ],
-    ["the console", checkNoDirectOutput, "src/steward/a.ts", "console.log(theirs);"],
-    ["a replaced module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
+    ["a call to console.log", checkNoDirectOutput, "src/steward/a.ts", "console.log(theirs);"],
+    ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
       "a timer used as a sleep",
       checkNoFixedSleep,
@@ -129,7 +140,7 @@ describe("the rules see what they forbid", () => {
       "await new Promise((done) => setTimeout(done, 100));",
     ],
   ];
-  test.each(violations)("%s", (_, rule, path, text) => {
+  test.each(violations)("reports %s", (_, rule, path, text) => {
     expect(rule(parseSource(path, text))).toHaveLength(1);
   });
 
@@ -155,7 +166,12 @@ describe("the rules see what they forbid", () => {
       "src/redis/a.ts",
       'export { b } from "./b.ts";\nexport const a = 1;',
     ],
-    ["a look at the terminal", checkNoDirectOutput, "src/cli/a.ts", "const wide = process.stdout.columns;"],
+    [
+      "reading the terminal width",
+      checkNoDirectOutput,
+      "src/cli/a.ts",
+      "const wide = process.stdout.columns;",
+    ],
     ["a polling interval", checkNoFixedSleep, "src/steward/a.ts", "await clock.sleep(50);"],
     [
       "an explained sleep",
@@ -164,23 +180,25 @@ describe("the rules see what they forbid", () => {
       "// allow-sleep: nothing must happen in this window\nawait sleep(900);",
     ],
   ];
-  test.each(allowedCases)("and allow %s", (_, rule, path, text) => {
+  test.each(allowedCases)("allows %s", (_, rule, path, text) => {
     expect(rule(parseSource(path, text))).toEqual([]);
   });
 });
 
-describe("sources", () => {
-  test("are found", () => {
+describe("source files", () => {
+  test("finds product source files, including pure ones", () => {
     expect(productSources.length).toBeGreaterThan(4);
     expect(productSources.some(({ path }) => isPureFile(path))).toBe(true);
   });
-  test("import downward only", () => expect(productSources.flatMap(checkImportLayers)).toEqual([]));
-  test("of operations import from the rooms below theirs only", () =>
+  test("imports only from lower layers", () => expect(productSources.flatMap(checkImportLayers)).toEqual([]));
+  test("imports only from lower layers within operations", () =>
     expect(productSources.flatMap(checkOperationLayers)).toEqual([]));
-  test("load only files of ours lazily", () => expect(productSources.flatMap(checkLazyImports)).toEqual([]));
-  // Every command once read Grafana's megabyte at its start, for the name of a port.
+  test("uses dynamic imports only for project files and Node.js modules", () =>
+    expect(productSources.flatMap(checkLazyImports)).toEqual([]));
+  // Regression test: every command once loaded the 1 MB Grafana SDK at startup, only to get the name of a
+  // port.
   test.each(["cli/commands/status", "cli/commands/up", "cli/steward-main", "cli/guide-main", "index"])(
-    "leave the large packages to whoever needs them: %s",
+    "loads no large package at startup of %s",
     (entry) => {
       const large = /^(?:@grafana|@aws-sdk|@peculiar|age-encryption|ws$)/;
       const packages = listStartupPackages(productSources, `src/${entry}.ts`);
@@ -188,28 +206,32 @@ describe("sources", () => {
       expect(packages.filter((name) => large.test(name))).toEqual([]);
     },
   );
-  test("that judge or render are pure", () => expect(productSources.flatMap(checkPurity)).toEqual([]));
-  test("have named exports only", () => expect(sources.flatMap(checkNoDefaultExport)).toEqual([]));
-  test("have no barrels", () => expect(sources.flatMap(checkNoBarrel)).toEqual([]));
-  test("are of one subject", () => expect(productSources.flatMap(checkFileLength)).toEqual([]));
-  test("wait on conditions", () => expect(sources.flatMap(checkNoFixedSleep)).toEqual([]));
-  test("say nothing past what cleans it", () =>
+  test("keeps checks and renderers pure", () => expect(productSources.flatMap(checkPurity)).toEqual([]));
+  test("uses only named exports", () => expect(sources.flatMap(checkNoDefaultExport)).toEqual([]));
+  test("has no barrel files", () => expect(sources.flatMap(checkNoBarrel)).toEqual([]));
+  test("keeps files within the line limit", () =>
+    expect(productSources.flatMap(checkFileLength)).toEqual([]));
+  test("waits on conditions instead of fixed sleeps", () =>
+    expect(sources.flatMap(checkNoFixedSleep)).toEqual([]));
+  test("writes output only through the sanitizing writers", () =>
     expect(productSources.flatMap(checkNoDirectOutput)).toEqual([]));
-  test("ask what a verb proposes", () => expect(productSources.flatMap(checkNoPromptInCli)).toEqual([]));
-  test("answer programs as any face could", () =>
+  test("leaves confirmation prompts to the operations", () =>
+    expect(productSources.flatMap(checkNoPromptInCli)).toEqual([]));
+  test("builds JSON output outside the CLI", () =>
     expect(productSources.flatMap(checkNoJsonBuilderInCli)).toEqual([]));
-  test("leave the state directory to the runtimes", () =>
+  test("writes to the state directory only from the runtimes", () =>
     expect(productSources.flatMap(checkNoDirectStateWrites)).toEqual([]));
-  test("are tested as they are", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
+  test("mocks no modules", () => expect(sources.flatMap(checkNoModuleMock)).toEqual([]));
 });
 
-test("the live tests that begin first are there", () => {
+test("lists only existing files in the test start order, each once", () => {
   expect(TEST_START_ORDER.filter((path) => !repoFiles.includes(path))).toEqual([]);
   expect(new Set(TEST_START_ORDER).size).toBe(TEST_START_ORDER.length);
 });
 
 describe("the Makefile", () => {
-  // Every command that the first README promised, in its order, and what Vedette runs for it.
+  // Every make target documented in the original README, in the same order, with the Vedette command that it
+  // runs.
   const documentedTargets: [string, string][] = [
     ["up", "up"],
     ["down", "down"],
@@ -230,7 +252,7 @@ describe("the Makefile", () => {
     ["flush-all", "flush-all"],
   ];
   const dryRunMake = (...args: string[]) => {
-    // npm exports NODE, a make above us its flags: neither is part of what is tested.
+    // Drop the flags that a parent `make` exports, because they are not part of the test.
     const { MAKEFLAGS: _flags, MFLAGS: _old, MAKELEVEL: _level, ...env } = process.env;
     const output = execFileSync("make", ["-n", "--no-print-directory", ...args], {
       cwd: repoRoot,
@@ -240,8 +262,9 @@ describe("the Makefile", () => {
     return output.trimEnd().split("\n");
   };
 
-  test.each(documentedTargets)("make %s", (target, command) => {
-    const terminalSuffix = / \|\| \{ code=.*$/; // what a screen does about make's own error line
+  test.each(documentedTargets)("runs the matching command for make %s", (target, command) => {
+    // Suffix that suppresses make's own error line when a status command runs in a terminal.
+    const terminalSuffix = / \|\| \{ code=.*$/;
     expect(dryRunMake(target).map((line) => line.replace(terminalSuffix, ""))).toEqual([
       "scripts/bootstrap.sh runtime",
       ...(target === "up" ? ["scripts/bootstrap.sh monitoring"] : []),
@@ -249,7 +272,7 @@ describe("the Makefile", () => {
     ]);
   });
 
-  test("fails in scripts with a screen that says that the cluster is not well", () => {
+  test("fails outside a terminal when the status command reports an unhealthy cluster", () => {
     const bin = mkdtempSync(join(tmpdir(), "vedette-make-"));
     try {
       writeFileSync(join(bin, "node"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
@@ -265,7 +288,7 @@ describe("the Makefile", () => {
     }
   });
 
-  test("hands FILE, NODE, YES, RUNTIME and ARGS on, quoted", () => {
+  test("passes FILE, NODE, YES, RUNTIME and ARGS to the CLI with shell quoting", () => {
     const line = dryRunMake(
       "restart",
       "FILE=it's mine.yaml",
@@ -279,13 +302,13 @@ describe("the Makefile", () => {
     );
   });
 
-  test("takes its variables from the command line only", () => {
+  test("ignores NODE and YES from the environment", () => {
     const env = { ...process.env, NODE: "/usr/bin/node", YES: "1", MAKEFLAGS: "" };
     const output = execFileSync("make", ["-n", "clean", "logs"], { cwd: repoRoot, env, encoding: "utf8" });
     expect(output).not.toMatch(/--yes|usr.bin/);
   });
 
-  test("`make` lists every target", () => {
+  test("lists every target when run without arguments", () => {
     const { MAKEFLAGS: _flags, ...env } = process.env;
     const help = execFileSync("make", ["--no-print-directory"], { cwd: repoRoot, env, encoding: "utf8" });
     const listed = new Set([...help.matchAll(/^ {2}(\S+) {2,}\S/gm)].map(([, name]) => name));
@@ -294,7 +317,7 @@ describe("the Makefile", () => {
   });
 });
 
-test("ARCHITECTURE.md names files that exist", () => {
+test("ARCHITECTURE.md mentions only files that exist", () => {
   const mentions = [...readRepoFile("ARCHITECTURE.md").matchAll(/`([\w./-]+\.(?:ts|sh|json))(?::\w+)?`/g)];
   const isRepoFile = (name: string) => repoFiles.some((path) => `/${path}`.endsWith(`/${name}`));
   expect(mentions.length).toBeGreaterThan(50);
@@ -304,18 +327,18 @@ test("ARCHITECTURE.md names files that exist", () => {
   ).toEqual([]);
 });
 
-describe("every file", () => {
+describe("repository text files", () => {
   const binary = /\.(png|gif|ico|rdb|gz|tgz|woff2)$/;
   const textFiles = repoFiles.filter((path) => !binary.test(path) && path !== "test/repo.test.ts");
 
   test.each([
-    ["a path of somebody's machine", /(?:^|[\s"'`(=:])\/(?:work|Users|root)\/\w/],
+    ["an absolute path from a developer machine", /(?:^|[\s"'`(=:])\/(?:work|Users|root)\/\w/],
     [
       "the host of a package registry",
       /https?:\/\/[^\s"'/]*(?:registry|npmjs|artifactory|verdaccio|pypi)[^\s"'/]*\//,
     ],
-    ["an unfinished place", /\b(?:TODO|FIXME|XXX)\b/],
-  ])("is free of %s", (_, pattern) => {
+    ["a marker for unfinished work", /\b(?:TODO|FIXME|XXX)\b/],
+  ])("finds no file that contains %s", (_, pattern) => {
     const found = textFiles.flatMap((path) =>
       readRepoFile(path)
         .split("\n")

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
+/** Absolute path of the repository root. */
 export const repoRoot = fileURLToPath(new URL("..", import.meta.url));
 const ignoredNames = new Set([".git", "node_modules", "dist", ".vedette", "backups"]);
 
@@ -14,12 +15,16 @@ function listFilesRecursively(directory: string): string[] {
   });
 }
 
-/** Every file of the repository, from its root. */
+/**
+ * Paths of all files in the repository, relative to its root. Excludes dependencies, build output and cluster
+ * state.
+ */
 export const repoFiles = listFilesRecursively(repoRoot);
 
+/** Reads a text file, given its path relative to the repository root. */
 export const readRepoFile = (path: string): string => readFileSync(join(repoRoot, path), "utf8");
 
-/** The targets that `make` lists; `%` stands for what a pattern leaves open. */
+/** The targets that `make` lists in its help. `%` is the wildcard of a pattern rule. */
 export const makeTargets = new Set(
   [...readRepoFile("Makefile").matchAll(/^([a-z][a-z0-9%-]*):.*## /gm)].map(([, name = ""]) => name),
 );

@@ -21,7 +21,7 @@ const INCIDENTS = [
   "rotate-secrets",
   "replace-a-machine",
 ];
-/** The sections of the pages for a person at 3 a.m., in the order in which they are needed. */
+/** The sections of every runbook, in the order in which an on-call engineer needs them. */
 const SECTIONS = ["Symptoms", "Look", "Decide", "Do", "Over"];
 
 const runbookNames = repoFiles
@@ -37,7 +37,7 @@ function parseMonitoredTopology(text: string) {
   return { topology, monitoring: topology.monitoring };
 }
 
-/** The text of each section, by its heading. */
+/** Returns the text of each section of a page, keyed by its heading. */
 function parseSections(page: string): Map<string, string> {
   const [, ...parts] = page.split(/^## /m);
   return new Map(
@@ -52,17 +52,17 @@ const listShellBlocks = (section: string): CodeSnippet[] =>
   parseMarkdownPage(section).code.filter(({ language }) => language === "sh");
 
 describe("runbooks", () => {
-  it("there is a page for each alert and each incident, and for nothing else", () => {
+  it("has exactly one page for each alert and each incident", () => {
     expect([...runbookNames].sort()).toEqual([...ALERT_NAMES, ...INCIDENTS].sort());
   });
 
-  it("the index leads to each of them, and to where the usual troubles go", () => {
+  it('links to every runbook from the index, which also has a "Common issues" section', () => {
     const { links, headings } = parseMarkdownPage(readRepoFile(`${RUNBOOK_DIR}/README.md`));
     expect(runbookNames.filter((name) => !links.includes(`${name}.md`))).toEqual([]);
     expect(headings.map(({ text }) => text)).toContain("Common issues");
   });
 
-  it("every alert links to its page, also where the pages are published", () => {
+  it("links every alert to its runbook, including under a custom base URL", () => {
     const { topology, monitoring } = parseMonitoredTopology("");
     const listRunbookUrls = (text: string) =>
       [...text.matchAll(/runbook_url: (\S+)/g)].map(([, link]) => link);
@@ -75,7 +75,7 @@ describe("runbooks", () => {
     );
   });
 
-  test.each(runbookNames)("%s has what is needed, in its order", (name) => {
+  test.each(runbookNames)("%s has one title and the required sections in order", (name) => {
     const { headings } = parseMarkdownPage(readRunbook(name));
     expect(headings.filter(({ level }) => level === 2).map(({ text }) => text)).toEqual(SECTIONS);
     const title = headings.filter(({ level }) => level === 1).map(({ text }) => text);
@@ -83,18 +83,21 @@ describe("runbooks", () => {
     if (!INCIDENTS.includes(name)) expect(title).toEqual([name]);
   });
 
-  test.each(runbookNames)("%s has one command to look, some to type, and says when it is over", (name) => {
-    const sections = parseSections(readRunbook(name));
-    const getSection = (title: string) => sections.get(title) ?? "";
-    const diagnosticBlocks = listShellBlocks(getSection("Look"));
-    expect(diagnosticBlocks.map(({ text }) => text.split("\n").length)).toEqual([1]);
-    expect(findInvocations("vedette", diagnosticBlocks)).toHaveLength(1);
-    expect(findInvocations("vedette", listShellBlocks(getSection("Do"))).length).toBeGreaterThan(0);
-    expect(getSection("Symptoms").length).toBeGreaterThan(80);
-    expect(getSection("Over").length).toBeGreaterThan(40);
-  });
+  test.each(runbookNames)(
+    "%s has symptoms, one diagnostic command, remediation commands and a resolution check",
+    (name) => {
+      const sections = parseSections(readRunbook(name));
+      const getSection = (title: string) => sections.get(title) ?? "";
+      const diagnosticBlocks = listShellBlocks(getSection("Look"));
+      expect(diagnosticBlocks.map(({ text }) => text.split("\n").length)).toEqual([1]);
+      expect(findInvocations("vedette", diagnosticBlocks)).toHaveLength(1);
+      expect(findInvocations("vedette", listShellBlocks(getSection("Do"))).length).toBeGreaterThan(0);
+      expect(getSection("Symptoms").length).toBeGreaterThan(80);
+      expect(getSection("Over").length).toBeGreaterThan(40);
+    },
+  );
 
-  test.each(runbookNames)("%s decides between what it has commands for", (name) => {
+  test.each(runbookNames)("%s has commands for exactly the options in its Decide section", (name) => {
     const sections = parseSections(readRunbook(name));
     const collectLetters = (text: string, pattern: RegExp) =>
       new Set([...text.matchAll(pattern)].map(([, letter]) => letter));
@@ -104,7 +107,7 @@ describe("runbooks", () => {
     expect(offered).toEqual(decided);
   });
 
-  it("no two say the same", () => {
+  it("has no two runbooks with the same Symptoms or Decide section", () => {
     const sentences = runbookNames.flatMap((name) =>
       [...parseSections(readRunbook(name))]
         .filter(([title]) => title === "Symptoms" || title === "Decide")

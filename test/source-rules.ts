@@ -2,12 +2,12 @@ import { dirname, posix } from "node:path";
 import ts from "typescript";
 
 /**
- * The rules of the house as functions of one source file. Each returns complaints, `file:line: what`, and an
- * empty list for a file that keeps the rule.
+ * A source file to lint. Each rule in this module takes one and returns its violations as
+ * `file:line: message`, or an empty list if the file complies.
  */
 
 export interface ParsedSource {
-  /** Relative to the repository, with `/`. */
+  /** Path relative to the repository root, with `/` as the separator. */
   path: string;
   text: string;
   tree: ts.SourceFile;
@@ -16,7 +16,7 @@ export interface ParsedSource {
 interface SourceImport {
   line: number;
   specifier: string;
-  /** Path relative to the repository for an import of our own, else null. */
+  /** Repository-relative path of the imported file, or null for a package. */
   target: string | null;
   typeOnly: boolean;
   lazy: boolean;
@@ -27,6 +27,7 @@ const PARSE_OPTIONS = {
   jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
 };
 
+/** Parses TypeScript text into the form that the source rules take. */
 export function parseSource(path: string, text: string): ParsedSource {
   return { path, text, tree: ts.createSourceFile(path, text, PARSE_OPTIONS, true) };
 }
@@ -49,9 +50,10 @@ function isTypeOnlyImport(node: ts.ImportDeclaration): boolean {
   return bindings.elements.length > 0 && bindings.elements.every((each) => each.isTypeOnly);
 }
 
-/** Most rules ask for them, and each walk through all sources takes a second. */
+/** Caches each file's imports. Most rules need them, and each walk over all source files takes a second. */
 const importCache = new WeakMap<ParsedSource, SourceImport[]>();
 
+/** Returns a file's static imports, re-exports, import types and dynamic imports. */
 export function listImports(source: ParsedSource): SourceImport[] {
   const cached = importCache.get(source);
   if (cached !== undefined) return cached;
@@ -74,7 +76,7 @@ export function listImports(source: ParsedSource): SourceImport[] {
   return found;
 }
 
-/** The packages that are loaded with a file, by itself or by what it imports. */
+/** Returns the packages that an entry file loads at startup, directly or through its static imports. */
 export function listStartupPackages(sources: readonly ParsedSource[], entry: string): string[] {
   const [reached, packages] = [new Set([entry]), new Set<string>()];
   for (const path of reached) {
@@ -90,7 +92,8 @@ export function listStartupPackages(sources: readonly ParsedSource[], entry: str
 
 // --- Import directions ---------------------------------------------------------------------------------------
 
-// Downward only. Parts of the same height do not know each other, but for what `siblings` allows.
+// A module may import only from lower layers. Modules in the same layer may not import each other, except as
+// `isSiblingImportAllowed` permits.
 const MODULE_LAYERS: Record<string, number> = {
   index: 10,
   library: 9,
@@ -112,7 +115,10 @@ function getTopLevelModule(path: string): string {
   return (path.split("/")[1] ?? "").replace(/\.ts$/, "");
 }
 
-/** A runtime reports in the words of the snapshot; cluster knows a runtime by its interface only. */
+/**
+ * Returns true for the permitted type-only imports within a layer: a runtime may use the snapshot types, and
+ * `cluster` may use the runtime interface.
+ */
 function isSiblingImportAllowed(from: string, target: string, typeOnly: boolean): boolean {
   if (!typeOnly) return false;
   if (getTopLevelModule(from) === "runtimes")
@@ -120,10 +126,11 @@ function isSiblingImportAllowed(from: string, target: string, typeOnly: boolean)
   return getTopLevelModule(from) === "cluster" && target === "src/runtimes/runtime.ts";
 }
 
-// Within operations, too: whoever looks for a thing reads downward from the verb. Files beside the rooms are verbs, but for
-// the ground that everything stands on.
+// The modules inside `src/operations` are layered too, so a reader can follow the imports down from an
+// operation. Files directly in that directory are operations, except for these base files, which every layer
+// may import.
 const BASE_FILES = /^(context|look|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
-// ARCHITECTURE.md has the same floors.
+// ARCHITECTURE.md lists the same layers.
 const OPERATION_LAYER = 8;
 const SUBMODULE_LAYERS: Record<string, number> = {
   adopt: 10,
@@ -147,7 +154,7 @@ const SUBMODULE_LAYERS: Record<string, number> = {
   monitoring: 1,
 };
 
-/** The room of a file of operations and its height, or null for a room that is not known. */
+/** Returns the submodule and layer of a file in `src/operations`, or null if the submodule is unknown. */
 function getSubmodule(path: string): { name: string; layer: number } | null {
   const [, , first = "", ...below] = path.split("/");
   if (below.length === 0)
@@ -156,7 +163,7 @@ function getSubmodule(path: string): { name: string; layer: number } | null {
   return knownLayer === undefined ? null : { name: first, layer: knownLayer };
 }
 
-/** The imports from within operations that a file of operations may not have. */
+/** Reports imports inside `src/operations` that target another submodule in the same or a higher layer. */
 export function checkOperationLayers(source: ParsedSource): string[] {
   if (getTopLevelModule(source.path) !== "operations") return [];
   const own = getSubmodule(source.path);
@@ -168,6 +175,10 @@ export function checkOperationLayers(source: ParsedSource): string[] {
   });
 }
 
+/**
+ * Reports imports of another top-level module that is not in a lower layer, and imports of a specific runtime
+ * outside the CLI and the library.
+ */
 export function checkImportLayers(source: ParsedSource): string[] {
   const own = getTopLevelModule(source.path);
   if (!(own in MODULE_LAYERS))
@@ -180,7 +191,8 @@ export function checkImportLayers(source: ParsedSource): string[] {
     if (other !== own && !isLowerLayer && !isSiblingImportAllowed(source.path, target, typeOnly))
       violations.push(`${source.path}:${line}: ${own} may not import ${target}`);
     const runtime = /^src\/runtimes\/(docker|kubernetes|local|state|watch)\//.exec(target)?.[1];
-    // From outside a Kubernetes there is no `Runtime`, and a room of verbs in its place.
+    // Outside a Kubernetes cluster there is no `Runtime`, so the Kubernetes operations use the runtime's
+    // files directly.
     const isKubernetesOperation =
       runtime === "kubernetes" && source.path.startsWith("src/operations/kubernetes/");
     if (runtime !== undefined && !isKubernetesOperation && !["cli", "library", "runtimes"].includes(own))
@@ -190,8 +202,8 @@ export function checkImportLayers(source: ParsedSource): string[] {
 }
 
 /**
- * `await import("ioredis")` has its named exports in Node and loses them in the bundle: esbuild gives a lazily
- * imported CommonJS package a default export only.
+ * Reports dynamic imports of packages. `await import("ioredis")` has named exports in Node.js but loses them
+ * in the bundle, because esbuild gives a dynamically imported CommonJS package only a default export.
  */
 export function checkLazyImports(source: ParsedSource): string[] {
   return listImports(source)
@@ -204,9 +216,10 @@ export function checkLazyImports(source: ParsedSource): string[] {
 
 // --- Purity --------------------------------------------------------------------------------------------------
 
-// The files that meet the world, or read its replies, in folders that are pure otherwise.
+// Files that perform I/O or parse its replies, in directories that are otherwise pure.
 const impureFiles = /^src\/(topology\/load|cluster\/(observe[^/]*|ask|[^/]*-seen))\.ts$/;
 
+/** Returns true if the file must be free of I/O, timers, the current time and randomness. */
 export function isPureFile(path: string): boolean {
   if (impureFiles.test(path)) return false;
   return (
@@ -225,7 +238,7 @@ const pureNodeModules = new Set([
   "node:url",
   "node:util",
   "node:assert",
-  "node:crypto", // a hash is a function of its text; what draws lots is refused below
+  "node:crypto", // Hashing is deterministic. The random functions are rejected below.
 ]);
 const impurePackages = new Set(["ioredis", "write-file-atomic", "@clack/prompts"]);
 const impureCalls = new Set([
@@ -245,7 +258,10 @@ function isImpureImport({ specifier, target, typeOnly }: SourceImport): boolean 
   return specifier.startsWith("node:") ? !pureNodeModules.has(specifier) : impurePackages.has(specifier);
 }
 
-/** Names that the file itself gives to something: `process` may be a node's process there. */
+/**
+ * Returns the names that the file declares. A local name can shadow a global, such as `process` for a node's
+ * process.
+ */
 function collectDeclaredNames(source: ParsedSource): Set<string> {
   const names = new Set<string>();
   walk(source.tree, (node) => {
@@ -270,6 +286,7 @@ function findImpureExpression(node: ts.Node, declaredNames: Set<string>): string
   return isCurrentDate ? "new Date()" : null;
 }
 
+/** Reports impure imports and expressions in a file that must be pure. */
 export function checkPurity(source: ParsedSource): string[] {
   if (!isPureFile(source.path)) return [];
   const violations = listImports(source)
@@ -286,6 +303,7 @@ export function checkPurity(source: ParsedSource): string[] {
 
 // --- Exports, length, sleeps ---------------------------------------------------------------------------------
 
+/** Reports default exports. */
 export function checkNoDefaultExport(source: ParsedSource): string[] {
   const isDefault = (statement: ts.Statement) =>
     ts.isExportAssignment(statement) ||
@@ -296,7 +314,7 @@ export function checkNoDefaultExport(source: ParsedSource): string[] {
     .map((statement) => `${source.path}:${getLineNumber(source, statement)}: default export`);
 }
 
-/** A barrel exports other files' things and has nothing of its own. */
+/** Reports a barrel file, which only re-exports other files. `src/index.ts` is exempt. */
 export function checkNoBarrel(source: ParsedSource): string[] {
   const { statements } = source.tree;
   const isReExport = (statement: ts.Statement) => ts.isExportDeclaration(statement);
@@ -308,14 +326,19 @@ export function checkNoBarrel(source: ParsedSource): string[] {
     : [];
 }
 
-/** `// allow-NAME: reason` in the text; the reason has to be one. */
+/**
+ * Returns true if the text has an `// allow-NAME: reason` comment whose reason has at least 10 characters.
+ */
 function hasAllowDirective(name: string, text: string): boolean {
   return new RegExp(`// allow-${name}: .{10,}`).test(text);
 }
 
 export const MAX_FILE_LINES = 500;
 
-/** `// allow-long-file: why it is better in one piece` makes an exception. */
+/**
+ * Reports a file longer than `MAX_FILE_LINES`. To exempt a file, add `// allow-long-file: reason to keep it
+ * in one piece`.
+ */
 export function checkFileLength(source: ParsedSource): string[] {
   const lines = source.text.trimEnd().split("\n").length;
   if (lines <= MAX_FILE_LINES || hasAllowDirective("long-file", source.text)) return [];
@@ -331,8 +354,9 @@ function evaluateNumericLiteral(node: ts.Node | undefined): number | null {
 }
 
 /**
- * A wait of a fixed 100 ms or more: wait for a condition with `until`, or name the deadline. An exception is
- * `// allow-sleep: why there is no condition to wait for` on the same line or the one above.
+ * Reports fixed sleeps of 100 ms or more. Wait for a condition with `pollUntil`, or use a named constant for
+ * the duration. To exempt a sleep, add `// allow-sleep: reason why there is no condition` on the same line or
+ * the line above.
  */
 export function checkNoFixedSleep(source: ParsedSource): string[] {
   const lines = source.text.split("\n");
@@ -341,7 +365,7 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
     if (!ts.isCallExpression(node)) return;
     const callee = ts.isPropertyAccessExpression(node.expression) ? node.expression.name : node.expression;
     if (!ts.isIdentifier(callee) || !["sleep", "delay", "setTimeout"].includes(callee.text)) return;
-    // `socket.setTimeout` is a deadline, not a wait.
+    // `socket.setTimeout` sets a timeout and does not sleep.
     if (callee.text === "setTimeout" && callee !== node.expression) return;
     const ms = node.arguments.map(evaluateNumericLiteral).find((value) => value !== null && value >= 100);
     const line = getLineNumber(source, node);
@@ -351,11 +375,13 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
   return violations;
 }
 
-/** Where text leaves the program: each of them takes out what others have put into it to steer a terminal. */
+/**
+ * The files that may write to stdout and stderr. Each strips terminal control sequences from untrusted text.
+ */
 const outputFiles = /^src\/cli\/(io|bin|prompts|progress|steward-main|console-main|pod-main|guide-main)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
-/** A command's output goes through its `io`. */
+/** Reports direct use of stdout, stderr or `console`. A command must write its output through its `io`. */
 export function checkNoDirectOutput(source: ParsedSource): string[] {
   if (outputFiles.test(source.path)) return [];
   const violations: string[] = [];
@@ -372,7 +398,10 @@ export function checkNoDirectOutput(source: ParsedSource): string[] {
   return violations;
 }
 
-/** The choice of question belongs to the verb (operations/verb.ts), where any face finds it. */
+/**
+ * Reports CLI code that prompts for confirmation itself. The operation defines the prompt, so that the CLI,
+ * console and library all share it.
+ */
 export function checkNoPromptInCli(source: ParsedSource): string[] {
   if (!source.path.startsWith("src/cli/") || /\/(carry-out|io)\.ts$/.test(source.path)) return [];
   const violations: string[] = [];
@@ -388,8 +417,9 @@ export function checkNoPromptInCli(source: ParsedSource): string[] {
 }
 
 /**
- * An answer for programs is shaped beside the operation whose result it is, where any face finds it. A command may put such results side by
- * side under `schema` and `cluster`, and no more.
+ * Reports JSON output that is built in the CLI. It belongs next to the operation that produces the result, so
+ * that every interface can use it. A command may only combine such results with the `schema` and `cluster`
+ * fields.
  */
 export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
   if (!source.path.startsWith("src/cli/")) return [];
@@ -408,8 +438,9 @@ const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/file
 const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
 
 /**
- * The state directory is the runtime's: what others must know goes through its store, and could lie elsewhere. A file above the runtimes
- * may know where that directory is, or write files, but not both.
+ * Reports a file outside the runtimes that both refers to the state directory and imports functions that
+ * write files. The runtime owns that directory and may keep the state elsewhere, so shared state must go
+ * through its store.
  */
 export function checkNoDirectStateWrites(source: ParsedSource): string[] {
   if (getTopLevelModule(source.path) === "runtimes" || !/\b(stateDir|getStatePaths)\b/.test(source.text))
@@ -428,7 +459,10 @@ export function checkNoDirectStateWrites(source: ParsedSource): string[] {
   });
 }
 
-/** Test files of one worker share their modules: one that `vi.mock` replaces stays so for the files that come after. */
+/**
+ * Reports `vi.mock` calls. Test files in one worker share their modules, so a mock would leak into the files
+ * that run later.
+ */
 export function checkNoModuleMock(source: ParsedSource): string[] {
   const violations: string[] = [];
   walk(source.tree, (node) => {

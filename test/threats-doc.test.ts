@@ -6,8 +6,8 @@ import { formatMarkdown } from "./markdown.ts";
 const FILE = "docs/security.md";
 const TABLE_PATTERN = /<!-- threats -->[\s\S]*?<!-- end -->/;
 
-// test/attack/threats.test.ts has all of THREATS tried: so no cell is without a test.
-it("docs/security.md says who gets what, as it is tried", async () => {
+// The attack tests run every entry of `THREAT_MATRIX`, so each cell of the table is covered by a test.
+it("docs/security.md shows the tested access of each attacker in each security mode", async () => {
   const modes = Object.keys(SECURITY_MODES) as SecurityModeName[];
   const titles = ["Who", ...modes.map((mode) => mode.replace(/\b(?!and\b)\w+/g, "`$&`"))];
   const rows = (Object.keys(THREAT_MATRIX) as Attacker[]).map((attacker) => [

@@ -20,7 +20,7 @@ const ca = await createCertificateAuthority({
 });
 const pair = await issueCertificate(ca, { name: "node", hosts, ...validity });
 
-it("issues certificates for every name, from a little before now until their end", () => {
+it("issues a backdated certificate that covers every requested host", () => {
   expect(parseCertificateInfo(pair.cert)).toEqual({
     name: "node",
     hosts: ["127.0.0.1", "10.0.0.5", "0:0:0:0:0:0:0:1", "localhost", "redis-master"],
@@ -31,7 +31,7 @@ it("issues certificates for every name, from a little before now until their end
   expect(findKeyPairProblem(ca.cert, pair, now)).toBeNull();
 });
 
-it("issues none that lives longer than the authority", async () => {
+it("limits a certificate's validity to that of the CA", async () => {
   const shortLivedCa = await createCertificateAuthority({
     name: "short",
     notBefore: now,
@@ -41,7 +41,7 @@ it("issues none that lives longer than the authority", async () => {
   expect(parseCertificateInfo(issued.cert).notAfter).toBe(now + DAY_MS);
 });
 
-it("tells what does not belong together", async () => {
+it("reports a wrong CA, a wrong key, an invalid date and malformed PEM", async () => {
   const otherCa = await createCertificateAuthority({ name: "other", ...validity });
   const otherPair = await issueCertificate(otherCa, { name: "node", hosts, ...validity });
   expect(findKeyPairProblem(otherCa.cert, pair, now)).toMatch(/not signed by other/);
@@ -51,7 +51,7 @@ it("tells what does not belong together", async () => {
   expect(() => parseCertificateInfo("half a certificate")).toThrow();
 });
 
-it.skipIf(!hasOpenssl())("is believed by OpenSSL", () => {
+it.skipIf(!hasOpenssl())("issues certificates that pass strict OpenSSL verification", () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-ca-"));
   const [caFile, certFile] = [join(dir, "ca"), join(dir, "cert")];
   writeFileSync(caFile, ca.cert);
@@ -61,7 +61,7 @@ it.skipIf(!hasOpenssl())("is believed by OpenSSL", () => {
   rmSync(dir, { recursive: true });
 });
 
-it("issues none to a client that a server could show", async () => {
+it("issues client certificates that a server cannot use", async () => {
   const client = await issueCertificate(ca, { name: "client", hosts: [], ...validity });
   expect([canActAsServer(pair.cert), canActAsServer(client.cert)]).toEqual([true, false]);
   expect(findKeyPairProblem(ca.cert, client, now)).toMatch(/not be used for serverAuth/);
@@ -69,7 +69,7 @@ it("issues none to a client that a server could show", async () => {
   const server = createServer({ ...client }, (socket) => socket.end()).listen(0, "127.0.0.1");
   await once(server, "listening");
   const { port } = server.address() as { port: number };
-  // As Redis, Sentinel and redis-cli ask: names are nothing to them.
+  // Skip host name verification, as Redis, Sentinel and redis-cli do.
   const connection = connect({
     host: "127.0.0.1",
     port,
@@ -80,7 +80,7 @@ it("issues none to a client that a server could show", async () => {
   server.close();
 });
 
-it("is believed by Node's own TLS, both ways", async () => {
+it("issues certificates that work for mutual TLS in Node.js", async () => {
   const server = createServer(
     { ...pair, ca: ca.cert, requestCert: true, rejectUnauthorized: true },
     (socket) => socket.end("hello"),

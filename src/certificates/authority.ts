@@ -1,14 +1,16 @@
 import { webcrypto } from "node:crypto";
-import "reflect-metadata"; // x509 throws without it, and does not load it itself
+import "reflect-metadata"; // x509 requires this polyfill but does not import it
 import * as x509 from "@peculiar/x509";
 import type { PemKeyPair } from "./pem.ts";
 
 export interface CertificateRequest {
-  /** The common name. */
+  /** The subject's common name (CN). */
   name: string;
-  /** Host names and addresses that it is good for; none for a client, which is no server anywhere. */
+  /**
+   * The host names and IP addresses that the certificate is valid for. Empty for a client-only certificate.
+   */
   hosts: readonly string[];
-  /** From when, and until when: ms since the epoch. */
+  /** The start and end of the validity period, in ms since the Unix epoch. */
   notBefore: number;
   notAfter: number;
 }
@@ -16,12 +18,12 @@ export interface CertificateRequest {
 const KEY_ALGORITHM = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNING_ALGORITHM = { name: "ECDSA", hash: "SHA-256" } as const;
 
-/** Of two machines one may be a little behind: ms. */
+/** Certificates are backdated by this much (ms) to allow for clock skew between hosts. */
 const CLOCK_SKEW_MS = 3_600_000;
 
 x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
 
-/** An authority that signs itself, and nothing but certificates of nodes and clients. */
+/** Creates a self-signed CA that can sign node and client certificates but no intermediate CAs. */
 export async function createCertificateAuthority({
   name,
   notBefore,
@@ -45,9 +47,11 @@ export async function createCertificateAuthority({
 }
 
 /**
- * A certificate for a node, which is a server and, to its master and peers, a client. That of a client must be good for nothing
- * else: Redis, Sentinel and redis-cli look at the authority and not at names, so an application could show it in the place of a
- * node that is down, and would be told passwords.
+ * Issues a certificate signed by the CA. A node certificate allows serverAuth and clientAuth, because a node
+ * is also a client of its master and peers.
+ *
+ * A certificate without hosts allows only clientAuth. Redis, Sentinel and redis-cli verify the CA but not the
+ * host name, so an application could otherwise impersonate a node that is down and receive passwords.
  */
 export async function issueCertificate(
   ca: PemKeyPair,
@@ -88,7 +92,7 @@ function buildSubject(name: string): x509.JsonName {
 }
 
 function generateSerialNumber(): string {
-  // A leading bit of 0: the number must not be negative.
+  // Clear the leading bit, because the serial number must not be negative.
   const bytes = webcrypto.getRandomValues(new Uint8Array(16));
   bytes[0] = ((bytes[0] ?? 0) & 0x7f) | 0x40;
   return Buffer.from(bytes).toString("hex");

@@ -19,46 +19,54 @@ const otherCa = await createCertificateAuthority({
 });
 const fullChain = { ...leaf, cert: leaf.cert + issuing };
 
-/** Good and bad ones, each with what is said of it. */
+/** Valid and invalid chains: label, CA file, certificate file, and the expected problem (null if valid). */
 const CASES = [
-  ["the issuing one behind the own", root, fullChain.cert, null],
-  ["the issuing one beside the root", issuing + root, leaf.cert, null],
-  ["another authority beside the right one", otherCa.cert + root, fullChain.cert, null],
-  ["the root in all places", root, fullChain.cert + root, null],
-  ["no root", issuing, leaf.cert, /Issuing was signed by Example Root.*neither.*must be there/],
-  ["no root, and the issuing one twice", issuing, fullChain.cert, /no node would believe another/],
-  ["no issuing one", root, leaf.cert, /signed by Example Issuing.*behind the nodes' own/],
-  ["a root that is shown and not trusted", issuing, fullChain.cert + root, /lacks Example Root/],
-  ["another root of the same name", otherChain.root, fullChain.cert, /signed by Example Root/],
+  ["intermediate CA after the leaf", root, fullChain.cert, null],
+  ["intermediate CA in the CA file", issuing + root, leaf.cert, null],
+  ["unrelated CA in the CA file", otherCa.cert + root, fullChain.cert, null],
+  ["root CA in both files", root, fullChain.cert + root, null],
+  ["missing root CA", issuing, leaf.cert, /Issuing was signed by Example Root.*neither.*must be there/],
   [
-    "the issuing one first",
+    "missing root CA, intermediate CA in both files",
+    issuing,
+    fullChain.cert,
+    /no node would believe another/,
+  ],
+  ["missing intermediate CA", root, leaf.cert, /signed by Example Issuing.*behind the nodes' own/],
+  ["root CA presented but not trusted", issuing, fullChain.cert + root, /lacks Example Root/],
+  ["different root CA with the same name", otherChain.root, fullChain.cert, /signed by Example Root/],
+  [
+    "intermediate CA before the leaf",
     root,
     issuing + leaf.cert,
     /begins with .* Example Issuing.*own certificate first/,
   ],
 ] as const;
 
-it.each(CASES)("judges as nodes do: %s", async (_, ca, cert, expected) => {
+it.each(CASES)("accepts or rejects a chain as nodes would: %s", async (_, ca, cert, expected) => {
   const problem = await findChainProblem(ca, { ...leaf, cert }, now, true);
   if (expected === null) expect(problem).toBeNull();
   else expect(`${problem?.reason}; ${problem?.next}`).toMatch(expected);
 });
 
-it.skipIf(!hasOpenssl()).each(CASES.slice(0, -1))("and as openssl verify: %s", (_, ca, cert, expected) => {
-  const dir = mkdtempSync(join(tmpdir(), "vedette-chain-"));
-  writeFileSync(join(dir, "ca"), ca);
-  writeFileSync(join(dir, "cert"), cert);
-  const verify = () =>
-    execFileSync("openssl", ["verify", "-CAfile", "ca", "-untrusted", "cert", "cert"], {
-      cwd: dir,
-      stdio: "pipe",
-    });
-  if (expected === null) expect(String(verify())).toContain("OK");
-  else expect(verify).toThrow();
-  rmSync(dir, { recursive: true });
-});
+it.skipIf(!hasOpenssl()).each(CASES.slice(0, -1))(
+  "agrees with openssl verify: %s",
+  (_, ca, cert, expected) => {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-chain-"));
+    writeFileSync(join(dir, "ca"), ca);
+    writeFileSync(join(dir, "cert"), cert);
+    const verify = () =>
+      execFileSync("openssl", ["verify", "-CAfile", "ca", "-untrusted", "cert", "cert"], {
+        cwd: dir,
+        stdio: "pipe",
+      });
+    if (expected === null) expect(String(verify())).toContain("OK");
+    else expect(verify).toThrow();
+    rmSync(dir, { recursive: true });
+  },
+);
 
-it("names the one on the way that has run out, and a key of another one", async () => {
+it("reports an expired intermediate CA, a mismatched key and invalid PEM", async () => {
   const expiredChain = await issueCertificateChain({ intermediateExpiresAt: now - 1_000 });
   const problem = await findChainProblem(
     expiredChain.root,
@@ -72,7 +80,7 @@ it("names the one on the way that has run out, and a key of another one", async 
   await expect(findChainProblem("no certificate", fullChain, now, true)).rejects.toThrow();
 });
 
-it("takes one for serverAuth alone where nobody asks clients for theirs", async () => {
+it("accepts a serverAuth-only certificate only if client certificates are not requested", async () => {
   const server = await issueCertificateChain({ usages: ["server"] });
   const pair = { ...server.own, cert: server.own.cert + server.issuing };
   expect(await findChainProblem(server.root, pair, now, false)).toBeNull();
@@ -84,7 +92,7 @@ it("takes one for serverAuth alone where nobody asks clients for theirs", async 
   expect((await findChainProblem(client.root, client.own, now, false))?.reason).toMatch(/serverAuth/);
 });
 
-it("finds the authority that counts among several", () => {
+it("finds the trust anchor in a file with several CAs", () => {
   const getName = (pem: string) => parseCertificateInfo(pem).name;
   expect(getName(findTrustAnchor(otherCa.cert + issuing + root, leaf.cert))).toBe("Example Root");
   expect(getName(findTrustAnchor(otherCa.cert, leaf.cert))).toBe("Another Root");

@@ -10,9 +10,9 @@ import {
   type PemKeyPair,
 } from "./pem.ts";
 
-/** Why nodes could not use certificates that somebody else has issued, and what to do. */
+/** Describes why nodes cannot use an externally issued certificate, and how to fix it. */
 export interface CertificateProblem {
-  /** The file to change. */
+  /** The file that must be changed. */
   part: "ca" | "cert" | "key";
   reason: string;
   next: string;
@@ -21,14 +21,15 @@ export interface CertificateProblem {
 const REISSUE_HINT = "have one made by your authority, and name the three files that belong together";
 
 /**
- * The problem with the certificate that a node would show, or with the authorities by which it judges others; null when nodes get on with one
- * another.
+ * Checks that nodes using this CA file and key pair would accept each other's certificates. Returns the
+ * problem, or null if there is none.
  *
- * @param ca one certificate or more
- * @param pair its certificate begins with the node's own; those that have issued it may follow
- * @param now ms since the epoch
- * @param asked whether nodes show theirs as clients, too
- * @throws Error for what is no PEM
+ * @param ca one or more trusted certificates, in PEM format
+ * @param pair the node's key and certificate chain; the leaf certificate comes first, optionally followed by
+ *   its issuers
+ * @param now ms since the Unix epoch
+ * @param requestClientCert whether nodes also present the certificate as clients
+ * @throws Error if the input is not valid PEM
  */
 export async function findChainProblem(
   ca: string,
@@ -59,7 +60,10 @@ export async function findChainProblem(
   return ofClient === null ? null : createClientAuthProblem(leaf, ofClient);
 }
 
-/** That one of the authorities in a file on which a certificate rests; the first where it rests on none. */
+/**
+ * Returns the certificate in the CA file that is the trust anchor of `cert`. If there is none, returns the
+ * entire file, whose first certificate then applies.
+ */
 export function findTrustAnchor(ca: string, cert: string): string {
   const [trusted, presented] = [parseCertificates(ca), parseCertificates(cert)];
   const [leaf] = presented;
@@ -67,7 +71,11 @@ export function findTrustAnchor(ca: string, cert: string): string {
   return trusted.find((candidate) => last && candidate.raw.equals(last.raw))?.toString() ?? ca;
 }
 
-/** Public authorities issue no others. Nobody asks for one with `off`, which keeps nobody out who came in before with `optional`. */
+/**
+ * Builds the problem report for a certificate that is rejected for client authentication, which is typical of
+ * certificates from public CAs. Suggests `clientCertificates: off`, which does not lock out any client that
+ * could connect with `optional`.
+ */
 function createClientAuthProblem(leaf: X509Certificate, code: string): CertificateProblem {
   const reason =
     findKeyUsageProblem(leaf, ["clientAuth"]) ?? `nodes would refuse it from one another (${code})`;
@@ -82,7 +90,10 @@ function createRejectedProblem(code: string): CertificateProblem {
   return { part: "cert", reason: `nodes would refuse it from one another (${code})`, next: REISSUE_HINT };
 }
 
-/** Where the way from a certificate to an authority that signs itself, and is trusted, ends or is out of date. */
+/**
+ * Follows the chain from the leaf to a trusted root CA, and reports a missing, untrusted or out-of-date
+ * certificate. Returns null if the chain is intact.
+ */
 function findBrokenChainLink(
   leaf: X509Certificate,
   presented: readonly X509Certificate[],
@@ -121,7 +132,7 @@ function findBrokenChainLink(
   };
 }
 
-/** From a certificate to the last that is there of those that have signed it. */
+/** Returns the chain from a certificate up through its issuers, as far as they are found in `candidates`. */
 function buildIssuerChain(leaf: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate[] {
   const path = [leaf];
   for (let last = leaf; !isRoot(last);) {
@@ -146,18 +157,22 @@ function parseCertificates(text: string): X509Certificate[] {
   return blocks.map((block) => new X509Certificate(block));
 }
 
-/** Each end's verdict on the other's certificate: null, or why not, as OpenSSL calls it (`CERT_HAS_EXPIRED`). */
+/**
+ * The result of each side's verification of its peer: null if the certificate was accepted, otherwise the
+ * OpenSSL error code, such as `CERT_HAS_EXPIRED`.
+ */
 interface HandshakeResult {
   ofServer: string | null;
-  /** Null, too, where nobody asks a client for one. */
+  /** Also null if no client certificate was requested. */
   ofClient: string | null;
 }
 
 /**
- * Has two ends with the same files greet each other within this process, as two nodes do. So the judgement is OpenSSL's own, which
- * Redis has as well: a second one of ours would differ from it in some corner. Names are nothing to nodes.
+ * Runs an in-process TLS handshake between two endpoints that use the same files, as two nodes would. This
+ * relies on OpenSSL's verification, like Redis; a separate implementation would differ in edge cases. Host
+ * names are not verified, because nodes do not verify them.
  *
- * @throws Error for files that no server takes
+ * @throws Error if a TLS server cannot load the files
  */
 async function runTestHandshake(files: SecureContextOptions, requestCert: boolean): Promise<HandshakeResult> {
   const [clientStream, serverStream] = duplexPair();
@@ -186,7 +201,10 @@ async function runTestHandshake(files: SecureContextOptions, requestCert: boolea
   }
 }
 
-/** Declared as an Error, and a code in truth. */
+/**
+ * Returns the socket's certificate verification error, or null. Node.js types `authorizationError` as an
+ * Error, but at runtime it is a code string.
+ */
 function getVerificationError({ authorizationError: reason }: TLSSocket): string | null {
   const error: unknown = reason;
   if (error instanceof Error) return error.message;

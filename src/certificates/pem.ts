@@ -1,31 +1,37 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { tryOrNull } from "../errors.ts";
 
-/** A certificate and its key, as text. */
+/** A certificate and its private key, in PEM format. */
 export interface PemKeyPair {
   cert: string;
   key: string;
 }
 
-/** The facts that a certificate states about itself. */
+/** The subject, hosts, validity period and issuer of a certificate. */
 export interface CertificateInfo {
   name: string;
   hosts: string[];
-  /** ms since the epoch. */
+  /** The start and end of the validity period, in ms since the Unix epoch. */
   notBefore: number;
   notAfter: number;
   issuer: string;
 }
 
-/** A day before anybody is told that a certificate ends, so that nobody is where renewal works. */
+/**
+ * How long before expiry a certificate is renewed, in ms. One day before the expiry warning, so that no
+ * warning appears while renewal works.
+ */
 const RENEWAL_WINDOW_MS = 31 * 86_400_000;
 
-/** Whether one that we can make anew is to be. */
+/** Returns true if a Vedette-issued certificate with this expiry time should be renewed now. */
 export function isRenewalDue(notAfter: number, now: number): boolean {
   return notAfter - now < RENEWAL_WINDOW_MS;
 }
 
-/** @throws Error for a text that holds no certificate */
+/**
+ * Parses the first certificate in a PEM string.
+ * @throws Error if the text contains no certificate
+ */
 export function parseCertificateInfo(pem: string): CertificateInfo {
   const cert = new X509Certificate(pem);
   return {
@@ -39,15 +45,15 @@ export function parseCertificateInfo(pem: string): CertificateInfo {
   };
 }
 
-/** For what a certificate may be used (extended key usage), by its name in OpenSSL and its number. */
+/** Maps the OpenSSL names of extended key usages to their OIDs. */
 const KEY_USAGE_OIDS = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" };
 
 /**
- * Why this pair, which one authority has signed itself, is of no use to a node, or null. A node is a server, and to its master and
- * peers a client.
+ * Returns why a node cannot use this key pair, which must be signed directly by the CA, or null if it can. A
+ * node needs both serverAuth and clientAuth, because it is also a client of its master and peers.
  *
- * @param client for who is nothing but a client
- * @param now ms since the epoch
+ * @param clientOnly true for a client-only certificate, which does not need serverAuth
+ * @param now ms since the Unix epoch
  */
 export function findKeyPairProblem(
   ca: string,
@@ -64,13 +70,19 @@ export function findKeyPairProblem(
   return isSignedBy(leaf, caCert) ? null : `it was not signed by ${getCommonName(caCert.subject)}`;
 }
 
-/** @param now ms since the epoch */
+/**
+ * Returns a message if the certificate has expired or is not yet valid, otherwise null.
+ * @param now ms since the Unix epoch
+ */
 export function findValidityProblem({ validFrom, validTo }: X509Certificate, now: number): string | null {
   if (Date.parse(validTo) <= now) return `it has run out on ${validTo}`;
   return Date.parse(validFrom) > now ? `it is valid from ${validFrom} on` : null;
 }
 
-/** Without any use named it may be used for everything. */
+/**
+ * Returns a message if the certificate lacks any of the required extended key usages, otherwise null. A
+ * certificate without that extension allows every usage.
+ */
 export function findKeyUsageProblem(
   cert: X509Certificate,
   required: readonly (keyof typeof KEY_USAGE_OIDS)[],
@@ -80,41 +92,44 @@ export function findKeyUsageProblem(
   return missing.length === 0 ? null : `it may not be used for ${missing.join(" and ")}`;
 }
 
+/** Returns true if `issuer` issued `cert` and the signature is valid. */
 export function isSignedBy(cert: X509Certificate, issuer: X509Certificate): boolean {
   return cert.checkIssued(issuer) && cert.verify(issuer.publicKey);
 }
 
-/** Whether whoever has it can pass for a server. */
+/** Returns true if the certificate allows serverAuth, so that its holder can act as a server. */
 export function canActAsServer(cert: string): boolean {
   return findKeyUsageProblem(new X509Certificate(cert), ["serverAuth"]) === null;
 }
 
-/** Null for what is no certificate, which others will tell. */
+/** Parses a PEM certificate. Returns null for invalid input, which other checks report. */
 export function tryParseCertificate(text: string): X509Certificate | null {
   return tryOrNull(() => new X509Certificate(text));
 }
 
 /**
- * Whether both are the same one's: an authority gives a certificate for those names to him alone.
+ * Returns true if two certificates are identical or have the same subject alternative names. A CA issues
+ * certificates for a name only to its owner.
  *
- * @param der the other one
+ * @param der the second certificate, in DER format
  */
 export function hasSameCertificateOwner({ raw, subjectAltName }: X509Certificate, der: Buffer): boolean {
   const names = subjectAltName ?? "";
   return raw.equals(der) || (names !== "" && names === new X509Certificate(der).subjectAltName);
 }
 
+/** Returns the CN of an X.509 subject, or the entire subject on one line if it has no CN. */
 export function getCommonName(subject: string): string {
   return /(?:^|\n)CN=(.*)/.exec(subject)?.[1] ?? subject.replaceAll("\n", ", ");
 }
 
-/** Those of the wanted hosts for which a certificate is not good. */
+/** Returns the required hosts that the certificate does not cover. */
 export function findUncoveredHosts({ hosts }: CertificateInfo, required: readonly string[]): string[] {
   const covered = new Set(hosts.map(normalizeHost));
   return required.filter((host) => !covered.has(normalizeHost(host)));
 }
 
-/** X509Certificate spells IPv6 addresses out. */
+/** Normalizes a host for comparison. `X509Certificate` reports IPv6 addresses in uncompressed form. */
 function normalizeHost(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();
   return new URL(`http://[${host}]`).hostname.toLowerCase();

@@ -7,7 +7,7 @@ const TO_OPTION = [
 const IDENTITY_OPTION = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
 const FULL_OPTION = ["--full", "read every key for the digest, instead of some"] as const;
 
-/** The commands that keep data, and get it back. */
+/** The backup and restore commands. */
 export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   {
     usage: "backup",

@@ -20,7 +20,7 @@ const deleteOperation: Operation<{ costs: boolean }, { steps: string[] }, Delete
   toJson: ({ deleted }) => ({ gone: deleted }),
 };
 
-/** Everything that was said, in its order, and the exit code. */
+/** Runs the test operation and returns all output lines in order, followed by the exit code. */
 async function runWithOptions(
   options: CliOptions,
   needsConfirmation = true,
@@ -49,20 +49,20 @@ async function runWithOptions(
   return [...lines, code];
 }
 
-it("shows what it would do, and does it once somebody has agreed or nobody needs to", async () => {
+it("shows the plan and runs the operation if it is confirmed or needs no confirmation", async () => {
   const expected = ["note would delete a", "out a is gone", 0];
   expect(await runWithOptions({ yes: true })).toEqual(expected);
   expect(await runWithOptions({}, false)).toEqual(expected);
   await expect(runWithOptions({})).rejects.toThrow("Delete a? (there is no terminal to ask at)");
 });
 
-it("does nothing with --dry-run, and tells of the question where that says all", async () => {
+it("changes nothing with --dry-run, and prints the prompt if the plan is empty", async () => {
   expect(await runWithOptions({ dryRun: true, yes: true })).toEqual(["out would delete a", 0]);
   expect(await runWithOptions({ dryRun: true }, true, { plan: () => "" })).toEqual(["out Delete a?", 0]);
   expect(await runWithOptions({ dryRun: true }, false, { plan: () => "" })).toEqual(["out nothing to do", 0]);
 });
 
-it("gives programs the verb's answer, and nothing else", async () => {
+it("prints only the operation's public result with --json", async () => {
   const [output, code] = await runWithOptions({ json: true, yes: true });
   expect(JSON.parse(String(output).slice(4))).toEqual({ schema: 1, cluster: "mymaster", gone: ["a"] });
   expect(code).toBe(0);
@@ -70,7 +70,7 @@ it("gives programs the verb's answer, and nothing else", async () => {
   expect(JSON.parse(String(plan).slice(4))).toMatchObject({ cluster: "mymaster", steps: ["delete a"] });
 });
 
-it("has told the result before it ends with an error", async () => {
+it("prints the result before it fails with an error or exit code 1", async () => {
   const calls: string[] = [];
   const result = () => (calls.push("told"), "");
   const afterwards = () => {

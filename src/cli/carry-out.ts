@@ -4,24 +4,37 @@ import type { Invocation } from "./command.ts";
 import { confirmAction, printJson } from "./io.ts";
 import { NO_COLORS, type Colors } from "./print/colours.ts";
 
-/** The presentation of a verb in a terminal. */
+/**
+ * Callbacks that render an operation's plan and result in the terminal and control its interruption and exit
+ * code.
+ */
 export interface OperationPresenter<Plan, Result> {
-  /** Empty where there is nothing to do; left out where the question, or the command itself, says all of it. */
+  /**
+   * Renders the plan, or returns an empty string if there is nothing to do. Omit it if the confirmation
+   * prompt or the command itself is explanation enough.
+   */
   plan?: (plan: Plan, colors: Colors) => string;
   result: (result: Result, colors: Colors) => string;
-  /** Listens for Ctrl-C, for verbs that heed it; without it the process ends where it is, and the next call goes on. */
+  /**
+   * Installs a Ctrl-C handler and returns its signal, for operations that support aborting. Without it,
+   * Ctrl-C exits immediately and the next invocation resumes the operation.
+   */
   createSignal?: (plan: Plan) => AbortSignal;
-  /** Of a command that could be interrupted before, in place of `interrupt`. */
+  /**
+   * An existing abort signal, for a command that was already interruptible before the operation. Use it
+   * instead of `OperationPresenter.createSignal`.
+   */
   signal?: AbortSignal;
-  /** True for what was done and has not led where it should: exit code 1. */
+  /** Returns true if the operation ran but did not achieve its goal. The exit code is then 1. */
   hasFailed?: (result: Result) => boolean;
-  /** The work that remains to be done once the result is out: files to write, or an error to end with. */
+  /** Runs after the result is printed, for example to write files or to throw an error. */
   afterResult?: (result: Result) => void | Promise<void>;
 }
 
 /**
- * Shows what a verb would do, asks where that costs something, and does it: what the commands that change a cluster have in
- * common. Returns the exit code.
+ * Shows an operation's plan, prompts for confirmation if required, runs the operation and prints the result.
+ * Handles `--dry-run`, `--json` and `--yes` for all commands that change a cluster.
+ * @returns the exit code
  */
 export async function runOperationInCli<
   Request,

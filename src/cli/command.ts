@@ -2,16 +2,16 @@ import type { Topology } from "../topology/model.ts";
 import type { Io } from "./io.ts";
 import type { CliOptions } from "./options.ts";
 
-/** The input of a command: its arguments, its options, and what stood behind `--`. */
+/** The input of a command: its positional arguments, its options, and the arguments after `--`. */
 export interface Invocation {
   io: Io;
   args: string[];
   options: CliOptions;
-  /** Behind `--`: for programs that a command hands over to. */
+  /** The arguments after `--`, which the command passes on to another program such as redis-cli. */
   passthroughArgs: string[];
 }
 
-/** Returns the exit code. */
+/** The function that implements a command. Returns the exit code. */
 export type CommandHandler = (invocation: Invocation) => Promise<number>;
 
 type CommandGroup =
@@ -24,19 +24,25 @@ type CommandGroup =
   | "Configuration";
 
 export interface CommandSpec {
-  /** As typed, with its arguments: `start <node>`. Two words make a subcommand: `config show`. */
+  /**
+   * The command name and its arguments, such as `start <node>`. A two-word name declares a subcommand, such
+   * as `config show`.
+   */
   usage: string;
   group: CommandGroup;
   summary: string;
-  /** One of the few that `--help` shows without `--all`. */
+  /** True for the few common commands that `--help` lists without `--all`. */
   common?: true;
-  /** `[flags, description]`. */
+  /** The command's options, as `[flags, description]` pairs. */
   options?: readonly (readonly [flags: string, description: string])[];
-  /** Loaded only when the command is run: `--version` must not wait for what it does not need. */
+  /**
+   * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules
+   * they do not need.
+   */
   load: () => Promise<CommandHandler>;
 }
 
-/** Commands that stand under one heading of the help. */
+/** Assigns commands to one heading of the help output. */
 export function defineCommandGroup(
   group: CommandGroup,
   commands: readonly Omit<CommandSpec, "group">[],
@@ -44,11 +50,14 @@ export function defineCommandGroup(
   return commands.map((command) => ({ ...command, group }));
 }
 
-/** Options that many commands have, each in one wording. */
+/** Options shared by many commands, defined once to keep their help text consistent. */
 export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
 export const DRY_RUN_OPTION = ["--dry-run", "show the steps and touch nothing"] as const;
 
-/** Thrown by whatever opens a cluster whose nodes cannot be reached from here: `main` has the command carried out there. */
+/**
+ * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
+ * catches it and runs the command through kubectl.
+ */
 export class RemoteExecutionRequired extends Error {
   constructor(readonly topology: Topology) {
     super(`cluster ${topology.name} is on Kubernetes`);

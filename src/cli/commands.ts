@@ -252,7 +252,10 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
   },
 ]);
 
-/** Every command, in the order of the help. README, completion and the tests read this table. */
+/**
+ * All commands, in the order of the help output. The README, shell completion and the tests also read this
+ * table.
+ */
 export const COMMANDS: readonly CommandSpec[] = [
   ...LIFECYCLE_COMMANDS,
   ...MONITORING_COMMANDS,

@@ -9,7 +9,7 @@ const candidates = {
 
 afterEach(() => vi.restoreAllMocks());
 
-/** The completions offered in place of the last word. */
+/** Returns the completions offered for the last argument. */
 function getCompletions(...words: string[]): string[] {
   const lines: string[] = [];
   vi.spyOn(console, "log").mockImplementation((line: string) => void lines.push(line));
@@ -17,7 +17,7 @@ function getCompletions(...words: string[]): string[] {
   return lines.slice(0, -1).map((line) => line.split("\t")[0] ?? "");
 }
 
-describe("completion offers", () => {
+describe("shell completion", () => {
   it.each<[string[], string[]]>([
     [["connect-"], ["connect-master", "connect-info", "connect-slave-1", "connect-sentinel-1"]],
     [
@@ -50,7 +50,7 @@ describe("completion offers", () => {
     [["config", ""], ["show"]],
     [["config", "show", "--js"], ["--json"]],
     [["service", "install", "--pr"], ["--print"]],
-    // An attacker who may make a file where somebody presses Tab may call it `$(…).yaml`, and bash would carry that out.
+    // An attacker could create a file named `$(…).yaml`, which bash would execute when a user presses Tab.
     [
       ["-f", ""],
       ["vedette.yaml", "größer.yaml"],
@@ -60,11 +60,11 @@ describe("completion offers", () => {
     [["completion", "z"], ["zsh"]],
     [["up", "--runtime", "k"], ["kubernetes"]],
     [["restore", "redis"], []],
-  ])("%j: %j", (words, expected) => {
+  ])("completes %j with %j", (words, expected) => {
     expect(getCompletions(...words)).toEqual(expected);
   });
 
-  it("every command at the beginning, each once", () => {
+  it("offers every visible command exactly once for an empty command line", () => {
     const words = getCompletions("");
     expect(words).toEqual([...new Set(words)]);
     expect(words).toEqual(expect.arrayContaining(["up", "down", "config", "service", "connect-slave-1"]));

@@ -8,11 +8,11 @@ import { COMMANDS } from "./commands.ts";
 import { tryOrNull } from "../errors.ts";
 import { tryReadDir } from "../runtimes/file-reads.ts";
 
-/** The names that can stand in place of a word that only the topology, or the directory, knows. */
+/** Completion values that depend on the topology or the working directory. */
 export interface CompletionCandidates {
   redis: readonly string[];
   sentinels: readonly string[];
-  /** YAML files near by, for `--file`. */
+  /** The YAML files in the working directory, offered for `--file`. */
   files: readonly string[];
 }
 
@@ -29,7 +29,10 @@ const GLOBAL_OPTIONS = [
 const INFO_SECTIONS =
   "server clients memory persistence stats replication cpu commandstats latencystats errorstats keyspace sentinel everything";
 
-/** Values of options, by the option's long name. Options without an entry take what cannot be foreseen. */
+/**
+ * Returns the completion values of each option, keyed by its long name. Options without an entry take
+ * free-form values.
+ */
 function getOptionValues({ redis, files }: CompletionCandidates): Record<string, readonly string[]> {
   return {
     file: files,
@@ -45,7 +48,10 @@ function getOptionValues({ redis, files }: CompletionCandidates): Record<string,
   };
 }
 
-/** Values of arguments, by command and by their word in its usage. */
+/**
+ * Returns the completion values for a positional argument, given the command and the argument's placeholder
+ * in its usage string.
+ */
 function getArgumentValues(
   command: string,
   placeholder: string,
@@ -59,7 +65,7 @@ function getArgumentValues(
   return command === "logs" ? [...nodes, "steward"] : nodes;
 }
 
-/** Everything that can be completed, built from the same table as the command line itself. */
+/** Builds the completion tree from the same command table as the argument parser. */
 export function buildCompletionTree(candidates: CompletionCandidates): RootCommand {
   const root = new RootCommand();
   addOptions(root, GLOBAL_OPTIONS, candidates);
@@ -79,7 +85,7 @@ function addCommand(
 ): void {
   const usageParts = usage.split(" ");
   const name = usageParts.filter((word) => !/^[<[]/.test(word)).join(" ");
-  // `config show` is found below `config` only if that is a command, too.
+  // A subcommand such as `config show` is only found if its parent is also registered as a command.
   const [first = name] = name.split(" ");
   if (first !== name && !root.commands.has(first)) root.command(first, summary);
   const command = root.command(name, summary);
@@ -111,8 +117,8 @@ function addOptions(
 }
 
 /**
- * Bash expands what it is offered (`compgen -W`), and zsh types it unquoted: a file that somebody has called `$(…).yaml` would be
- * carried out by whoever presses Tab beside it.
+ * Matches values that are safe to offer to a shell. Bash expands completions (`compgen -W`) and zsh inserts
+ * them unquoted, so a file named `$(…).yaml` would run a command when a user presses Tab in its directory.
  */
 const SHELL_SAFE_VALUE = /^[\p{L}\p{N}_][\p{L}\p{N}_.+@%,-]*$/u;
 
@@ -123,8 +129,8 @@ function createCompletionHandler(values: readonly string[]): CompletionHandler {
 }
 
 /**
- * The names that may stand in a command line whose last word is not finished. Never fails: with a broken topology file there
- * is simply less to offer.
+ * Returns the node and file names to offer for a partial command line. Never throws: if the configuration
+ * file is invalid, no node names are offered.
  */
 export function listCompletionCandidates(argv: readonly string[]): CompletionCandidates {
   const files = tryReadDir(".").filter((name) => /\.ya?ml$/.test(name));
@@ -134,16 +140,19 @@ export function listCompletionCandidates(argv: readonly string[]): CompletionCan
   return { redis: redis.nodes.map(({ id }) => id), sentinels: sentinel.nodes.map(({ id }) => id), files };
 }
 
-/** The topology file that the unfinished command line names. */
+/** Returns the configuration file that a partial command line names with `-f` or `--file`, or null. */
 function findFileOption(argv: readonly string[]): string | null {
   const index = argv.findIndex((word) => word === "-f" || word === "--file");
   if (index >= 0 && index + 1 < argv.length - 1) return argv[index + 1] ?? null;
   return argv.find((word) => word.startsWith("--file="))?.slice("--file=".length) ?? null;
 }
 
-/** `vedette complete -- WORDS`: what the shell's completion script calls at every press of the Tab key. */
+/**
+ * Implements `vedette complete -- WORDS`, which the shell's completion script calls whenever the user presses
+ * Tab.
+ */
 export async function runCompleteCommand({ passthroughArgs }: Invocation): Promise<number> {
-  // Behind a second `--` stands redis-cli's business.
+  // Arguments after a second `--` belong to redis-cli.
   if (passthroughArgs.slice(0, -1).includes("--")) return 0;
   buildCompletionTree(listCompletionCandidates(passthroughArgs)).parse([...passthroughArgs]);
   return 0;

@@ -16,7 +16,10 @@ import type { Topology } from "../topology/model.ts";
 import { getTlsFiles } from "../topology/security.ts";
 import { captureCliOutput, buildCliArgs } from "./steward-child.ts";
 
-/** The surroundings that a console of this cluster works with, wherever it listens. */
+/**
+ * Creates the dependencies of a cluster's web console: listen settings, TLS, password, job runner and CLI
+ * access.
+ */
 export function createConsoleDependencies(
   topology: Topology,
   settings: ConsoleSettings,
@@ -41,7 +44,10 @@ export function deriveLinkToken(password: string, { pid, start, boot }: ProcessI
   return createHmac("sha256", password).update(`look ${pid} ${start} ${boot}`).digest("base64url");
 }
 
-/** Made where there is none; but a cluster that was deleted must not come back because somebody asks its console. */
+/**
+ * Returns a getter for the console password, which generates one if none exists. If the state directory was
+ * deleted, the getter returns the last password, so that a console request does not recreate the directory.
+ */
 function createPasswordGetter({ stateDir }: Topology): ConsoleDependencies["password"] {
   let lastPassword = getConsolePassword(stateDir);
   return () => (lastPassword = existsSync(stateDir) ? getConsolePassword(stateDir) : lastPassword);
@@ -61,7 +67,7 @@ const dryRunOutputSchema = z.object({
   question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
 });
 
-/** Has `vedette` itself propose and carry out what a page orders. */
+/** Plans and runs the console's jobs by spawning the `vedette` CLI. */
 export class CliJobRunner extends JobFiles implements JobRunner {
   async preview({ args }: JobRequest): Promise<JobPreview> {
     const { topology } = this;
@@ -72,7 +78,7 @@ export class CliJobRunner extends JobFiles implements JobRunner {
     } catch (cause) {
       const stderr = (cause as { stderr?: unknown }).stderr;
       if (typeof stderr !== "string" || !stderr.includes("vedette: ")) throw cause;
-      // Not as the cause: it has the whole command line.
+      // Do not attach the original error as the cause: its message contains the entire command line.
       throw new VedetteError(stderr.slice(stderr.indexOf("vedette: ") + "vedette: ".length).trim());
     }
   }

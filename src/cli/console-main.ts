@@ -12,8 +12,8 @@ const log = (line: string) =>
   void process.stdout.write(`${new Date().toISOString()} ${escapeControlChars(line)}\n`);
 
 /**
- * The console's process: `node dist/console.js --dir DIR [-f FILE]`, which `vedette up` starts beside the nodes, and the steward again
- * when it ends.
+ * Runs the web console process: `node dist/console.js --dir DIR [-f FILE]`. `vedette up` starts it with the
+ * nodes, and the supervisor restarts it if it exits.
  */
 async function main(args: string[]): Promise<void> {
   const { values } = parseArgs({
@@ -27,7 +27,7 @@ async function main(args: string[]): Promise<void> {
   const ctx = createContext(topology, new LocalRuntime(topology, secrets), secrets, log);
   const shutdown = new AbortController();
   for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
-  process.on("SIGHUP", () => {}); // the terminal that started us may go
+  process.on("SIGHUP", () => {}); // keep running when the terminal closes
   await serveConsole(ctx, createConsoleDependencies(topology, topology.console), shutdown.signal, (url) =>
     log(`serves ${url}`),
   );

@@ -3,7 +3,10 @@ import type { Context } from "../operations/context.ts";
 import { observeCluster } from "../operations/look.ts";
 import type { Io } from "./io.ts";
 
-/** For commands that show whatever answers at the nodes' addresses: says so where that is another cluster. */
+/**
+ * Prints a warning if servers of another cluster listen on this cluster's node addresses. For commands that
+ * display the reply of any server at those addresses.
+ */
 export async function warnAboutForeignNodes(io: Io, ctx: Context): Promise<void> {
   const foreign = listDisplacedNodes(await observeCluster(ctx));
   if (foreign.length > 0) io.log(`not this cluster's: ${describeForeignListeners(foreign)}`);

@@ -16,12 +16,19 @@ import { loadTopology } from "../topology/load.ts";
 import { findNodeByAddress, type NodeId } from "../topology/model.ts";
 import { escapeControlChars } from "./print/text.ts";
 
-/** The steward is faster: what it has not done between two looks it does not do. */
+/**
+ * The interval between observations, in ms. The supervisor reacts faster, so a change that it has not handled
+ * within one interval is left to the role labeler.
+ */
 const OBSERVE_INTERVAL_MS = 2_000;
 
 const log = (line: string) => void process.stdout.write(`${escapeControlChars(line)}\n`);
 
-/** On Kubernetes: leads clients to the master while the steward does not, whose machine may be lost. render/kubernetes/steward.ts has why. */
+/**
+ * Runs the role labeler on Kubernetes. It updates the pod labels that route clients to the master when the
+ * supervisor cannot, for example because the supervisor's Kubernetes node is lost. See
+ * `render/kubernetes/steward.ts` for the rationale.
+ */
 async function main(namespace: string): Promise<void> {
   const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");
   const pods = new ClusterPods(topology, namespace);
@@ -30,12 +37,12 @@ async function main(namespace: string): Promise<void> {
   let [previousRoles, lastError] = ["", ""];
   for (;;) {
     try {
-      installPasswords(topology); // there may be new ones
+      installPasswords(topology); // the passwords may have been rotated
       const secrets = readSecrets(topology);
       const ctx = { ...createContext(topology, new WatchOnlyRuntime(topology, secrets), secrets, log), pool };
       const snapshot = await observeWithoutLogs(ctx);
       const roles = JSON.stringify(computeRoleLabels(snapshot));
-      // A guide that sees no master may be cut off itself.
+      // If no master is visible, the role labeler itself may be partitioned.
       if (snapshot.master !== null && roles === previousRoles) await pods.syncRoleLabels(snapshot);
       (standby ??= new StandbyPropagator(ctx)).update(ctx, snapshot, await pods.listNodesOnSupervisorHost());
       [previousRoles, lastError] = [roles, ""];
@@ -49,8 +56,11 @@ async function main(namespace: string): Promise<void> {
 }
 
 /**
- * Spreads what the Sentinels decide about a master that has fallen silent on the steward's machine. All other failovers are the steward's.
- * It knows of no pause or operation, and a steward that lives after all spreads, too: it says nothing that the leader would not a second later.
+ * Propagates the Sentinels' failover decision when the failed master ran on the same Kubernetes node as the
+ * supervisor. The supervisor handles all other failovers.
+ *
+ * This class ignores pauses and running operations, and a supervisor that is still alive propagates the
+ * decision too. That is safe, because the Sentinel leader would announce the same decision a second later.
  */
 class StandbyPropagator {
   private readonly subscriptions: SentinelSubscription[];

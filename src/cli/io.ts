@@ -5,21 +5,21 @@ import { getErrorCode, tryOrNull, UsageError, VedetteError } from "../errors.ts"
 import type { ConfirmationPrompt } from "../operations/verb.ts";
 import { createColors, type Colors } from "./print/colours.ts";
 
-/** Where a command reads and writes. Tests pass their own. */
+/** The terminal and process functions that a command uses. Tests inject their own implementation. */
 export interface Io {
-  /** Results: stdout. */
+  /** Writes a result to stdout. */
   out(text: string): void;
-  /** Progress and errors: stderr, so that results can be piped. */
+  /** Writes progress or an error to stderr, so that results can be piped. */
   log(text: string): void;
-  /** They paint only when stdout is a terminal that wants colour. */
+  /** Color functions. They add color only if stdout is a terminal that supports it. */
   colors: Colors;
-  /** True when a person can be asked. */
+  /** True if the user can be prompted, that is, stdin and stderr are terminals. */
   interactive: boolean;
-  /** True when stdout is a terminal. */
+  /** True if stdout is a terminal. */
   terminal: boolean;
   /**
-   * Has this process, and what it starts from now on, let everybody else on the machine go first: above all the nodes, which
-   * serve clients.
+   * Lowers the CPU priority of this process and of children started later, so that they do not slow the Redis
+   * nodes on the same host.
    */
   lowerPriority(): void;
   /** Permanently drops root's uid, groups and environment for those of this user. Returns the user's name. */
@@ -32,6 +32,7 @@ const PRESERVED_VARIABLES = /^(?:PATH|LANG|LC_\w+|TZ|TERM|COLORTERM|NO_COLOR|FOR
 /** The group `nogroup`, for a uid without an account. */
 const NO_GROUP = 65_534;
 
+/** Creates the `Io` for the current process and its standard streams. */
 export function createProcessIo(): Io {
   return {
     out: (text) => void process.stdout.write(text.endsWith("\n") ? text : `${text}\n`),
@@ -48,7 +49,8 @@ function becomeUser(uid: number): string {
   const account = findAccount(uid);
   const gid = account?.gid ?? NO_GROUP;
   if (account === null) process.setgroups?.([gid]);
-  else (process as { initgroups?: (user: number, group: number) => void }).initgroups?.(uid, gid); // @types/node lacks it
+  // missing from @types/node
+  else (process as { initgroups?: (user: number, group: number) => void }).initgroups?.(uid, gid);
   process.setgid?.(gid);
   process.setuid?.(uid);
   for (const name of Object.keys(process.env)) if (!PRESERVED_VARIABLES.test(name)) delete process.env[name];
@@ -71,21 +73,34 @@ function lowerPriority(): void {
   try {
     for (const thread of listOwnThreadIds()) setPriority(thread, constants.priority.PRIORITY_BELOW_NORMAL);
   } catch {
-    // not allowed here: then we are as quick as everybody
+    // not permitted here: keep the normal priority
   }
 }
 
-/** On Linux each thread has a priority of its own, and those that pack were started when our modules were read. */
+/**
+ * Returns the IDs to renice. On Linux each thread has its own priority, and the worker threads used for
+ * compression already exist after module loading.
+ */
 function listOwnThreadIds(): number[] {
   return process.platform === "linux" ? readdirSync("/proc/self/task").map(Number) : [process.pid];
 }
 
-/** Off a terminal isTTY is undefined, which would leave colour to picocolors: it colours wherever CI is set. */
+/**
+ * Returns a strict boolean. `isTTY` is undefined for a pipe, which would make picocolors use its own
+ * detection and add color whenever `CI` is set.
+ */
 function isTerminal(stream: { isTTY?: boolean }): boolean {
   return stream.isTTY ?? false;
 }
 
-/** Asks before something is destroyed, and answers a no. Without a person to ask only `--yes` goes on. `name` is the cluster's. */
+/**
+ * Prompts the user to confirm a destructive action, and prints a message if the user declines.
+ *
+ * @param yes the `--yes` flag, which skips the prompt unless the question requires typing the name at a
+ *   terminal
+ * @param name the cluster's name, which some questions require the user to type
+ * @throws UsageError if a prompt is needed and there is no terminal
+ */
 export async function confirmAction(
   io: Io,
   yes: boolean,
@@ -107,11 +122,12 @@ export async function confirmAction(
   return isConfirmed;
 }
 
+/** Prints a value to stdout as indented JSON. */
 export function printJson(io: Io, value: unknown): void {
   io.out(JSON.stringify(value, null, 2));
 }
 
-/** Writes a file that an option names, and says so. */
+/** Writes an output file that the user named in an option, and logs its path. */
 export function writeOutputFile(io: Io, file: string, text: string): void {
   try {
     writeFileSync(file, text);
@@ -121,10 +137,13 @@ export function writeOutputFile(io: Io, file: string, text: string): void {
   io.log(`wrote ${file}`);
 }
 
-/** Has a command line be this process: with its arguments, its terminal and its exit code. */
+/**
+ * Runs a command line handler with this process's arguments and terminal, and sets the process's exit code.
+ */
 export async function runAsProcess(command: (argv: string[], io: Io) => Promise<number>): Promise<void> {
-  // `vedette restart | head`, or a connection to this machine that breaks, must not leave a cluster half restarted: whatever ends
-  // by itself goes on unread. What does not end by itself listens for this, too (`untilInterrupted`).
+  // A closed pipe (`vedette restart | head`) or a dropped SSH connection must not leave a cluster half
+  // restarted, so commands that finish on their own keep running. Commands that run until interrupted exit on
+  // these errors through `createStopSignal`.
   for (const stream of [process.stdout, process.stderr]) {
     stream.on("error", (error) => {
       if (!["EPIPE", "EIO"].includes(getErrorCode(error) ?? "")) throw error;
@@ -135,9 +154,14 @@ export async function runAsProcess(command: (argv: string[], io: Io) => Promise<
 }
 
 /**
- * A signal that aborts at Ctrl-C, SIGTERM or a closed terminal, for commands that have something to put back
- * before they end. Its reason is the error to end with. Pressing Ctrl-C again changes nothing: all clean-up has
- * deadlines, and a master left frozen is worse than a second of waiting. `first` says what happens before the end.
+ * Returns a signal that aborts on Ctrl-C, SIGTERM or SIGHUP, for commands that must clean up before they
+ * exit. The abort reason is the error to exit with.
+ *
+ * A second Ctrl-C is ignored: every cleanup step has a timeout, and a short wait is better than a master that
+ * stays frozen.
+ *
+ * @param activity the activity to name in the error message
+ * @param cleanupMessage the message that describes the cleanup to the user
  */
 export function createInterruptSignal(
   io: Io,
@@ -155,8 +179,8 @@ export function createInterruptSignal(
 }
 
 /**
- * Aborts at the first Ctrl-C or SIGTERM, with the terminal, and when nobody reads any more (`vedette logs --follow | head`):
- * for commands that go on until then and end well.
+ * Returns a signal that aborts on Ctrl-C, SIGTERM, SIGHUP or a closed stdout
+ * (`vedette logs --follow | head`). For commands that run until interrupted and then exit successfully.
  */
 export function createStopSignal(): AbortSignal {
   const controller = new AbortController();

@@ -1,5 +1,8 @@
 import { runAsProcess } from "./io.ts";
 import { runKubectlPlugin } from "./kubernetes/plugin.ts";
 
-/** The `kubectl-vedette` process, which kubectl finds on PATH. */
+/**
+ * Runs the `kubectl-vedette` plugin, which kubectl finds on PATH. The launcher in scripts/build.mjs awaits
+ * this export by name.
+ */
 export const ended = runAsProcess(runKubectlPlugin);

@@ -23,7 +23,7 @@ beforeEach(() => {
 });
 afterEach(() => vi.restoreAllMocks());
 
-/** Replaces what a command does; gives what it was called with. */
+/** Replaces a command's handler and returns the list that records its invocations. */
 function stubCommand(
   usage: string,
   run: (invocation: Invocation) => Promise<number> = async () => 0,
@@ -38,7 +38,7 @@ function stubCommand(
   return calls;
 }
 
-it("whatever a command prints, reports or fails with steers no terminal, and adds no line to an error", async () => {
+it("escapes terminal control characters in all output and keeps an error on one line", async () => {
   const untrusted = "\u001b[2J\u202e\u009b1m";
   const escaped = String.raw`\u001b[2J\u202e\u009b1m`;
   stubCommand("ps", async ({ io: commandIo }) => {
@@ -59,7 +59,7 @@ it("whatever a command prints, reports or fails with steers no terminal, and add
 });
 
 describe("exit codes", () => {
-  it("are the command's own", async () => {
+  it("returns the exit code of the command", async () => {
     stubCommand("health", async () => 1);
     expect(await runCli(["health"], io)).toBe(1);
     expect(stderr).toBe("");
@@ -73,19 +73,19 @@ describe("exit codes", () => {
     [["config"], /a subcommand is missing/],
     [["config", "nonsense"], /unknown command 'nonsense'/],
     [["logs", "-n"], /argument missing/],
-  ])("are 2 for the wrong command line %j, explained on stderr", async (argv, text) => {
+  ])("returns 2 and explains the problem on stderr for the invalid command line %j", async (argv, text) => {
     expect(await runCli(argv, io)).toBe(2);
     expect(stderr).toMatch(text);
     expect(stderr).toContain("vedette --help");
     expect(stdout).toBe("");
   });
 
-  it("are 2 without a command, with help", async () => {
+  it("returns 2 and prints the help when no command is given", async () => {
     expect(await runCli([], io)).toBe(2);
     expect(stdout).toContain("Usage: vedette");
   });
 
-  it("--help shows the commands of a day, and how to get all", async () => {
+  it("lists the common commands with --help and all commands with --help --all", async () => {
     const all = new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""));
     const listShownCommands = () => [...all].filter((name) => new RegExp(`^  ${name} `, "m").test(stdout));
     expect(await runCli(["--help"], io)).toBe(0);
@@ -97,7 +97,7 @@ describe("exit codes", () => {
   });
 
   it.each([[["--help"]], [["up", "--help"]], [["--version"]], [["-V"]]])(
-    "are 0 for %j, on stdout",
+    "returns 0 and prints to stdout for %j",
     async (argv) => {
       expect(await runCli(argv, io)).toBe(0);
       expect(stdout).not.toBe("");
@@ -105,7 +105,7 @@ describe("exit codes", () => {
     },
   );
 
-  it("are 2 for a topology file with problems and for one that is not there", async () => {
+  it("returns 2 for a missing or invalid configuration file", async () => {
     const file = join(mkdtempSync(join(tmpdir(), "vedette-cli-")), "it's.yaml");
     expect(await runCli(["status", "-f", file], io)).toBe(2);
     writeFileSync(file, "redis: { prot: 1 }\n");
@@ -114,20 +114,20 @@ describe("exit codes", () => {
   });
 });
 
-describe("errors", () => {
+describe("error output", () => {
   const stubFailure = (error: Error) =>
     stubCommand("ps", async () => {
       throw error;
     });
 
-  it("say what to do next, and leave stdout to results", async () => {
+  it("prints the error and the next step to stderr and nothing to stdout", async () => {
     stubFailure(new VedetteError("starting a: it failed", { cause: new Error("no disk"), next: "buy one" }));
     expect(await runCli(["ps", "--json"], io)).toBe(1);
     expect(stderr).toBe("vedette: starting a: it failed: no disk\n  buy one\n");
     expect(stdout).toBe("");
   });
 
-  it("that nobody foresaw are called a bug, those of the system are not", async () => {
+  it("reports an unexpected error as a bug, but not a system error", async () => {
     stubFailure(new TypeError("x is not a function"));
     expect(await runCli(["ps"], io)).toBe(1);
     expect(stderr).toContain("this is a bug in vedette");
@@ -137,7 +137,7 @@ describe("errors", () => {
     expect(stderr).toBe("vedette: EACCES: permission denied\n");
   });
 
-  it("show where they come from only with --debug", async () => {
+  it("prints the stack trace only with --debug", async () => {
     stubFailure(new VedetteError("it failed"));
     await runCli(["ps"], io);
     expect(stderr).not.toContain("main.test.ts");
@@ -146,14 +146,14 @@ describe("errors", () => {
   });
 });
 
-describe("the command line", () => {
-  it("takes global options before and behind the command", async () => {
+describe("argument parsing", () => {
+  it("accepts global options before and after the command", async () => {
     const calls = stubCommand("down");
     await runCli(["-f", "a.yaml", "down", "--yes", "--json"], io);
     expect(calls[0]?.options).toMatchObject({ file: "a.yaml", yes: true, json: true });
   });
 
-  it("hands over what stands behind `--` untouched", async () => {
+  it("passes the arguments after `--` through unchanged", async () => {
     const calls = stubCommand("connect [node]");
     await runCli(["connect", "redis-slave-1", "--", "SET", "--json", "connect-slave-1"], io);
     expect(calls[0]).toMatchObject({
@@ -166,13 +166,13 @@ describe("the command line", () => {
   it.each([
     ["connect-slave-12", "redis-slave-12"],
     ["connect-sentinel-1", "redis-sentinel-1"],
-  ])("knows %s", async (alias, node) => {
+  ])("expands the alias %s", async (alias, node) => {
     const calls = stubCommand("connect [node]");
     await runCli([alias, "--", "PING"], io);
     expect(calls[0]).toMatchObject({ args: [node], passthroughArgs: ["PING"] });
   });
 
-  it("takes several nodes, and commands of two words", async () => {
+  it("accepts several node arguments and two-word commands", async () => {
     const logs = stubCommand("logs [nodes...]");
     await runCli(["logs", "redis-master", "redis-slave-1", "-F"], io);
     expect(logs[0]).toMatchObject({ args: ["redis-master", "redis-slave-1"], options: { follow: true } });
@@ -182,12 +182,12 @@ describe("the command line", () => {
   });
 });
 
-describe("questions", () => {
+describe("confirmation prompts", () => {
   const yesNoQuestion = { text: "Sure?", answer: "yes" } as const;
   const nameQuestion = { text: "All gone.", answer: "name" } as const;
   const terminalOnlyQuestion = { text: "It serves clients.", answer: "name-by-hand" } as const;
 
-  it("are not asked with --yes, and refuse to go on where nobody can be asked", async () => {
+  it("skips the prompt with --yes where allowed, and otherwise fails without a terminal", async () => {
     expect(await confirmAction(io, true, yesNoQuestion, "mymaster")).toBe(true);
     expect(await confirmAction(io, true, nameQuestion, "mymaster")).toBe(true);
     await expect(confirmAction(io, false, yesNoQuestion, "mymaster")).rejects.toMatchObject({ exitCode: 2 });
@@ -197,7 +197,7 @@ describe("questions", () => {
     );
   });
 
-  it("are answered by typing exactly the name", async () => {
+  it("confirms only if the user types the exact cluster name", async () => {
     const answers = ["mymaster", "MYMASTER", null, "no"];
     vi.doMock("./prompts.ts", () => ({
       promptYesNo: async () => false,
@@ -213,7 +213,7 @@ describe("questions", () => {
   });
 });
 
-it("JSON goes to stdout in one piece", () => {
+it("prints JSON to stdout as one valid document", () => {
   printJson(io, { schema: 1, text: "a\nb" });
   expect(JSON.parse(stdout)).toEqual({ schema: 1, text: "a\nb" });
 });

@@ -7,7 +7,10 @@ import { sanitizeOutput } from "./print/colours.ts";
 import { isStartedByMake, prefixCommandsWithNpx } from "./with-make.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./program.ts";
 
-/** Runs one command line and returns its exit code: 0 fine, 1 unhealthy or failed, 2 wrong usage. */
+/**
+ * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
+ * for invalid usage.
+ */
 export async function runCli(argv: readonly string[], terminal: Io): Promise<number> {
   const { args, passthroughArgs } = splitArguments(argv);
   const io = withSanitizedOutput(
@@ -69,24 +72,33 @@ async function runLocallyOrRemotely(
   }
 }
 
-/** All that a command says goes through here: no command has to think of what others have put into names, errors and logs. */
+/**
+ * Wraps an `Io` so that all output is sanitized. Individual commands therefore do not need to escape
+ * untrusted text in names, errors and logs.
+ */
 function withSanitizedOutput(io: Io, transform: (text: string) => string): Io {
   const sanitize = (text: string) => transform(sanitizeOutput(text));
   return { ...io, out: (text) => io.out(sanitize(text)), log: (text) => io.log(sanitize(text)) };
 }
 
-/** False for JSON, and for events, which have a column for who did something. */
+/**
+ * Returns false if the output must not be rewritten for readability: JSON, and `events`, which has a column
+ * for the actor.
+ */
 function isHumanReadableOutput(args: readonly string[]): boolean {
   return !args.some((word) => word.startsWith("--json") || word === "events");
 }
 
-/** Says what went wrong and what to do next; a stack trace only with --debug. */
+/**
+ * Prints an error and its suggested next step, and returns the exit code. Prints the stack trace only with
+ * `--debug`.
+ */
 function reportError(io: Io, error: unknown, debug: boolean): number {
   if (error === null) return 0;
   io.log(`vedette: ${describeError(error)}`);
   if (error instanceof VedetteError && error.next !== null) io.log(`  ${error.next}`);
   if (debug && error instanceof Error) io.log(error.stack ?? "");
-  // EACCES, ENOSPC and their like are failures of the world, though nobody foresaw them here.
+  // System errors such as EACCES and ENOSPC are caused by the environment, so they are not reported as bugs.
   if (!(error instanceof VedetteError) && getErrorCode(error) === null) {
     io.log("  this is a bug in vedette: run the command again with --debug and report what it prints");
   }

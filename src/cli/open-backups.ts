@@ -6,7 +6,7 @@ import type { Io } from "./io.ts";
 import { openContext } from "./open.ts";
 import type { CliOptions } from "./options.ts";
 
-/** The context that a command about backups needs: the cluster that they are of, and where they are. */
+/** Opens the cluster context and the backup store for a backup command. */
 export async function openBackupContext(
   io: Io,
   options: CliOptions,
@@ -16,7 +16,10 @@ export async function openBackupContext(
   return { ctx, store, owner: await loadBackupOwner(ctx) };
 }
 
-/** The same for a command that packs or proves, and so lets the nodes and everybody else on the machine go first from now on. */
+/**
+ * Opens the backup context and lowers this process's CPU priority, so that compression and verification do
+ * not slow the nodes on the host.
+ */
 export async function openLowPriorityBackupContext(
   io: Io,
   options: CliOptions,

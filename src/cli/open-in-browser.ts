@@ -1,7 +1,10 @@
 import { spawn } from "node:child_process";
 import { findOnPath } from "../runtimes/state/binaries.ts";
 
-/** Opens a page where somebody sits before a screen; elsewhere he has the address. */
+/**
+ * Opens a URL in the default browser. Does nothing over SSH or without a display, so the caller must also
+ * print the URL.
+ */
 export function openInBrowser(url: string): void {
   const { DISPLAY, WAYLAND_DISPLAY, SSH_CONNECTION } = process.env;
   const isMac = process.platform === "darwin";
@@ -9,6 +12,6 @@ export function openInBrowser(url: string): void {
   const opener = findOnPath(isMac ? "open" : "xdg-open", process.env);
   if (opener === null) return;
   const child = spawn(opener, [url], { stdio: "ignore", detached: true });
-  child.on("error", () => {}); // the address is printed
+  child.on("error", () => {}); // the URL is also printed
   child.unref();
 }

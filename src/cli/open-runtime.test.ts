@@ -18,7 +18,7 @@ function writeRuntimeConfig(runtime: string | null): void {
   writeFileSync(file, runtime === null ? "" : `runtime: ${runtime}\n`);
 }
 
-/** Writes the `cluster.json` that `up` leaves behind. */
+/** Writes the `cluster.json` that `up` creates. */
 function markStartedWith(runtime: string): void {
   mkdirSync(join(dir, ".vedette/mymaster"), { recursive: true });
   writeFileSync(
@@ -30,21 +30,21 @@ function markStartedWith(runtime: string): void {
 const selectTopology = (requested?: string) =>
   loadTopologyWithRuntime(file, requested, (line) => warnings.push(line)).topology;
 
-describe("the runtime of a cluster that was never started", () => {
+describe("runtime selection for a cluster that was never started", () => {
   it.each([
     [null, undefined, "local"],
     ["docker", undefined, "docker"],
     [null, "docker", "docker"],
     ["docker", "local", "local"],
-  ])("is, with %s in the file and %s asked for, %s", (inFile, requested, runtime) => {
+  ])("resolves runtime %s in the file and --runtime %s to %s", (inFile, requested, runtime) => {
     writeRuntimeConfig(inFile);
     expect(selectTopology(requested).runtime).toBe(runtime);
     expect(warnings).toEqual([]);
   });
 });
 
-describe("the runtime of a cluster that was started", () => {
-  it("is that one, also where the file says nothing or another", () => {
+describe("runtime selection for a cluster that was started", () => {
+  it("keeps the original runtime, and warns if the file names a different one", () => {
     markStartedWith("docker");
     writeRuntimeConfig(null);
     expect(selectTopology()).toMatchObject({
@@ -61,7 +61,7 @@ describe("the runtime of a cluster that was started", () => {
     ]);
   });
 
-  it("may be asked for, and no other", () => {
+  it("accepts --runtime only if it matches the original runtime", () => {
     markStartedWith("docker");
     writeRuntimeConfig(null);
     expect(selectTopology("docker").runtime).toBe("docker");
@@ -70,7 +70,7 @@ describe("the runtime of a cluster that was started", () => {
   });
 });
 
-it("is one that there is", () => {
+it("rejects an unknown runtime", () => {
   writeRuntimeConfig(null);
   expect(() => selectTopology("podman")).toThrow(/there are local, docker, kubernetes/);
 });

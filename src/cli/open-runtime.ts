@@ -15,7 +15,9 @@ import { RUNTIME_KINDS } from "../topology/settings.ts";
 
 export type ManagedRuntime = Runtime & ControlPlane & SupervisorRuntimeInfo;
 
-/** The runtime of a topology, with its hand on the state directory. */
+/**
+ * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.
+ */
 export function openRuntime(
   topology: Topology,
   secrets: Secrets,
@@ -32,11 +34,11 @@ export function openRuntime(
 }
 
 /**
- * The topology with the runtime that counts: the one that the cluster was started with, else the one asked for, else the
- * file's.
+ * Loads the topology with the effective runtime: the one that the cluster was started with, otherwise the
+ * requested one, otherwise the one in the configuration file.
  *
- * @throws UsageError when another one is asked for than the cluster was started with: it would look for its nodes in
- *   the wrong place, and start a second cluster beside them
+ * @throws UsageError if the requested runtime differs from the one that the cluster was started with. Vedette
+ *   would not find the existing nodes and would start a second cluster.
  */
 export function loadTopologyWithRuntime(
   file: string | null,
@@ -58,6 +60,10 @@ export function loadTopologyWithRuntime(
   return loadTopology(file, process.cwd(), parseRuntimeKind(startedWith));
 }
 
+/**
+ * Parses a runtime name.
+ * @throws UsageError if the name is unknown
+ */
 export function parseRuntimeKind(text: string): RuntimeKind {
   const runtime = RUNTIME_KINDS.find((kind) => kind === text);
   if (runtime !== undefined) return runtime;

@@ -17,16 +17,20 @@ import {
 import type { CliOptions } from "./options.ts";
 import { RemoteExecutionRequired } from "./command.ts";
 
-/** Loads the topology that the command line points at. Throws with every problem of the file at once. */
+/**
+ * Loads the topology from the configuration file that the options select. Throws one error that lists all
+ * problems in the file.
+ */
 export function loadTopologyFromOptions(options: CliOptions): ResolvedTopology {
   const { file = null, runtime } = options;
   return loadTopology(file, process.cwd(), runtime === undefined ? undefined : parseRuntimeKind(runtime));
 }
 
 /**
- * Everything an operation needs. Progress goes to stderr unless the result is JSON.
+ * Creates the context that an operation needs. Progress goes to stderr unless the output is JSON.
  *
- * @param note told when the topology file names another runtime than the cluster was started with
+ * @param warn receives a warning if the configuration file names a different runtime than the cluster was
+ *   started with
  */
 export function openContext(
   io: Io,
@@ -37,9 +41,10 @@ export function openContext(
 }
 
 /**
- * As `open`, for those who look at a cluster or stop it: they go on without a password that cannot be had.
+ * Creates a context like `openContext`, but continues if a password cannot be read. For commands that observe
+ * or stop a cluster.
  *
- * @param unread told of such a password
+ * @param warnUnreadable receives a warning for each unreadable password
  */
 export function openLenientContext(
   io: Io,
@@ -52,8 +57,9 @@ export function openLenientContext(
 }
 
 /**
- * As `openAnyway`, for those who only look: a cluster that runs is shown as it runs, also where the file has been given other addresses since
- * and half of the nodes have moved there.
+ * Creates a context for read-only commands, like `openLenientContext`. Uses the addresses that the cluster is
+ * running with, even if the configuration file has changed since or an access migration has moved only some
+ * of the nodes.
  */
 export async function openReadOnlyContext(
   io: Io,
@@ -64,8 +70,9 @@ export async function openReadOnlyContext(
 }
 
 /**
- * As `openToLook`, for those who look again and again: file and passwords may change meanwhile. A file that cannot be used by then is
- * left alone, for whoever edits it is not done yet.
+ * Returns a function that reopens a read-only context on each call, for commands that observe repeatedly
+ * while the configuration file and passwords may change. Keeps the previous context if the file is invalid,
+ * because the user may still be editing it.
  */
 export function createContextReloader(io: Io, options: CliOptions): () => Promise<CliContext> {
   let ctx = openLenientContext(io, options);
@@ -83,12 +90,14 @@ export function createContextReloader(io: Io, options: CliOptions): () => Promis
 
 async function withRunningAddresses(ctx: CliContext): Promise<CliContext> {
   const unapplied = await ctx.runtime.describeAddressDrift();
-  // While nodes take another way in, no Sentinel runs, and some nodes are here and some there.
+  // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
   if (unapplied === null || unapplied.includes(PARTIAL_MIGRATION_MESSAGE)) return ctx;
   return { ...(await loadEffectiveContext(ctx)), runtime: ctx.runtime, unapplied };
 }
 
-/** As `open`, for those who start nodes: secrets that are to be generated are made first. */
+/**
+ * Creates a context like `openContext`, after generating any missing secrets. For commands that start nodes.
+ */
 export async function openContextForStart(
   io: Io,
   options: CliOptions,
@@ -108,7 +117,10 @@ function resolveTopology(options: CliOptions, warn: (line: string) => void): Top
 
 export type CliContext = Context & { runtime: ManagedRuntime };
 
-/** Of a topology that is no file's yet, or is given. */
+/**
+ * Creates a context for a given topology, which does not have to come from a configuration file. Reads the
+ * secrets unless they are passed in.
+ */
 export function createCliContext(
   io: Io,
   options: CliOptions,

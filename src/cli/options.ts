@@ -1,29 +1,32 @@
 import { UsageError } from "../errors.ts";
 import { parseDuration } from "../topology/units.ts";
 
-/** All options of all commands, as commander names them. A command reads only those it declares. */
+/**
+ * The options of all commands, under the property names that commander derives from the flags. A command
+ * reads only the options that it declares.
+ */
 export interface CliOptions {
   file?: string;
-  /** `drill` takes a file. */
+  /** A flag, except for `drill`, which accepts a file name. */
   json?: boolean | string;
   yes?: boolean;
   runtime?: string;
   dryRun?: boolean;
   force?: boolean;
-  /** `--force-master NODE` of `up`, or the flag of `start`. */
+  /** A node name for `up --force-master NODE`, or a flag for `start`. */
   forceMaster?: string | boolean;
-  /** False with --no-steward. */
+  /** False with `--no-steward`. */
   steward?: boolean;
   watch?: boolean | string;
   role?: string;
   fault?: string;
   to?: string;
   follow?: boolean;
-  /** `--for DURATION` of `pause`. */
+  /** The duration of `pause --for DURATION`. */
   for?: string;
   reason?: string;
   expired?: boolean;
-  /** False with --no-keep. */
+  /** False with `--no-keep`. */
   keep?: boolean;
   all?: boolean;
   allAtOnce?: boolean;
@@ -34,32 +37,32 @@ export interface CliOptions {
   failovers?: boolean;
   section?: string;
   out?: string;
-  /** Of `render`. */
+  /** Used by `render`. */
   program?: boolean;
   kubeVersion?: string;
   allowScripts?: boolean;
-  /** Of `init`. */
+  /** Used by `init`. */
   security?: string;
-  /** A flag, or the addresses of `adopt`. */
+  /** A flag, except for `adopt`, where it lists replica addresses. */
   replicas?: boolean | string;
   requests?: string;
   clients?: string;
   dataSize?: string;
   pipeline?: string;
   tests?: string;
-  /** Of `alerts`. */
+  /** Used by `alerts`. */
   test?: boolean;
   print?: boolean;
-  /** The flag of `service`, or `--user NAMES` of `rotate password`. */
+  /** A flag for `service`, or the user names of `rotate password --user NAMES`. */
   user?: boolean | string;
   raw?: boolean;
   list?: boolean;
-  /** Of `console`. */
+  /** Used by `console`. */
   port?: string;
   newPassword?: boolean;
-  /** `--accept NAMES` of `adopt` and `upgrade`. */
+  /** The comma-separated risk names of `--accept NAMES`, used by `adopt` and `upgrade`. */
   accept?: string;
-  /** Of `adopt`. */
+  /** Used by `adopt`. */
   back?: boolean;
   finish?: boolean;
   sentinels?: string;
@@ -67,46 +70,49 @@ export interface CliOptions {
   runs?: string;
   report?: string;
   sandbox?: boolean;
-  /** `--from NODE` of `backup`. */
+  /** The source node of `backup --from NODE`. */
   from?: string;
   full?: boolean;
   cron?: boolean;
   undo?: boolean;
   scheduled?: boolean;
-  /** `--identity FILE`. */
+  /** The age identity file of `--identity FILE`, used to decrypt backups. */
   identity?: string;
   apply?: boolean;
-  /** Of `restore`. */
+  /** Used by `restore`. */
   commit?: boolean;
   rollback?: boolean;
   resume?: boolean;
   look?: boolean;
   toTime?: string;
-  /** Of `drill`. */
+  /** Used by `drill`. */
   through?: string;
-  /** Of `support-bundle`. */
+  /** Used by `support-bundle`. */
   output?: string;
-  /** Of `doctor`. */
+  /** Used by `doctor`. */
   fix?: boolean;
   production?: boolean;
-  /** Of `metrics`. */
+  /** Used by `metrics`. */
   prefixes?: boolean;
-  /** Of `connect-info`. */
+  /** Used by `connect-info`. */
   client?: string;
   node?: string;
   parallel?: string;
   keepExpired?: boolean;
   ignoreCapacity?: boolean;
-  /** Of `backup list`. */
+  /** Used by `backup list`. */
   skipHidden?: boolean;
   into?: string;
-  /** Of `lost-writes`. */
+  /** Used by `lost-writes`. */
   values?: boolean;
   export?: string;
   forget?: boolean;
 }
 
-/** `--wait`: ms; null without it. @throws UsageError for what is no duration */
+/**
+ * Returns the duration of `--wait` in ms, or null if the option is absent.
+ * @throws UsageError if the value is not a duration
+ */
 export function parseWaitOption({ wait }: CliOptions): number | null {
   const ms = wait === undefined ? null : parseDuration(wait);
   if (wait === undefined || ms !== null) return ms;

@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { describeError } from "../errors.ts";
 import { preparePod } from "../runtimes/kubernetes/prepare-pod.ts";
 
-/** The program that runs in each pod on Kubernetes before its server does. */
+/** Prepares a Kubernetes pod before its Redis or Sentinel server starts. */
 try {
   preparePod(process.env["HOSTNAME"] ?? hostname());
 } catch (error) {

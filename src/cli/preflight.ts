@@ -9,12 +9,12 @@ import type { Invocation } from "./command.ts";
 import { printJson } from "./io.ts";
 import type { CliOptions } from "./options.ts";
 
-/** Returns the names in `--accept`. */
+/** Returns the risk names listed in `--accept`. */
 export function parseAcceptedRisks({ accept }: CliOptions): string[] {
   return accept?.split(",").map((name) => name.trim()) ?? [];
 }
 
-/** Returns the report as text. */
+/** Formats the preflight report of `adopt` or `upgrade` as text. */
 export function formatPreflight(report: PreflightReport): string {
   const { source, target, rdbCompatible, settings, users, rollback } = report;
   const compatibility = rdbCompatible === null ? "unknown" : rdbCompatible ? "compatible" : "incompatible";

@@ -6,16 +6,19 @@ import type { Io } from "./io.ts";
 import type { CliOptions } from "./options.ts";
 import { VERSION } from "./version.ts";
 
-/** `connect-slave-2` and `connect-sentinel-1` are `connect redis-slave-2` …: any number, as the topology has them. */
+/**
+ * Matches aliases such as `connect-slave-2` (short for `connect redis-slave-2`) and `connect-sentinel-1`,
+ * with any node number.
+ */
 const CONNECT_ALIAS = /^connect-((?:slave|sentinel)-\d+)$/;
 
-/** Runs the command that was typed. */
+/** Runs the handler of the parsed command. */
 type Dispatch = (run: CommandHandler, invocation: Invocation) => Promise<void>;
 
 /**
- * The command line as commander understands it.
+ * Builds the commander parser for all commands.
  *
- * @param all has the help list every command, and not only those of a day
+ * @param showAllCommands list every command in the help, instead of only the common ones
  */
 export function buildArgumentParser(
   io: Io,
@@ -86,7 +89,7 @@ function addCommand(
   });
 }
 
-/** The command itself, below its parent when its name has two words. */
+/** Registers a command with commander. A two-word name is registered as a subcommand of its first word. */
 function registerCommand(program: Command, spec: CommandSpec): Command {
   const [first = "", second, ...others] = spec.usage.split(" ");
   if (second === undefined || /^[<[]/.test(second)) {
@@ -102,7 +105,7 @@ function isString(value: unknown): value is string {
   return typeof value === "string";
 }
 
-/** Splits at `--` and gives `connect-slave-2` its long form. */
+/** Splits the arguments at `--` and expands aliases such as `connect-slave-2`. */
 export function splitArguments(argv: readonly string[]): { args: string[]; passthroughArgs: string[] } {
   const separatorIndex = argv.indexOf("--");
   const ownArgs = separatorIndex === -1 ? [...argv] : argv.slice(0, separatorIndex);
@@ -112,7 +115,10 @@ export function splitArguments(argv: readonly string[]): { args: string[]; passt
   return { args: ownArgs, passthroughArgs: separatorIndex === -1 ? [] : argv.slice(separatorIndex + 1) };
 }
 
-/** Commander's own complaints about `args` as ours; null for help and version, which are no errors. */
+/**
+ * Converts a commander error into a `UsageError`. Returns null for `--help` and `--version`, which commander
+ * also reports as errors.
+ */
 export async function toUsageError(
   error: CommanderError,
   args: readonly string[],

@@ -2,18 +2,21 @@ import { Presets, SingleBar } from "cli-progress";
 import type { Io } from "./io.ts";
 import { formatBytes } from "../topology/units.ts";
 
-/** How far a long work is. */
+/** The progress of one phase of a long-running task. */
 export interface ProgressUpdate {
   phase: string;
   done: number;
-  /** 0 while nobody knows. */
+  /** The total amount of work, or 0 while it is unknown. */
   total: number;
   unit: "keys" | "bytes";
 }
 
 const BAR_FORMAT = "  {phase} [{bar}] {percentage} % of {total}, {rate}/s, {eta_formatted} left";
 
-/** One line that tells how far something is, how fast it goes and how long it will take; off a terminal phases only. */
+/**
+ * Shows a one-line progress bar with the rate and the remaining time. Without a terminal, prints only the
+ * phase names.
+ */
 export class ProgressBar {
   private phase = "";
   private phaseStartedAt = 0;
@@ -44,7 +47,7 @@ export class ProgressBar {
     } else this.bar.update(done, payload);
   }
 
-  /** Takes the line away, so that what comes next begins where it was. */
+  /** Clears the progress bar, so that the next output starts on the same line. */
   clear(): void {
     this.bar?.stop();
     this.bar = null;

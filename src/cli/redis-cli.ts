@@ -12,7 +12,10 @@ export interface RedisCliCommand {
   env: NodeJS.ProcessEnv;
 }
 
-/** How redis-cli is called: the password is in its environment, since everybody may read an argument list. */
+/**
+ * Builds the redis-cli command line for a node. The password is passed in the environment, because every user
+ * on the host can read a process's arguments.
+ */
 export function buildRedisCliCommand(
   binary: BinaryInvocation,
   node: NodeAddress,
@@ -29,9 +32,12 @@ export function buildRedisCliCommand(
   };
 }
 
-/** Hands the terminal over to redis-cli and returns its exit code, as a shell would give it. */
+/**
+ * Runs redis-cli attached to the terminal and returns its exit code, or 128 plus the signal number, as a
+ * shell does.
+ */
 export async function runRedisCli(command: RedisCliCommand): Promise<number> {
-  // Ctrl-C goes to both of us: it is redis-cli's to answer, and we are to stay until it ends.
+  // Ctrl-C reaches both processes. Let redis-cli handle it, and keep running until redis-cli exits.
   const ignore = () => {};
   process.on("SIGINT", ignore);
   try {

@@ -13,20 +13,21 @@ import { loadTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
 import { countSandboxPorts, renderSandboxConfig } from "../topology/sandbox.ts";
 
-/** Room for each node's data where a full disk is practised: MB. */
+/** The size of each node's file system in the disk-full drill, in MB. */
 const SMALL_DISK_MB = 64;
 
 export interface DrillSandbox {
   ctx: Context;
-  /** Every node's data is on a small file system of its own. */
+  /** True if each node's data is on its own small file system. */
   smallDisk: boolean;
-  /** Ends every process and deletes everything. */
+  /** Stops all processes and deletes the sandbox. */
   destroy(): Promise<void>;
 }
 
 /**
- * Starts a throw-away copy of a cluster (the same topology, free ports, a temporary directory, a steward). Should this
- * process end without `end`, however that happens, the copy ends with it.
+ * Starts a temporary copy of a cluster: the same topology on free ports, in a temporary directory, with a
+ * supervisor. The copy is destroyed when this process exits for any reason, even if `DrillSandbox.destroy`
+ * was not called.
  */
 export async function startDrillSandbox(
   topology: Topology,
@@ -55,7 +56,10 @@ export async function startDrillSandbox(
   }
 }
 
-/** Without exporters and Prometheus the drills still run; they only cannot tell which alert fires. */
+/**
+ * Returns true if the sandbox can run exporters and Prometheus. Without them the drills still run, but cannot
+ * report which alerts fire.
+ */
 function canMonitor({ monitoring }: Topology, report: (line: string) => void): boolean {
   if (monitoring?.prometheus == null) return false;
   for (const kind of ["exporter", "prometheus"] as const) {

@@ -1,6 +1,6 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "./command.ts";
 
-/** Commands about who may come in. */
+/** The commands that manage certificates, passwords and ACLs. */
 export const SECURITY_COMMANDS = defineCommandGroup("Security", [
   {
     usage: "certs show",

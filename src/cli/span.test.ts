@@ -3,7 +3,7 @@ import { parseHistoryRange } from "./span.ts";
 
 const NOW = new Date(2026, 10, 23, 12).getTime();
 
-describe("which part of the history is wanted", () => {
+describe("parsing --lines and --since", () => {
   it.each([
     [{}, { count: 50, since: -Infinity }],
     [{ lines: "3" }, { count: 3, since: -Infinity }],
@@ -14,17 +14,17 @@ describe("which part of the history is wanted", () => {
     [{ since: "2026-11-23" }, { count: 50, since: new Date(2026, 10, 23).getTime() }],
     [{ since: "2026-11-23 09:30" }, { count: 50, since: new Date(2026, 10, 23, 9, 30).getTime() }],
     [{ since: "2026-11-23T09:30:00Z" }, { count: 50, since: Date.UTC(2026, 10, 23, 9, 30) }],
-  ])("%j", (options, expected) => expect(parseHistoryRange(options, NOW)).toEqual(expected));
+  ])("parses %j", (options, expected) => expect(parseHistoryRange(options, NOW)).toEqual(expected));
 
-  it.each([["0"], ["-1"], ["few"], ["1.5"]])("is not --lines %s", (lines) => {
+  it.each([["0"], ["-1"], ["few"], ["1.5"]])("rejects --lines %s", (lines) => {
     expect(() => parseHistoryRange({ lines }, NOW)).toThrow(`--lines ${lines}`);
   });
 
-  it.each([["yesterday"], ["5"], ["2026-13-40"], ["09:30"]])("does not begin at %s", (since) => {
+  it.each([["yesterday"], ["5"], ["2026-13-40"], ["09:30"]])("rejects --since %s", (since) => {
     expect(() => parseHistoryRange({ since }, NOW)).toThrow(`--since ${since}`);
   });
 
-  it("has all its problems told at once", () => {
+  it("reports the problems with both options in one error", () => {
     expect(() => parseHistoryRange({ lines: "x", since: "y" }, NOW)).toThrow(/--lines x.*--since y/);
   });
 });

@@ -2,17 +2,21 @@ import { UsageError } from "../errors.ts";
 import { parseDuration } from "../topology/units.ts";
 import type { CliOptions } from "./options.ts";
 
-/** Which part of what happened is wanted. */
+/** The part of the history or event log that `--lines` and `--since` select. */
 export interface HistoryRange {
-  /** At most so many, the last ones. */
+  /** The maximum number of entries. The most recent ones are kept. */
   count: number;
-  /** Wall clock ms. */
+  /** The earliest time to include, in ms since the Unix epoch. */
   since: number;
 }
 
 const DEFAULT_COUNT = 50;
 
-/** Reads `--lines` and `--since`; throws with all that is wrong with them. `now` is wall clock ms. */
+/**
+ * Parses `--lines` and `--since`.
+ * @param now the current time, in ms since the Unix epoch
+ * @throws UsageError that lists the problems with both options
+ */
 export function parseHistoryRange(
   { lines, since }: Pick<CliOptions, "lines" | "since">,
   now: number,
@@ -39,7 +43,10 @@ function parseSince(text: string | undefined, now: number): number | null {
   return text === undefined ? -Infinity : parseTimeArgument(text, now);
 }
 
-/** A moment (without a zone it is local, as in the logs; a day is its beginning), or how long ago it was; else null. */
+/**
+ * Parses a timestamp, or a duration before `now`, into ms since the Unix epoch. Returns null for invalid
+ * input. A timestamp without a zone is local time, as in the logs, and a date alone means midnight.
+ */
 export function parseTimeArgument(text: string, now: number): number | null {
   const duration = parseDuration(text);
   if (duration !== null) return now - duration;

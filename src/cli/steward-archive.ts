@@ -5,14 +5,17 @@ import { runDetachedCliCommand } from "./steward-child.ts";
 import { ARCHIVE_RECORD } from "../runtimes/notes.ts";
 import { BackgroundTask } from "../steward/chore.ts";
 
-/** Adds to the archive at its interval, in a process of its own that goes on should the steward end. */
+/**
+ * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
+ * detached process, so it continues if the supervisor exits.
+ */
 export class ArchiveTask {
   private readonly archiveJob = new BackgroundTask((reason) =>
     this.log(`could not add to the archive: ${reason}`),
   );
-  /** Wall clock ms of the last time that one was begun. */
+  /** When the last run started, in ms since the Unix epoch. */
   private lastStartedAt = 0;
-  /** Told once, however long it lasts. */
+  /** The last failure that was logged, so that a persistent failure is logged only once. */
   private lastFailure: string | null = null;
 
   constructor(
@@ -37,7 +40,10 @@ export class ArchiveTask {
     this.lastFailure = failure;
   }
 
-  /** Nobody wants an archive any more: what we held would stay on the nodes' disks. */
+  /**
+   * Releases the files held for the archive after point-in-time recovery is disabled. Otherwise they would
+   * stay on the nodes' disks.
+   */
   private async disableArchive(): Promise<void> {
     for (const { id } of this.topology.redis.nodes)
       await this.runtime.data.unpinFiles(id, "archive", null).catch(() => {});

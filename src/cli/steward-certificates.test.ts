@@ -8,7 +8,10 @@ const DAY_MS = 86_400_000;
 const managedTls = { clients: "optional", own: null, dir: "/tls" } as const;
 const externalTls = { ...managedTls, own: { ca: "ca", cert: "cert", key: "key" } };
 
-/** The commands that are run when the files end after so many days, and a node shows one that ends after so many. */
+/**
+ * Returns the commands that the task runs, given the days until the certificate files expire and the days
+ * until the certificate that the nodes serve expires.
+ */
 function getCommandsRun(
   fileDays: number,
   servedDays: number,
@@ -38,7 +41,7 @@ function getCommandsRun(
   return commands;
 }
 
-it("certificates are renewed before anybody is told of their end, whether in a file or at a node", () => {
+it("renews once, before the expiry warning, if a file or a served certificate expires soon", () => {
   expect([getCommandsRun(32, 32), getCommandsRun(30.5, 300), getCommandsRun(300, 30.5)]).toEqual([
     [],
     ["certs renew"],
@@ -46,7 +49,7 @@ it("certificates are renewed before anybody is told of their end, whether in a f
   ]);
 });
 
-it("those of others are read once there are new ones in their files, and never made", () => {
+it("reloads external certificates only when the files are newer than the served certificate", () => {
   expect([
     getCommandsRun(1, 1, {}, externalTls),
     getCommandsRun(90, 90, {}, externalTls),
@@ -54,7 +57,7 @@ it("those of others are read once there are new ones in their files, and never m
   ]).toEqual([[], [], ["certs renew"]]);
 });
 
-it("not while a node or Sentinel is away, or somebody is at work", () => {
+it("does not renew during a pause, without a master, or while a Sentinel is down", () => {
   const pause = { until: Infinity } as unknown as Snapshot["pause"];
   expect(getCommandsRun(1, 1, { pause })).toEqual([]);
   expect(getCommandsRun(1, 1, { master: null })).toEqual([]);

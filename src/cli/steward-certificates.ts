@@ -6,14 +6,19 @@ import type { ManagedRuntime } from "./open-runtime.ts";
 import { runDetachedCliCommand } from "./steward-child.ts";
 import { BackgroundTask, ErrorDeduplicator } from "../steward/chore.ts";
 
-/** Between two looks into the files, and after a renewal that failed: ms. */
+/**
+ * The interval between reads of the certificate files, and the delay before a failed renewal is retried, in
+ * ms.
+ */
 const CHECK_INTERVAL_MS = 3_600_000;
 
 /**
- * Renews certificates that Vedette has made before anybody is told that they end, so that no person has to know of them. Those of others
- * it has the nodes read once somebody has put new ones there, as certbot does: they read files when they start or are told to.
+ * A supervisor task that renews Vedette-issued certificates before the expiry warning appears, so that
+ * operators do not have to manage them. For external certificates, it reloads the nodes after a tool such as
+ * certbot has replaced the files, because nodes do not notice that on their own.
  *
- * In a process of its own, as `vedette certs renew` does it: at its end the steward is started anew, too.
+ * Runs `vedette certs renew` in a separate process, because the command also restarts the supervisor when it
+ * finishes.
  */
 export class CertificateRenewalTask {
   private readonly failureLog = new ErrorDeduplicator((reason) =>
@@ -22,7 +27,10 @@ export class CertificateRenewalTask {
   private readonly renewal = new BackgroundTask((reason) => this.failureLog.reportOnce(reason));
   private nextAttemptAt = 0;
   private filesReadAt = -Infinity;
-  /** Wall clock ms; Infinity until they were read. */
+  /**
+   * The earliest expiry among the certificate files, in ms since the Unix epoch. Infinity until the files
+   * have been read.
+   */
   private filesExpireAt = Infinity;
 
   constructor(
@@ -47,8 +55,9 @@ export class CertificateRenewalTask {
   }
 
   /**
-   * The certificate that a node shows may be older than its file; clients and the proxy have files alone. The authority's own end is no matter of
-   * renewal: everybody who trusts it would need the new one.
+   * Returns the earliest expiry among the certificate files. The files are checked separately because a node
+   * may still serve an older certificate, and because clients and the proxy have only files. The CA is
+   * excluded: renewing it would require every client to trust the new one.
    */
   private getFileExpiry({ observedAt }: Snapshot): number {
     if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
@@ -79,7 +88,10 @@ function getServedExpiry({ nodes, sentinels }: Snapshot): number {
   return Math.min(...[...nodes, ...sentinels].map((server) => server.certificateUntil ?? Infinity));
 }
 
-/** Sentinels are restarted for it, one after the other: not while one is away, or somebody is at work. */
+/**
+ * Returns true if the cluster is healthy and no operation or pause is active. Renewal restarts the Sentinels
+ * one at a time, so all of them must be up.
+ */
 function canRenewSafely({ nodes, sentinels, master, operation, pause }: Snapshot): boolean {
   return (
     operation === null &&

@@ -6,15 +6,16 @@ import { spawnDetached } from "../runtimes/state/detached-process.ts";
 import { resolvePackageFile } from "../runtimes/state/package-root.ts";
 import type { Topology } from "../topology/model.ts";
 
-/** Which cluster a command is about. */
+/** The topology fields that identify a cluster on the command line. */
 type ClusterRef = Pick<Topology, "file" | "runtime" | "baseDir">;
 
 const MAX_ERROR_LENGTH = 300;
 const MAX_OUTPUT_BYTES = 10_000_000;
 
 /**
- * A command of ours in a process of its own, which goes on should the steward end: what it says goes to a file. Null when it
- * ended well, else why not.
+ * Runs a `vedette` command in a detached process, which continues if the supervisor exits. The command's
+ * stderr goes to the log file.
+ * @returns null on success, otherwise the reason for the failure
  */
 export async function runDetachedCliCommand(
   topology: Topology,
@@ -35,13 +36,14 @@ export async function runDetachedCliCommand(
   return failure === null ? null : (readErrorFromLog(logFile) ?? failure);
 }
 
-/** Whether this command was begun so. */
+/** Returns true if the supervisor started the current command. */
 export function isStartedBySupervisor(): boolean {
   return process.env["VEDETTE_VIA"] === "steward";
 }
 
 /**
- * The same for a short question, with its answer, which may be that something is wrong with the cluster. Throws when there is none.
+ * Runs a short `vedette` command in a child process and returns its stdout, even if the exit code reports an
+ * unhealthy cluster. Throws if the command fails without output.
  */
 export async function captureCliOutput(topology: ClusterRef, ...command: string[]): Promise<string> {
   const options = { cwd: topology.baseDir, maxBuffer: MAX_OUTPUT_BYTES };
@@ -54,13 +56,16 @@ export async function captureCliOutput(topology: ClusterRef, ...command: string[
   }
 }
 
-/** The arguments that run this command for the topology, behind the path of Node. */
+/** Returns the Node.js arguments that run a `vedette` command against this cluster. */
 export function buildCliArgs({ file, runtime }: ClusterRef, command: readonly string[]): string[] {
   const fileArgs = file === null ? [] : ["-f", file];
   return [resolvePackageFile("dist/vedette.js"), ...fileArgs, "--runtime", runtime, ...command];
 }
 
-/** The command's own words about its failure. */
+/**
+ * Returns the failed command's error message from its log file, or else the last nonempty line. Returns null
+ * if there is neither.
+ */
 function readErrorFromLog(logFile: string): string | null {
   try {
     const lines = readFileSync(logFile, "utf8").split("\n");

@@ -12,17 +12,26 @@ import { ErrorDeduplicator } from "../steward/chore.ts";
 import type { Topology } from "../topology/model.ts";
 import { listAlertChannels, type AlertChannel, type AlertChannelKind } from "../topology/monitoring.ts";
 
-/** A message is given up after a minute: ms. */
+/** The interval between delivery checks, in ms. Alertmanager abandons a notification after one minute. */
 const CHECK_INTERVAL_MS = 10_000;
-/** Of Alertmanager's log: it has a line or two for each message that it gives up. */
+/**
+ * How many lines of Alertmanager's log to read. It logs one or two lines for each notification that it
+ * abandons.
+ */
 const LOG_TAIL_LINES = 200;
 
-/** Writes down to whom Alertmanager cannot hand over its messages, which itself it can tell nobody. */
+/**
+ * A supervisor task that records the receivers to which Alertmanager cannot deliver notifications, since
+ * Alertmanager cannot send an alert about that failure.
+ */
 export class AlertDeliveryTask {
   private readonly receivers: AlertChannel[];
   private lastCheckedAt = -Infinity;
   private previousAttempts: NotificationCountersByKind = {};
-  /** Null until the note of the steward before us was read. */
+  /**
+   * The receiver kinds whose deliveries fail. Null until the previous supervisor's state record has been
+   * read.
+   */
   private failingKinds: Set<AlertChannelKind> | null = null;
   private readonly failureLog = new ErrorDeduplicator((reason) =>
     this.log(`alerts are not delivered: ${reason}`),
@@ -41,7 +50,7 @@ export class AlertDeliveryTask {
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.pace ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
     const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
-    if (running === undefined) return; // which is a finding of its own
+    if (running === undefined) return; // a separate finding reports this
     this.lastCheckedAt = observedAt;
     this.checkDeliveries(running.node, running.url).catch((error: unknown) =>
       this.failureLog.reportOnce(describeError(error)),
@@ -74,7 +83,10 @@ export class AlertDeliveryTask {
       this.failureLog.reportOnce(failing.map((entry) => `${entry.id}: ${entry.why ?? "unknown"}`).join("; "));
   }
 
-  /** Of several ways of a kind the log tells which it is. */
+  /**
+   * Returns the failing receivers with their errors. If several receivers are of one kind, Alertmanager's log
+   * identifies the failing ones.
+   */
   private async findFailingReceivers(
     id: string,
     failingKinds: ReadonlySet<AlertChannelKind>,

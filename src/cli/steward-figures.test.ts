@@ -9,7 +9,7 @@ import { startMetricsTask } from "./steward-figures.ts";
 const parseTestTopology = (text: string) =>
   parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
 
-it("lets the steward go on when its figures cannot be had, and says so once", async () => {
+it("keeps running and logs one error if metrics collection keeps failing", async () => {
   const topology = parseTestTopology(`monitoring: { steward: { port: ${await reserveTestPorts(1)} } }`);
   const history = createMemoryStore().followHistory();
   const messages: string[] = [];
@@ -33,7 +33,7 @@ it("lets the steward go on when its figures cannot be had, and says so once", as
   }
 });
 
-it("has none where nothing is to watch", async () => {
+it("returns null if monitoring is off", async () => {
   expect(
     await startMetricsTask(parseTestTopology("monitoring: off"), createMemoryStore(), false, () => {}),
   ).toBeNull();

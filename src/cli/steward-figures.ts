@@ -20,26 +20,34 @@ import { isFutureTimestamp } from "../operations/backup/kept/future.ts";
 import { captureCliOutput } from "./steward-child.ts";
 import { ErrorDeduplicator } from "../steward/chore.ts";
 
-/** Backups are few: this often is enough to look for a new one: ms. */
+/**
+ * The interval between checks for a new backup in a directory, in ms. Backups are infrequent, so this is
+ * often enough.
+ */
 const BACKUP_CHECK_INTERVAL_MS = 30_000;
 
-/** A process and some requests each time: ms. */
+/**
+ * The interval between checks for a new backup in S3, in ms. Each check starts a process and sends several
+ * requests.
+ */
 const BUCKET_CHECK_INTERVAL_MS = 600_000;
 
-/** The last move of the master is looked for among so many. */
+/** How many recent history entries are searched for the last master change. */
 const HISTORY_TAIL_LENGTH = 500;
 
-/** The steward's figures and where they are served. */
+/** A supervisor task that updates the Prometheus metrics and serves them over HTTP. */
 export interface MetricsTask {
   onObservation(snapshot: Snapshot): void;
   close(): void;
 }
 
 /**
- * Serves the steward's figures, if the topology wants them.
+ * Starts serving the supervisor's Prometheus metrics. Returns null if monitoring is off.
  *
- * @param everywhere in a container of its own everybody in its network asks, and nobody else can
- * @param noteUnserved told when it changes why nobody can ask for them; null: everybody can
+ * @param listenOnAllInterfaces listen on all interfaces; used when the supervisor runs in its own container,
+ *   which only the cluster's network can reach
+ * @param onServerErrorChange called when the reason that the metrics cannot be served changes; null means
+ *   that they are served
  */
 export async function startMetricsTask(
   topology: Topology,
@@ -87,7 +95,7 @@ export async function startMetricsTask(
   };
   return {
     onObservation(snapshot) {
-      // Figures that cannot be had must not keep the steward from what it does for the cluster.
+      // A failure to collect metrics must not stop the supervisor from managing the cluster.
       updateMetrics(snapshot).then(
         () => failureLog.reset(),
         (error: unknown) => failureLog.reportOnce(describeError(error)),
@@ -104,7 +112,10 @@ async function listBackupOrigins(topology: Topology, store: ClusterStore): Promi
 
 const ALL_INTERFACES = "0.0.0.0";
 
-/** Prometheus in a container reaches this machine at its address in the nodes' network. */
+/**
+ * Returns the addresses on which to serve metrics, and the subnet allowed to scrape them. Prometheus in a
+ * container reaches the host through its address in the nodes' network.
+ */
 function getListenOptions(
   topology: Topology,
   port: number,
@@ -126,8 +137,8 @@ const backupListSchema = z.object({
 });
 
 /**
- * As `newestBackup`, of a bucket. Throws when it cannot be asked. By a process of its own: what speaks S3 is larger than the
- * whole steward.
+ * Returns the newest usable backup in S3, like `findNewestLocalBackup` for a directory. Uses a child process,
+ * because the S3 client is larger than the entire supervisor. Throws if the bucket cannot be listed.
  */
 async function findNewestBackupInBucket(topology: Topology): Promise<NewestBackup | null> {
   const { backups } = backupListSchema.parse(

@@ -4,7 +4,7 @@ import type { KeyCountBaseline } from "../cluster/upkeep-seen.ts";
 import { KeyCountTask } from "./steward-keys.ts";
 import { createMemoryStore } from "../../test/kit/memory-store.ts";
 
-it("keys that are gone at two looks, and that nobody has deleted by name, are written down once", async () => {
+it("records a key count drop once, after two consecutive observations outside an operation", async () => {
   const { snapshot } = buildDefaultCluster();
   const records: KeyCountBaseline[] = [];
   const store = createMemoryStore({

@@ -6,11 +6,14 @@ import { KEY_COUNTS_RECORD } from "../runtimes/notes.ts";
 import type { Runtime } from "../runtimes/runtime.ts";
 
 /**
- * Writes down that most keys are gone, for others may have come by the time of the next backup, and the last one with the lost
- * ones would be let go.
+ * A supervisor task that records a large drop in the key count. New keys could hide the drop by the time of
+ * the next backup, and the last backup that has the lost keys would then be pruned.
  */
 export class KeyCountTask {
-  /** Seen once already: what a command of ours has deleted is no loss, and it says so a moment later. */
+  /**
+   * The time of the key count record for which a drop was seen once. A drop must be seen twice, because a
+   * Vedette command that deletes keys on purpose updates the record a moment later.
+   */
   private suspectedDrop: KeyCountBaseline["time"] | null = null;
 
   constructor(

@@ -7,7 +7,7 @@ import { updateDivergencePoints } from "../runtimes/lost-writes.ts";
 import type { ManagedRuntime } from "./open-runtime.ts";
 import { LostWritesTask } from "./steward-lost-writes.ts";
 
-it("has what an old master left read until nothing of it is left, though it is set aside late and one command misses it", async () => {
+it("retries until an old master's files are processed, even if they appear late and one run misses them", async () => {
   const { topology, snapshot } = buildDefaultCluster();
   const store = createMemoryStore();
   const master = snapshot.master?.node ?? "";
@@ -47,7 +47,7 @@ it("has what an old master left read until nothing of it is left, though it is s
   expect(commands).toBe(0);
   savedFiles = ["1.appendonly.aof.1.incr.aof"];
   await observeOnce();
-  expect(commands, "it is not whole yet").toBe(0);
+  expect(commands, "the manifest is still missing").toBe(0);
   savedFiles.push("1.appendonly.aof.manifest");
   const isProcessed = async () => {
     await observeOnce();
@@ -57,7 +57,7 @@ it("has what an old master left read until nothing of it is left, though it is s
   expect(commands).toBe(2);
 });
 
-it("looks for nothing until it is noted where the histories part, or nobody is waited for any more", async () => {
+it("does not search for files until the divergence point is recorded or the wait times out", async () => {
   const { topology, snapshot } = buildDefaultCluster();
   let listCalls = 0;
   const list = async () => {

@@ -8,21 +8,28 @@ import type { ManagedRuntime } from "./open-runtime.ts";
 import { runDetachedCliCommand } from "./steward-child.ts";
 import { ErrorDeduplicator } from "../steward/chore.ts";
 
-/** For so long it is waited for that somebody notes where the histories part, and after a failure: ms. */
+/**
+ * How long to wait for the divergence point to be recorded, and the delay before a retry after a failure, in
+ * ms.
+ */
 const WAIT_TIMEOUT_MS = 30_000;
 /**
- * After a node has changed its role its files may still be on their way aside, nobody may know yet where its last writes begin, and on a
- * busy machine a command may have seen no node that it could ask: ms.
+ * How long to keep checking a node after its role changes, in ms. Its files may still be moving, the
+ * divergence point may not be recorded yet, and on a busy host the command may not have reached any node.
  */
 const ROLE_SETTLE_MS = 20_000;
 
 /**
- * Has what nodes have set aside of their last writes as master read once they follow: in a process of its own, for there may be
- * gigabytes, and the steward must be there for the next failover.
+ * A supervisor task that runs `vedette lost-writes` to extract an old master's unreplicated writes once that
+ * node is a replica. Uses a separate process, because there may be gigabytes to read and the supervisor must
+ * stay ready for the next failover.
  */
 export class LostWritesTask {
   private busy = false;
-  /** The process and role of each node, since when it has them, and whether there is nothing left to be read of it. */
+  /**
+   * For each node: its role and run ID, when they last changed, and whether all of its saved files have been
+   * processed.
+   */
   private readonly nodeStates = new Map<NodeId, { key: string; since: number; isDone: boolean }>();
   private waitingSince: number | null = null;
   private nextAttemptAt = 0;
@@ -66,7 +73,10 @@ export class LostWritesTask {
     return state.isDone ? [] : [state];
   }
 
-  /** Whether it is written down where the history of this master begins, or will not be any more. */
+  /**
+   * Returns true if the divergence point for the current master is recorded, or if the wait for it has timed
+   * out.
+   */
   private async isDivergenceRecorded({ master, epoch, observedAt }: Snapshot): Promise<boolean> {
     const last = (await readDivergencePoints(this.runtime.store)).at(-1);
     if (last === undefined ? epoch === 0 : last.to === master?.node) {
@@ -77,7 +87,10 @@ export class LostWritesTask {
     return observedAt - this.waitingSince > WAIT_TIMEOUT_MS;
   }
 
-  /** Whether there was nothing to be read. */
+  /**
+   * Runs `vedette lost-writes` if any node has an unreplicated tail. Returns true if there was nothing to
+   * process.
+   */
   private async collect(snapshot: Snapshot): Promise<boolean> {
     if (!(await this.isDivergenceRecorded(snapshot))) return false;
     if ((await findUnreplicatedTails(this.ctx, snapshot)).length === 0) return true;

@@ -47,8 +47,8 @@ const WATCH_ONLY_NOTICE =
   "watches only: from here no process is seen to end, so fast failover is off and nothing is restarted but by Docker (docs/docker.md)";
 
 /**
- * The steward's process: `node dist/steward.js [-f FILE] [--runtime RUNTIME]`, started by `vedette up` or by systemd;
- * with `--watch-only`, in a container of its own, by Compose.
+ * Runs the supervisor: `node dist/steward.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
+ * it. Docker Compose starts it in its own container with `--watch-only`.
  */
 async function runSupervisor(args: string[], signal: AbortSignal): Promise<number> {
   const { values } = parseArgs({
@@ -75,13 +75,14 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     );
     return 0;
   }
-  // By name, not by the inherited descriptor: the file is rotated by renaming.
+  // Append by path instead of using the inherited descriptor, because log rotation renames the file.
   const log = (line: string) => {
     const dir = runtime.paths.logs;
     if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
     if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${formatLogLine(line)}\n`);
   };
-  // The cluster needs the steward, whatever the steward cannot read or reach: another user's command may have left files that are closed to us.
+  // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
+  // unreadable, for example after a command run by another user.
   const failureLog = new ErrorDeduplicator((reason) => log(`something failed: ${reason}`));
   process
     .removeAllListeners("unhandledRejection")
@@ -97,7 +98,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     metricsTask = await startMetricsTask(topology, runtime.store, watchOnly, log, (reason) =>
       environment.noteUnserved(reason),
     );
-    // Where no node can be started or stopped there are no files of theirs to be had either.
+    // In watch-only mode the supervisor cannot access the nodes' files, which these tasks need.
     const tasks = watchOnly
       ? []
       : [
@@ -149,10 +150,16 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   return 0;
 }
 
-/** Gives up the Lease of a steward on Kubernetes, which it keeps while it begins anew: commands beside it go on. */
+/**
+ * Releases the supervisor's Kubernetes Lease. The Lease is kept across a reload, so that commands running in
+ * the same pod can continue.
+ */
 let releaseLease: (() => Promise<void>) | null = null;
 
-/** Without its Lease the steward ends, and its container with all commands in it. */
+/**
+ * Acquires and renews the supervisor's Kubernetes Lease. If the Lease is lost, the supervisor exits, which
+ * also terminates its container and all commands in it.
+ */
 async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void> {
   if (releaseLease === null) {
     const log = (line: string) => void process.stdout.write(`${formatLogLine(line)}\n`);
@@ -166,10 +173,13 @@ async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void>
       return renewal;
     };
   }
-  await runtime.bindStateDir(); // elsewhere `vedette up` does it
+  await runtime.bindStateDir(); // on other runtimes, `vedette up` does this
 }
 
-/** Kubernetes would hold a container back for minutes that ended each time that it does not answer. */
+/**
+ * Retries the task until it succeeds. Exiting whenever the Kubernetes API is unavailable would put the
+ * container into a restart backoff of several minutes.
+ */
 async function retryUntilSuccess<T>(task: () => Promise<T>, log: (line: string) => void): Promise<T> {
   for (let lastError = ""; ; await systemClock.sleep(RETRY_INTERVAL_MS)) {
     try {
@@ -190,7 +200,10 @@ function openManagedCluster(
   return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
 }
 
-/** Compose mounts the secrets; the files that the topology names are elsewhere. */
+/**
+ * Opens the cluster in watch-only mode. Reads the secrets that Compose mounts, because the files named in the
+ * configuration are not in this container.
+ */
 function openWatchOnlyCluster(file: string | null) {
   // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
   const topology = toContainerNetworkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
@@ -198,14 +211,18 @@ function openWatchOnlyCluster(file: string | null) {
   return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
 }
 
-/** The engine tells of a death within milliseconds; without it the next pass sees it. It may be restarted. */
+/**
+ * Subscribes to Docker or Kubernetes events, which report a process exit within milliseconds, and
+ * resubscribes after a failure such as an engine restart. Without events, the next observation detects the
+ * exit.
+ */
 async function watchRuntimeEvents(
   runtime: DockerRuntime | KubernetesRuntime,
   signal: AbortSignal,
   onChange: () => void,
   log: (line: string) => void,
 ): Promise<void> {
-  let lastError = ""; // once an outage, however long it is
+  let lastError = ""; // log each outage only once
   while (!signal.aborted) {
     try {
       await runtime.watch(signal, onChange);
@@ -220,7 +237,9 @@ async function watchRuntimeEvents(
   }
 }
 
-/** On a full disk nobody is told, and the cluster is looked after all the same. */
+/**
+ * Appends a line to a log file and ignores system errors, so that a full disk does not stop the supervisor.
+ */
 function appendIfPossible(file: string, line: string): void {
   try {
     appendFileSync(file, line);
@@ -229,12 +248,18 @@ function appendIfPossible(file: string, line: string): void {
   }
 }
 
-/** One event is one line, whatever others have put into it. */
+/**
+ * Formats a log entry with a timestamp. Removes line breaks and escapes control characters, so that untrusted
+ * text cannot forge entries.
+ */
 function formatLogLine(line: string): string {
   return `${new Date().toISOString()} ${escapeControlChars(toSingleLine(line))}`;
 }
 
-/** With BEGIN_ANEW it reads the topology and all secrets again, as another process would. */
+/**
+ * Runs the supervisor until SIGTERM or SIGINT. On the `SUPERVISOR_RESTART_SIGNAL` signal, restarts it in the
+ * same process, which reloads the topology and all secrets.
+ */
 async function runWithReloads(args: string[]): Promise<number> {
   let controller = new AbortController();
   let isShuttingDown = false;
@@ -244,7 +269,7 @@ async function runWithReloads(args: string[]): Promise<number> {
       controller.abort();
     });
   process.on(SUPERVISOR_RESTART_SIGNAL, () => controller.abort());
-  process.on("SIGHUP", () => {}); // the terminal that started us may go
+  process.on("SIGHUP", () => {}); // keep running when the terminal closes
   for (;;) {
     const code = await runSupervisor(args, controller.signal);
     if (isShuttingDown || !controller.signal.aborted) {

@@ -8,7 +8,10 @@ import { createMemoryStore } from "../../test/kit/memory-store.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 
-/** The notes on each work after a backup was due, when some commands fail. */
+/**
+ * Runs an overdue scheduled backup in which the given command fails. Returns the jobs' state records and the
+ * commands that ran.
+ */
 async function runDueBackup(failing: string): Promise<{ notes: Map<string, unknown>; ran: string[] }> {
   const missed = { handled: 0, at: 0, running: false, tries: 0, failed: null };
   const records = new Map<string, unknown>([["run/backup", missed]]);
@@ -24,7 +27,7 @@ async function runDueBackup(failing: string): Promise<{ notes: Map<string, unkno
   const backup = { ...topology.backup, schedule: "0 2 * * *", jitterMs: 0 };
   const lines: string[] = [];
   const schedule = new ScheduleTask({ ...topology, backup }, runtime, (line) => lines.push(line), run);
-  // It would be refused beside that, and people told that it failed.
+  // A job must not start during another operation, where it would be refused and reported as failed.
   const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, waits: false } as const;
   schedule.onObservation({ ...snapshot, operation: up });
   await immediate();
@@ -37,14 +40,14 @@ async function runDueBackup(failing: string): Promise<{ notes: Map<string, unkno
   return { notes: records, ran: commands };
 }
 
-it("a good backup is one, whatever becomes of the old ones", async () => {
+it("records a backup as successful even if pruning fails", async () => {
   const { notes: records, ran: commands } = await runDueBackup("prune");
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
   expect(records.get("run/backup")).toMatchObject({ running: false, failed: null });
   expect(records.get("run/prune")).toMatchObject({ running: false, failed: "it is locked" });
 });
 
-it("nothing is let go after a backup that failed", async () => {
+it("does not prune after a failed backup", async () => {
   const { notes: records, ran: commands } = await runDueBackup("backup");
   expect(commands).toEqual(["backup"]);
   expect(records.get("run/backup")).toMatchObject({ failed: "it is locked" });

@@ -8,7 +8,7 @@ import type { Topology } from "../topology/model.ts";
 import { runDetachedCliCommand } from "./steward-child.ts";
 import { getScheduledRunRecord, type ScheduledTask } from "../runtimes/notes.ts";
 
-/** Schedules are told in minutes: ms. */
+/** The interval between schedule checks, in ms. Schedules have a resolution of one minute. */
 const CHECK_INTERVAL_MS = 5_000;
 
 const JOB_COMMANDS: Record<ScheduledTask, string[]> = {
@@ -17,7 +17,7 @@ const JOB_COMMANDS: Record<ScheduledTask, string[]> = {
   drill: ["drill", "restore", "--sandbox"],
 };
 
-/** A job that the steward does by a schedule. */
+/** A job that the supervisor runs on a schedule. */
 interface ScheduledJob {
   kind: ScheduledTask;
   schedule: CronSchedule;
@@ -31,8 +31,8 @@ function listScheduledJobs({ name, backup }: Topology): ScheduledJob[] {
 }
 
 /**
- * Does works when their schedules want them, in processes of their own: what a backup reads and packs must not hold up who
- * watches for failures.
+ * A supervisor task that runs scheduled jobs when they are due. Each job runs in a separate process, so that
+ * reading and compressing a backup does not delay failure detection.
  */
 export class ScheduleTask {
   private readonly jobs: ScheduledJob[];
@@ -50,7 +50,7 @@ export class ScheduleTask {
 
   onObservation({ observedAt, operation }: Snapshot): void {
     if (observedAt - this.lastCheckedAt < CHECK_INTERVAL_MS) return;
-    if (getActiveOperation(operation) !== null) return; // it would be refused, and people told that it failed
+    if (getActiveOperation(operation) !== null) return; // the job would be refused and reported as failed
     this.lastCheckedAt = observedAt;
     for (const job of this.jobs) {
       if (this.busy.has(job.kind)) continue;
@@ -71,11 +71,11 @@ export class ScheduleTask {
     await runtime.store.write(getScheduledRunRecord(kind), started);
     this.log(`the ${kind} of ${new Date(started.handled).toISOString()} begins`);
     const failure = await this.run(kind, started);
-    // The outcome of pruning is no matter of the backup itself.
+    // Pruning has its own result; a failure does not count against the backup.
     if (failure === null && kind === "backup") await this.run("prune", started);
   }
 
-  /** Notes what came of it, and returns why it failed; null: it did not. */
+  /** Runs a job and records its result. Returns the reason for a failure, or null on success. */
   private async run(kind: ScheduledTask, started: ScheduledTaskStatus): Promise<string | null> {
     const { runtime, topology } = this;
     const failure = await this.runCommand(

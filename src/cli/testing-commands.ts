@@ -1,6 +1,6 @@
 import { JSON_OPTION, defineCommandGroup } from "./command.ts";
 
-/** Commands that prove what the cluster promises. */
+/** The commands that test replication, failover and performance. */
 export const TESTING_COMMANDS = defineCommandGroup("Testing", [
   {
     usage: "test-replication",

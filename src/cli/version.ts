@@ -1,4 +1,7 @@
 declare const __VEDETTE_VERSION__: string | undefined;
 
-/** Set by the build from package.json; running from source has no version of its own. */
+/**
+ * The package version, which the build injects from package.json. A placeholder is used when running from
+ * source.
+ */
 export const VERSION = typeof __VEDETTE_VERSION__ === "string" ? __VEDETTE_VERSION__ : "0.0.0-source";

@@ -1,6 +1,6 @@
 import { JSON_OPTION, defineCommandGroup } from "./command.ts";
 
-/** The commands that look and change nothing. */
+/** The commands that inspect the cluster: status, diagnostics, logs and metrics. */
 export const MONITORING_COMMANDS = defineCommandGroup("Watching", [
   {
     usage: "status",

@@ -1,7 +1,10 @@
 import { userInfo } from "node:os";
 import { readAttribution } from "../runtimes/history.ts";
 
-/** The user giving this command: the console's user, else the terminal's owner. A user id that no account stands for (containers) makes userInfo throw. */
+/**
+ * Returns the name of the user who issued this command: the console user, otherwise the operating system
+ * user. Falls back to the uid if it has no account, which is common in containers and makes `userInfo` throw.
+ */
 export function getCurrentUser(): string {
   const { user: consoleUser } = readAttribution(process.env);
   if (consoleUser !== null) return consoleUser;

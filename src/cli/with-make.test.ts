@@ -10,6 +10,6 @@ it.each([
     "npx vedette up, node dist/vedette.js up, vedette updates",
     "npx vedette up, node dist/vedette.js up, vedette updates",
   ],
-])("%j is %j in a checkout", (text, expected) => {
+])("rewrites %j to %j for a source checkout", (text, expected) => {
   expect(prefixCommandsWithNpx(text)).toBe(expected);
 });

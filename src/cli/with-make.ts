@@ -1,18 +1,21 @@
 import { COMMANDS } from "./commands.ts";
 
 const COMMAND_NAMES = [...new Set(COMMANDS.map(({ usage }) => usage.split(" ")[0] ?? ""))].join("|");
-/** Not where it tells who did something: `by vedette up`. */
+/** Matches `vedette` in a suggested command, but not in an attribution such as `by vedette up`. */
 const SUGGESTED_COMMAND = new RegExp(
   String.raw`(?<!by |npx |[\w./-])vedette(?=\s+(?:${COMMAND_NAMES})(?![\w-]))`,
   "g",
 );
 
-/** Whether `make` runs this command. */
+/** Returns true if `make` started this command. */
 export function isStartedByMake(): boolean {
   return process.env["VEDETTE_VIA"] === "make";
 }
 
-/** In a checkout `vedette` is on no PATH, but `npx` finds it: what a message has somebody type must work there, too. */
+/**
+ * Prefixes the suggested commands in a message with `npx`, because in a source checkout `vedette` is not on
+ * PATH.
+ */
 export function prefixCommandsWithNpx(text: string): string {
   return text.replace(SUGGESTED_COMMAND, "npx vedette");
 }

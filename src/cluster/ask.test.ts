@@ -5,7 +5,7 @@ import { systemClock } from "../clock.ts";
 import { NO_CREDENTIALS } from "../redis/access.ts";
 import { queryNodeBatch } from "./ask.ts";
 
-it("a question without a pool ends its connection with a reset, which leaves no TIME_WAIT", async () => {
+it("resets an unpooled connection after the query, to avoid TIME_WAIT", async () => {
   let closed: Promise<unknown> = Promise.resolve("nobody came");
   const server = createServer((socket) => {
     closed = once(socket, "end");

@@ -7,25 +7,33 @@ import { RedisError } from "../redis/redis-error.ts";
 import { getConnectTarget, type ServerEndpoint } from "../topology/model.ts";
 
 export interface ObserveOptions {
-  /** As whom nodes and Sentinels are asked. */
+  /** The credentials and TLS settings used to query Redis nodes and Sentinels. */
   access: ConnectionCredentials;
-  /** For each node, connecting included: ms. All are asked at once, so it bounds the whole look. */
+  /**
+   * The timeout for each node, including connecting, in ms. Nodes are queried in parallel, so this also
+   * bounds the entire observation.
+   */
   timeoutMs: number;
   clock: Clock;
-  /** Keeps connections open from look to look; without one each look opens and closes its own. */
+  /**
+   * Keeps connections open between observations. Without a pool, each observation opens and closes its own.
+   */
   pool?: ConnectionPool;
 }
 
-/** A node, or another server, by the name that it has in errors. */
+/** The address of a node or another server, with the name to use for it in error messages. */
 type QueryTarget = ServerEndpoint & { id: string };
 
-/** A command with its arguments. */
+/** A Redis command followed by its arguments. */
 export type BatchCommand = [string, ...RedisArgument[]];
 
-/** One node's replies of one round trip, or why there are none. */
+/** One node's replies to a batch of commands, or the error that prevented them. */
 export type NodeReply = { replies: unknown[]; certificateUntil?: number | null } | { error: RedisError };
 
-/** Asks one node everything at once, within the deadline. */
+/**
+ * Sends commands to one node in a single round trip, within the timeout. Returns a failure as a value instead
+ * of throwing.
+ */
 export async function queryNodeBatch(
   node: QueryTarget,
   commands: BatchCommand[],
@@ -64,12 +72,14 @@ async function sendBatch(
   } catch (error) {
     if (error instanceof RedisError && error.kind === "timeout") pool?.markUnresponsive(connection);
     else pool?.drop(connection);
-    // The node has restarted since the last look: the kept connection says nothing of the node that is there now.
+    // The pooled connection was closed, so the node may have restarted since the last observation. Retry on a
+    // new connection.
     if (reused && error instanceof RedisError && error.kind === "closed")
       return sendBatch(node, commands, options, getRemainingMs);
     throw error;
   } finally {
-    // Closed politely each would stay in the kernel's table for a minute, which `assertOurs` has to read.
+    // Reset the connection. After a normal close it would stay in the kernel's socket table (TIME_WAIT) for a
+    // minute, and `assertOurs` has to read that table.
     if (!pool) connection.abort();
   }
 }

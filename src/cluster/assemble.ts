@@ -3,7 +3,10 @@ import { getRequiredFailoverVotes } from "./replaceable.ts";
 import type { Address, RedisStatus, RuntimeStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./view.ts";
 
-/** Joins what was seen of each node at `observedAt` (wall clock, ms) into one picture. */
+/**
+ * Combines the runtime's facts and the status of each Redis node and Sentinel into a snapshot, deriving the
+ * master, config epoch, quorum and replica lag. `observedAt` is in ms since the Unix epoch.
+ */
 export function assembleSnapshot(
   topology: Topology,
   { processes, ...facts }: RuntimeStatus,
@@ -26,7 +29,10 @@ export function assembleSnapshot(
   };
 }
 
-/** The address that a majority of all configured Sentinels tells, reachable or not. */
+/**
+ * Returns the master that a majority of the configured Sentinels reports, or null. Unreachable Sentinels
+ * still count toward the total.
+ */
 export function findMajorityMaster(
   topology: Topology,
   sentinels: readonly Pick<SentinelStatus, "master">[],
@@ -51,8 +57,8 @@ function computeQuorum(topology: Topology, sentinels: SentinelStatus[]): Snapsho
 }
 
 /**
- * Offsets of different histories cannot be compared, so a replica of another replication id (restarted, not
- * yet synced, of another master) has no lag in bytes.
+ * Adds each replica's lag in bytes. Offsets are only comparable within one replication ID, so a replica with
+ * a different ID (restarted, not yet synced, or replicating from another master) gets no lag.
  */
 function withReplicaLag(nodes: RedisStatus[], majorityMaster: Snapshot["master"]): RedisStatus[] {
   const master = nodes.find((node) => node.node === majorityMaster?.node && node.role === "master");

@@ -2,19 +2,25 @@ import { listAllNodes, type NodeId, type Topology } from "../topology/model.ts";
 import { formatRelease, type Release } from "./compatibility.ts";
 import type { Snapshot } from "./snapshot.ts";
 
-/** A server as it tells of itself. */
+/** The product, version and build ID that a server reports. */
 export interface ServerBuild extends Release {
-  /** Differs also between two packages of one version, as when a distribution has repaired something. */
+  /**
+   * The build ID. It also differs between two packages of the same version, for example after a distribution
+   * patch.
+   */
   build: string | null;
 }
 
-/** A server that could be started. */
+/** The build of an installed server binary, which a node would run after a restart. */
 export interface InstalledServer extends ServerBuild {
-  /** As it calls itself: `Redis`, `Valkey`. */
+  /** The product name that the server reports, such as `Redis` or `Valkey`. */
   product: string;
 }
 
-/** The nodes that run another server than this one, in the order of the topology. Where one does not tell its build, the version has to do. */
+/**
+ * Returns the nodes that run a different build than the installed one, in topology order. Compares product
+ * and version if either build ID is unknown.
+ */
 export function findNodesOnOtherBuild(
   topology: Topology,
   { nodes, sentinels }: Snapshot,
@@ -36,7 +42,10 @@ export function findNodesOnOtherBuild(
   });
 }
 
-/** `7.0.15`; `7.0.15 (build d81b8ff71cfb150e)` next to another build of that version; `Redis 7.0.15` next to another product. */
+/**
+ * Formats a build with just enough detail to distinguish it from another: `7.0.15`,
+ * `7.0.15 (build d81b8ff71cfb150e)` if the versions are equal, or `Redis 7.0.15` if the products differ.
+ */
 export function formatBuildName({ product, version, build }: ServerBuild, other: ServerBuild): string {
   if (product !== other.product) return formatRelease({ product, version });
   return version === other.version ? `${version} (build ${build})` : `${version}`;

@@ -27,7 +27,7 @@ const withReplica = (
   settings: Parameters<ClusterBuilder["replica"]>[2] = {},
 ) => createClusterBuilder().master("redis-master").replica("redis-slave-1", status, settings).sentinels(3);
 
-/** The last Sentinel says something else than the others. */
+/** Builds a cluster in which the third Sentinel reports the given status. */
 const withSentinel = (status: Partial<SentinelStatus>) =>
   createClusterBuilder()
     .master("redis-master")
@@ -35,13 +35,13 @@ const withSentinel = (status: Partial<SentinelStatus>) =>
     .sentinels(2)
     .sentinel("redis-sentinel-3", status);
 
-describe("can switchover", () => {
-  it("allows it on a healthy cluster, to any replica", () => {
+describe("switchover preconditions", () => {
+  it("allows a switchover to any replica of a healthy cluster", () => {
     expect(getRefusalReason(buildDefaultCluster())).toBeNull();
     expect(getRefusalReason(buildDefaultCluster(), "redis-slave-3")).toBeNull();
   });
 
-  it("leaves an adopted server only once it is copied, and not while it is being left as it was", () => {
+  it("refuses while an adoption or its rollback is incomplete", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const server = { host: "10.0.0.5", port: 6379 };
     const getReason = (externalMaster: Pick<ExternalMasterStatus, "copied" | "leaving">) => {
@@ -60,7 +60,7 @@ describe("can switchover", () => {
     expect(getReason({ copied: true, leaving: false })).not.toContain("cut short");
   });
 
-  it("does not take an adopted server that the Sentinels may promote for an intruder", () => {
+  it("distinguishes a promotable adopted server from an unmanaged replica", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const server = { host: "10.0.0.5", port: 6379 };
     const sentinels = snapshot.sentinels.map((sentinel) => ({
@@ -81,62 +81,77 @@ describe("can switchover", () => {
   });
 
   it.each<[string, ClusterBuilder, string | null, RegExp]>([
-    ["another operation is at work", buildDefaultCluster().operation("up"), null, /up is under way/],
-    ["no master is named", buildDefaultCluster().reportedMaster(null), null, /no majority/],
+    ["another operation is running", buildDefaultCluster().operation("up"), null, /up is under way/],
+    ["the Sentinels report no master", buildDefaultCluster().reportedMaster(null), null, /no majority/],
     ["the master refuses writes", withMaster({ fenced: true }), null, /refuses writes/],
     ["the master hangs", withMaster({ state: "unreachable" }), null, /is unreachable/],
     [
-      "a failover is under way",
+      "a failover is in progress",
       withSentinel({ flags: ["master", "failover_in_progress"] }),
       null,
       /under way/,
     ],
-    ["a Sentinel is behind", withSentinel({ epoch: 7 }), null, /does not agree|no majority/],
-    ["there is no such node", buildDefaultCluster(), "redis-slave-9", /no node called redis-slave-9/],
-    ["it is a Sentinel", buildDefaultCluster(), "redis-sentinel-1", /is a Sentinel/],
-    ["it is the master", buildDefaultCluster(), "redis-master", /is the master already/],
-    ["it must never be promoted", withReplica({}, { configuredPriority: 0 }), "redis-slave-1", /priority 0/],
-    ["it may not be promoted yet", withReplica({ priority: 0 }), "redis-slave-1", /may not be promoted yet/],
-    ["it is down", withReplica({ state: "down", role: null }), "redis-slave-1", /is down/],
-    ["it is being synced", withReplica({ link: "sync" }), "redis-slave-1", /being synced/],
-    ["it has no link", withReplica({ link: "down" }), "redis-slave-1", /no link/],
     [
-      "it still follows another",
+      "a Sentinel has a different config epoch",
+      withSentinel({ epoch: 7 }),
+      null,
+      /does not agree|no majority/,
+    ],
+    ["the target does not exist", buildDefaultCluster(), "redis-slave-9", /no node called redis-slave-9/],
+    ["the target is a Sentinel", buildDefaultCluster(), "redis-sentinel-1", /is a Sentinel/],
+    ["the target is the master", buildDefaultCluster(), "redis-master", /is the master already/],
+    [
+      "the target is configured with priority 0",
+      withReplica({}, { configuredPriority: 0 }),
+      "redis-slave-1",
+      /priority 0/,
+    ],
+    [
+      "the target still runs with priority 0",
+      withReplica({ priority: 0 }),
+      "redis-slave-1",
+      /may not be promoted yet/,
+    ],
+    ["the target is down", withReplica({ state: "down", role: null }), "redis-slave-1", /is down/],
+    ["the target is syncing", withReplica({ link: "sync" }), "redis-slave-1", /being synced/],
+    ["the target's replication link is down", withReplica({ link: "down" }), "redis-slave-1", /no link/],
+    [
+      "the target replicates from another node",
       withReplica({ follows: { host: "127.0.0.1", port: 6399 } }),
       "redis-slave-1",
       /still follows 127\.0\.0\.1:6399/,
     ],
-    ["it is far behind", withReplica({ lagBytes: 10_000_001 }), "redis-slave-1", /10000001 bytes behind/],
     [
-      "a Sentinel does not know it",
+      "the target lags too far behind",
+      withReplica({ lagBytes: 10_000_001 }),
+      "redis-slave-1",
+      /10000001 bytes behind/,
+    ],
+    [
+      "a Sentinel has not discovered the target",
       withSentinel({ replicas: [] }),
       "redis-slave-1",
       /redis-sentinel-3 has not found/,
     ],
-    [
-      "nobody is left to take over",
-      createClusterBuilder().master("redis-master").sentinels(3),
-      null,
-      /no replica/,
-    ],
+    ["there is no replica", createClusterBuilder().master("redis-master").sentinels(3), null, /no replica/],
   ])("refuses when %s", (_, builder, to, reason) => {
     expect(getRefusalReason(builder, to)).toMatch(reason);
   });
 
-  it("refuses right after a move, until every Sentinel would have corrected what it did not expect", () => {
+  it("refuses during the cooldown after a master change", () => {
     expect(getRefusalReason(buildDefaultCluster(), null, FIXTURE_NOW - 7_900)).toContain(
       "7.9 s ago, and the Sentinels need 8 s",
     );
     expect(getRefusalReason(buildDefaultCluster(), null, FIXTURE_NOW - 8_000)).toBeNull();
     expect(
       getRefusalReason(buildDefaultCluster(), null, FIXTURE_NOW + 60_000),
-      "a clock that was set back",
+      "the clock was set back",
     ).toBeNull();
   });
 });
 
-describe("the best candidate", () => {
-  it("is the one of the best priority, then with the most data", () => {
+describe("candidate selection", () => {
+  it("prefers the lowest priority value, then the highest offset", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { offset: 900 })
@@ -150,7 +165,7 @@ describe("the best candidate", () => {
     expect(selectBest(equal.sentinels(3))).toBe("redis-slave-2");
   });
 
-  it("is of the oldest version where we choose, and not where Sentinel does", () => {
+  it("prefers the oldest version for a switchover, but not for a Sentinel failover", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { offset: 1000, version: "8.0.10" })
@@ -162,7 +177,7 @@ describe("the best candidate", () => {
     );
   });
 
-  it("is nobody who is unfit", () => {
+  it("returns null when no replica is eligible", () => {
     expect(selectBest(withReplica({ link: "down" }))).toBeNull();
   });
 });

@@ -19,7 +19,11 @@ import { checkInterruptedAdoption, isExternalMaster } from "./guest.ts";
 import { getForcedFailoverCommand } from "./judge/foreign.ts";
 import type { OperationRefusal, ClusterView } from "./view.ts";
 
-/** A planned move has time: it waits for a cluster that would take it without a doubt. */
+/**
+ * Lists the preconditions for a switchover, in the order in which they are checked.
+ *
+ * A switchover is planned, so it can afford to require a fully stable cluster.
+ */
 export function listSwitchoverPreconditions(request: {
   to: NodeId | null;
   lastMoveAt: number | null;
@@ -43,8 +47,11 @@ export function listSwitchoverPreconditions(request: {
 }
 
 /**
- * A foreign master that was promoted can be left: it answers whoever moves on from it, or nothing happens. Not where it would have to
- * be told a password.
+ * Checks that the switchover can pause writes on the current master.
+ *
+ * An unmanaged server that was promoted is allowed: if it does not reply, the switchover changes nothing. It
+ * is refused when authentication is enabled, because Vedette would have to send it a password. An adopted
+ * master already has the cluster's users.
  */
 function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
   const { snapshot, topology } = view;
@@ -55,7 +62,10 @@ function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
   return { reason, next: getForcedFailoverCommand(view) };
 }
 
-/** Half way in, or out again, its own Sentinels may not know our users, and the note would tell of a way back that is none. */
+/**
+ * Refuses while an adoption, or its rollback, is incomplete. The adopted server's own Sentinels may not know
+ * the cluster's users, and the adoption record would describe a rollback that no longer works.
+ */
 function checkAdoptionComplete({ snapshot }: ClusterView): OperationRefusal | null {
   const { guest: externalMaster, master } = snapshot;
   return externalMaster && master !== null && isExternalMaster(snapshot, master)
@@ -72,18 +82,25 @@ function checkSentinelsAgree({ snapshot, reachableSentinels }: ClusterView): Ope
 }
 
 /**
- * How long the Sentinels are left alone after a move until the next one may be asked for: ms. Each waits for four hello periods before it
- * corrects a role that it did not expect (sentinelRefreshInstanceInfo): sooner than that, somebody may still act on the world before the
- * last move.
+ * Returns the minimum time between a master change and the next switchover, in ms.
+ *
+ * A Sentinel waits four hello periods before it corrects an unexpected role (sentinelRefreshInstanceInfo).
+ * Until then, it may still act on the configuration from before the last master change.
  */
 export function getSwitchoverCooldownMs({ sentinel }: Topology): number {
   return 4 * sentinel.periods.publish;
 }
 
-/** The time that a node that has just come back or taken over needs until it is whole, beside that calm: ms. */
+/**
+ * Time that a restarted or promoted node needs to become healthy, in addition to the switchover cooldown
+ * (ms).
+ */
 const NODE_RECOVERY_MS = 7_000;
 
-/** How long it is worth waiting after a move, or the start of a node, for what the next one needs: ms. */
+/**
+ * Returns how long to wait for the switchover preconditions to hold again after a master change or a node
+ * start, in ms.
+ */
 export function getSwitchoverReadyTimeoutMs(topology: Topology): number {
   return getSwitchoverCooldownMs(topology) + NODE_RECOVERY_MS;
 }

@@ -21,7 +21,7 @@ function getRefusalReason(fixture: ClusterFixture, intent: OperationIntent): str
   return checkPreconditions(fixture.topology, fixture.snapshot, intent)?.reason ?? null;
 }
 
-/** The operations that are refused. */
+/** Returns the operations that are refused on this cluster. */
 function listRefused(fixture: ClusterFixture): string[] {
   return SIMPLE_OPERATIONS.filter((operation) => getRefusalReason(fixture, { operation }) !== null);
 }
@@ -29,8 +29,8 @@ function listRefused(fixture: ClusterFixture): string[] {
 const withReplica = (status: Parameters<ClusterFixture["replica"]>[1]) =>
   createClusterBuilder().master("redis-master").replica("redis-slave-1", status).sentinels(3);
 
-describe("can", () => {
-  it("allows everything on a healthy cluster", () => {
+describe("operation preconditions", () => {
+  it("allows every operation on a healthy cluster", () => {
     expect(listRefused(buildDefaultCluster())).toEqual([]);
     for (const node of ["redis-master", "redis-slave-1", "redis-sentinel-1"]) {
       expect(getRefusalReason(buildDefaultCluster(), { operation: "stopNode", node })).toBeNull();
@@ -39,17 +39,17 @@ describe("can", () => {
 
   const cases: [string, () => ClusterFixture, SimpleOperation[]][] = [
     [
-      "another operation runs",
+      "another operation is running",
       () => buildDefaultCluster().operation("benchmark"),
       ["testFailover", "backup", "flushAll", "benchmark"],
     ],
     [
-      "no master is named",
+      "no majority reports a master",
       () => buildDefaultCluster().reportedMaster(null),
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
-      "the master hangs",
+      "the master is unreachable",
       () =>
         createClusterBuilder()
           .master("redis-master", { state: "unreachable" })
@@ -64,7 +64,7 @@ describe("can", () => {
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
-      "two nodes take writes",
+      "two nodes accept writes",
       () =>
         createClusterBuilder()
           .master("redis-master")
@@ -74,7 +74,7 @@ describe("can", () => {
       ["testFailover", "testReplication", "flushAll", "benchmark"],
     ],
     [
-      "a failover is under way",
+      "a failover is in progress",
       () =>
         createClusterBuilder()
           .master("redis-master")
@@ -87,10 +87,10 @@ describe("can", () => {
       () => createClusterBuilder().master("redis-master").sentinels(3),
       ["testFailover", "testReplication"],
     ],
-    ["no link is up", () => withReplica({ link: "down" }), ["testFailover", "testReplication"]],
-    ["nobody may be promoted", () => withReplica({ priority: 0 }), ["testFailover"]],
+    ["no replication link is up", () => withReplica({ link: "down" }), ["testFailover", "testReplication"]],
+    ["no replica is promotable", () => withReplica({ priority: 0 }), ["testFailover"]],
     [
-      "the Sentinels are too few",
+      "too few Sentinels are up",
       () =>
         createClusterBuilder()
           .master("redis-master")
@@ -102,34 +102,37 @@ describe("can", () => {
       ["testFailover"],
     ],
   ];
-  it.each(cases)("when %s", (_, build, expected) => {
+  it.each(cases)("refuses only the affected operations when %s", (_, build, expected) => {
     expect(listRefused(build())).toEqual(expected);
   });
 
   it.each([
-    ["does not know it", []],
-    ["holds it for down", [{ flags: ["s_down", "slave"], linkUp: true, priority: 100 }]],
-    ["has not seen its link yet", [{ flags: ["slave"], linkUp: false, priority: 100 }]],
-    ["still reads its old priority 0", [{ flags: ["slave"], linkUp: true, priority: 0 }]],
-  ])("refuses test-failover while one Sentinel %s: it may be the leader", (_, entries) => {
-    const replicas = entries.map((entry) => ({
-      host: "127.0.0.1",
-      port: 6380,
-      offset: 1,
-      runId: null,
-      ...entry,
-    }));
-    const fixture = createClusterBuilder()
-      .master("redis-master")
-      .replica("redis-slave-1")
-      .sentinels(2)
-      .sentinel("redis-sentinel-3", { replicas });
-    expect(getRefusalReason(fixture, { operation: "testFailover" })).toContain(
-      "known as good to every Sentinel",
-    );
-  });
+    ["does not know the replica", []],
+    ["considers the replica down", [{ flags: ["s_down", "slave"], linkUp: true, priority: 100 }]],
+    ["has not seen the replica's link come up", [{ flags: ["slave"], linkUp: false, priority: 100 }]],
+    ["still sees the replica's old priority of 0", [{ flags: ["slave"], linkUp: true, priority: 0 }]],
+  ])(
+    "refuses test-failover if one Sentinel %s, because that Sentinel may become the leader",
+    (_, entries) => {
+      const replicas = entries.map((entry) => ({
+        host: "127.0.0.1",
+        port: 6380,
+        offset: 1,
+        runId: null,
+        ...entry,
+      }));
+      const fixture = createClusterBuilder()
+        .master("redis-master")
+        .replica("redis-slave-1")
+        .sentinels(2)
+        .sentinel("redis-sentinel-3", { replicas });
+      expect(getRefusalReason(fixture, { operation: "testFailover" })).toContain(
+        "known as good to every Sentinel",
+      );
+    },
+  );
 
-  it("takes a backup from a linked replica even when nobody names a master", () => {
+  it("allows a backup from a linked replica even if no majority reports a master", () => {
     expect(getRefusalReason(buildDefaultCluster().reportedMaster(null), { operation: "backup" })).toBeNull();
     expect(
       getRefusalReason(createClusterBuilder().master("redis-master").sentinels(3).reportedMaster(null), {
@@ -138,7 +141,7 @@ describe("can", () => {
     ).not.toBeNull();
   });
 
-  it("always says what to do next", () => {
+  it("suggests a next command with every refusal", () => {
     for (const operation of SIMPLE_OPERATIONS) {
       const fixture = createClusterBuilder().down("redis-master").sentinelDown("redis-sentinel-1");
       expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation })?.next).toMatch(/vedette/);
@@ -146,8 +149,8 @@ describe("can", () => {
   });
 });
 
-describe("can, while paused,", () => {
-  it("refuses what needs a failover, and says who paused and how to go on", () => {
+describe("preconditions while paused", () => {
+  it("refuses operations that need a failover, and reports who paused and how to resume", () => {
     const fixture = buildDefaultCluster().paused();
     expect(listRefused(fixture)).toEqual(["testFailover"]);
     expect(checkPreconditions(fixture.topology, fixture.snapshot, { operation: "testFailover" })).toEqual({
@@ -162,7 +165,7 @@ describe("can, while paused,", () => {
   });
 });
 
-describe("can pause", () => {
+describe("pause preconditions", () => {
   const checkPause = (fixture: ClusterFixture) => getRefusalReason(fixture, { operation: "pause" });
   const withDeadMaster = () =>
     createClusterBuilder()
@@ -171,7 +174,7 @@ describe("can pause", () => {
       .sentinels(3);
   const majorityMaster = { node: "redis-master", host: "127.0.0.1", port: 6379 };
 
-  it("allows it with a Sentinel down, not with one that lives and does not listen", () => {
+  it("allows a pause if a Sentinel is stopped, but not if one is running and unreachable", () => {
     const withTwoSentinels = () =>
       createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(2);
     expect(checkPause(withTwoSentinels().sentinelDown("redis-sentinel-3", { pid: null }))).toBeNull();
@@ -180,7 +183,7 @@ describe("can pause", () => {
     );
   });
 
-  it("refuses it where no Sentinel runs, and during a failover", () => {
+  it("refuses a pause if no Sentinel is running or a failover is in progress", () => {
     expect(
       checkPause(
         createClusterBuilder().master("redis-master").sentinelDown("redis-sentinel-1", { pid: null }),
@@ -192,7 +195,7 @@ describe("can pause", () => {
     expect(checkPause(failingOver)).toContain("failover is under way");
   });
 
-  it("refuses to begin with a dead master, and lets such a pause be extended", () => {
+  it("refuses a new pause while the master is down, but allows extending an existing one", () => {
     expect(checkPause(withDeadMaster().reportedMaster(majorityMaster))).toContain(
       "the master redis-master is down",
     );
@@ -200,10 +203,10 @@ describe("can pause", () => {
   });
 });
 
-describe("can reset", () => {
+describe("reset preconditions", () => {
   const checkReset = (fixture: ClusterFixture) => getRefusalReason(fixture, { operation: "reset" });
 
-  it("allows it on a whole cluster only", () => {
+  it("allows a reset only on a healthy cluster", () => {
     expect(checkReset(buildDefaultCluster())).toBeNull();
     expect(checkReset(withReplica({ link: "down" }))).toContain(
       "redis-slave-1 is not well and would be forgotten",
@@ -218,13 +221,13 @@ describe("can reset", () => {
     );
   });
 
-  it("allows it where there is no quorum because Sentinels that are gone still count", () => {
+  it("allows a reset if the quorum fails only because of stale Sentinel entries", () => {
     const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
     expect(checkReset(createFixture().sentinels(3, { quorumOk: false, otherSentinels: 5 }))).toBeNull();
     expect(checkReset(createFixture().sentinels(3, { quorumOk: false }))).toContain("cannot reach a quorum");
   });
 
-  it("refuses it during a failover and without a quorum", () => {
+  it("refuses a reset during a failover or without a quorum", () => {
     const createFixture = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");
     expect(checkReset(createFixture().sentinels(3, { flags: ["master", "failover_in_progress"] }))).toContain(
       "under way",
@@ -237,17 +240,17 @@ describe("can reset", () => {
   });
 });
 
-describe("can reinit", () => {
+describe("reinit preconditions", () => {
   const checkReinit = (fixture: ClusterFixture, node: string) =>
     getRefusalReason(fixture, { operation: "reinit", node });
 
-  it("allows a replica, in whatever state it is", () => {
+  it("allows reinit of a replica in any state", () => {
     expect(checkReinit(buildDefaultCluster(), "redis-slave-1")).toBeNull();
     expect(checkReinit(withReplica(createUnreachableStatus("unreachable")), "redis-slave-1")).toBeNull();
     expect(checkReinit(withReplica({ link: "sync" }), "redis-slave-1")).toBeNull();
   });
 
-  it("refuses the master by the Sentinels' word, by its own, a Sentinel, and a name that is none", () => {
+  it("refuses the current master, a node that claims to be master, a Sentinel and an unknown name", () => {
     expect(checkReinit(buildDefaultCluster(), "redis-master")).toBe("redis-master is the master");
     const twoMasters = createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3);
     expect(checkReinit(twoMasters, "redis-slave-1")).toBe("redis-slave-1 answers as a master");
@@ -255,7 +258,7 @@ describe("can reinit", () => {
     expect(checkReinit(buildDefaultCluster(), "x")).toContain("no node called x");
   });
 
-  it("refuses it without a master to copy from", () => {
+  it("refuses reinit if the master is down or another operation is running, except a repair", () => {
     const fixture = createClusterBuilder()
       .master("redis-master", createUnreachableStatus("down"))
       .replica("redis-slave-1")
@@ -270,15 +273,15 @@ describe("can reinit", () => {
   });
 });
 
-describe("can stopNode", () => {
+describe("stop preconditions", () => {
   const checkStop = (fixture: ClusterFixture, node: string) =>
     getRefusalReason(fixture, { operation: "stopNode", node });
 
-  it("refuses a name that is none", () => {
+  it("refuses an unknown node name", () => {
     expect(checkStop(buildDefaultCluster(), "redis-slave-9")).toBe("there is no node called redis-slave-9");
   });
 
-  it("refuses the master that nobody could follow, but not one that is down already", () => {
+  it("refuses to stop a master without a failover candidate, unless it is already down", () => {
     expect(checkStop(withReplica({ link: "down" }), "redis-master")).toContain("nobody could take over");
     expect(checkStop(withReplica({ link: "down" }), "redis-slave-1")).toBeNull();
     const down = createClusterBuilder()
@@ -288,7 +291,7 @@ describe("can stopNode", () => {
     expect(checkStop(down, "redis-master")).toBeNull();
   });
 
-  it("refuses the Sentinel whose vote is needed", () => {
+  it("refuses to stop a Sentinel that is needed for the quorum", () => {
     const withTwoSentinels = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")

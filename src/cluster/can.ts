@@ -35,13 +35,17 @@ export type OperationIntent =
   | { operation: "flushAll" }
   | { operation: "benchmark" }
   | { operation: "stopNode"; node: NodeId }
-  /** `to` null: whoever is best. `lastMoveAt`: when the master was last moved, wall clock ms. */
+  /**
+   * A switchover. `to` is null to select the best replica. `lastMoveAt` is the time of the last master
+   * change, in ms since the Unix epoch.
+   */
   | { operation: "switchover"; to: NodeId | null; lastMoveAt: number | null };
 
 /**
- * May this operation start on this cluster? Null when it may.
+ * Checks whether an operation may start. Returns the first failed precondition, or null if all of them hold.
  *
- * Judges a snapshot only: an operation looks again before it acts, since the world may have moved.
+ * Only evaluates the given snapshot. An operation observes the cluster again before it acts, because the
+ * state may have changed.
  */
 export function checkPreconditions(
   topology: Topology,
@@ -63,7 +67,7 @@ function getPreconditions(intent: OperationIntent): Precondition[] {
     : OPERATION_PRECONDITIONS[intent.operation];
 }
 
-/** The needs of each operation; the first that is missing is told. */
+/** The preconditions of each operation, in order. The first one that fails is reported. */
 const OPERATION_PRECONDITIONS: Record<
   Exclude<OperationIntent, { node: NodeId } | { to: NodeId | null }>["operation"],
   Precondition[]
@@ -81,7 +85,7 @@ const OPERATION_PRECONDITIONS: Record<
     checkFailoverCandidateExists,
   ],
   testReplication: [checkReportedMasterUp, checkSingleMaster, checkMasterWritable, checkLinkedReplicaExists],
-  // Taken from a replica where there is one; a cluster that is failing over still deserves its backup.
+  // A backup uses a replica if there is one, so it is also allowed during a failover.
   backup: [checkNoOtherOperation, checkBackupSourceExists],
   flushAll: [
     checkNoOtherOperation,
@@ -130,7 +134,10 @@ function findFirstRefusal(view: ClusterView, conditions: Precondition[]): Operat
   return null;
 }
 
-/** Stopping what is stopped already is no harm; stopping what the cluster stands on is. */
+/**
+ * Returns the preconditions for stopping a node. Stopping an already stopped node is allowed; stopping a
+ * master that cannot be replaced, or a Sentinel needed for the quorum, is not.
+ */
 function getStopPreconditions(id: NodeId): Precondition[] {
   return [
     checkNoOtherOperation,
@@ -153,7 +160,10 @@ function getReinitPreconditions(id: NodeId): Precondition[] {
   ];
 }
 
-/** Neither by the Sentinels' word nor by its own may a node be master whose data is to be deleted. */
+/**
+ * Refuses to delete a node's data if the node is a Sentinel, or if either the Sentinels or the node itself
+ * report it as the master.
+ */
 function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): OperationRefusal | null {
   if (!topology.redis.nodes.some((node) => node.id === id)) {
     return { reason: `${id} is a Sentinel and holds no data`, next: `vedette restart ${id}` };

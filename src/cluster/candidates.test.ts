@@ -5,7 +5,10 @@ import type { RedisStatus } from "./snapshot.ts";
 
 type PolledReplica = { priority?: number; offset?: number; runId?: string; flags?: string[] };
 
-/** Two replicas as they are, and as a Sentinel polled them. */
+/**
+ * Evaluates a Sentinel's choice between two replicas, given their current status and the Sentinel's last poll
+ * of them.
+ */
 function evaluateReplicaPair(
   statuses: [Partial<RedisStatus>, Partial<RedisStatus>],
   polled: [PolledReplica, PolledReplica],
@@ -32,37 +35,56 @@ function evaluateReplicaPair(
   };
 }
 
-describe("whom a Sentinel would choose", () => {
+describe("predicting which replica a Sentinel promotes", () => {
   it.each<[string, [PolledReplica, PolledReplica], string | null]>([
-    ["the lower priority, whatever the offsets", [{ priority: 50, offset: 1 }, {}], "redis-slave-1"],
-    ["the higher offset", [{}, { offset: 11 }], "redis-slave-2"],
-    ["the smaller run id", [{ runId: "b" }, { runId: "A" }], "redis-slave-2"],
-    ["never priority 0", [{ priority: 0, offset: 99 }, {}], "redis-slave-2"],
-    ["nobody who is down", [{ flags: ["slave", "s_down"], offset: 99 }, {}], "redis-slave-2"],
-    ["nobody", [{ priority: 0 }, { flags: ["disconnected"] }], null],
+    [
+      "prefers the lower priority value regardless of offsets",
+      [{ priority: 50, offset: 1 }, {}],
+      "redis-slave-1",
+    ],
+    ["prefers the higher offset when priorities are equal", [{}, { offset: 11 }], "redis-slave-2"],
+    ["prefers the smaller run ID when offsets are equal", [{ runId: "b" }, { runId: "A" }], "redis-slave-2"],
+    ["skips a replica with priority 0", [{ priority: 0, offset: 99 }, {}], "redis-slave-2"],
+    ["skips a replica that is down", [{ flags: ["slave", "s_down"], offset: 99 }, {}], "redis-slave-2"],
+    ["returns null when no replica is eligible", [{ priority: 0 }, { flags: ["disconnected"] }], null],
   ])("%s", (_, polled, expected) => {
     expect(evaluateReplicaPair([{}, {}], polled).chosen).toBe(expected);
   });
 });
 
-describe("the choice of a forced failover", () => {
+describe("evaluating a Sentinel's choice in a forced failover", () => {
   it.each<[string, [Partial<RedisStatus>, Partial<RedisStatus>], [PolledReplica, PolledReplica], string]>([
-    ["is good while all have the same", [{ offset: 50 }, { offset: 50 }], [{}, {}], "good"],
-    ["is good when the poll leads to the best", [{ offset: 50 }, { offset: 40 }], [{}, {}], "good"],
-    ["is stale when the poll leads to another", [{ offset: 40 }, { offset: 50 }], [{}, {}], "stale"],
+    ["returns good when all offsets are equal", [{ offset: 50 }, { offset: 50 }], [{}, {}], "good"],
     [
-      "is not known while one still reads",
+      "returns good when the last poll selects the most up-to-date replica",
+      [{ offset: 50 }, { offset: 40 }],
+      [{}, {}],
+      "good",
+    ],
+    [
+      "returns stale when the last poll selects a lagging replica",
+      [{ offset: 40 }, { offset: 50 }],
+      [{}, {}],
+      "stale",
+    ],
+    [
+      "returns draining while a replica still reads from the master",
       [{ offset: 40, link: "up" }, { offset: 50 }],
       [{}, {}],
       "draining",
     ],
     [
-      "obeys priorities before offsets",
+      "ranks priority above offset",
       [{ offset: 40, priority: 50 }, { offset: 50 }],
       [{ priority: 50 }, {}],
       "good",
     ],
-    ["has no rival to a single one", [{ offset: 40 }, { offset: 50, priority: 0 }], [{}, {}], "good"],
+    [
+      "returns good when only one replica is promotable",
+      [{ offset: 40 }, { offset: 50, priority: 0 }],
+      [{}, {}],
+      "good",
+    ],
   ])("%s", (_, statuses, polled, expected) => {
     expect(evaluateReplicaPair(statuses, polled).choice).toBe(expected);
   });

@@ -11,10 +11,14 @@ import {
 import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { isFlaggedUnreachable } from "./stale.ts";
 
-/** More than this would have to be caught up while writes are paused: bytes. */
+/**
+ * Maximum replication lag of a switchover target, in bytes. Writes stay paused while the target catches up.
+ */
 export const MAX_SWITCHOVER_LAG_BYTES = 10_000_000;
 
-/** Would this Sentinel take the node, by what it has polled of it? */
+/**
+ * Returns true if the Sentinel considers the node eligible for promotion, based on its last poll of the node.
+ */
 export function isEligibleForSentinel(
   { topology }: ClusterView,
   sentinel: SentinelStatus,
@@ -25,7 +29,7 @@ export function isEligibleForSentinel(
   return entry.linkUp && !isFlaggedUnreachable(entry.flags);
 }
 
-/** Why the master cannot be moved to this node now, or null when it can. */
+/** Returns the reason why the node cannot be the target of a switchover now, or null if it can. */
 export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationRefusal | null {
   const config = findRedisNodeConfig(view, id);
   const status = view.snapshot.nodes.find((node) => node.node === id);
@@ -70,7 +74,10 @@ function checkReplicaState(status: RedisStatus): OperationRefusal | null {
   return { reason, next: "vedette status --watch, and try again when it is closer" };
 }
 
-/** After a failover a replica may go on for a while with the old master, and get its data through that. */
+/**
+ * Refuses a replica of the wrong master. After a failover, a replica may keep replicating through the old
+ * master for a while.
+ */
 function checkReplicationSource(
   { topology, snapshot: { master } }: ClusterView,
   { node, follows }: RedisStatus,
@@ -94,14 +101,19 @@ function checkEligibleForSentinels(view: ClusterView, status: RedisStatus): Oper
 }
 
 /**
- * The node that would take over: as Sentinel chooses (sentinelSelectSlave: priority, then offset, then run id), but by what the
- * replicas say now, not by its last poll. Null when none is fit.
+ * Returns the replica that a failover would promote, or null if none is eligible.
+ *
+ * Uses Sentinel's order (sentinelSelectSlave: priority, then offset, then run ID), but with the replicas'
+ * current state instead of Sentinel's last poll.
  */
 export function selectFailoverCandidate(view: ClusterView): NodeId | null {
   return selectBestReplica(view, listEligibleReplicas(view));
 }
 
-/** The node that a switchover without `--to` moves the master to. Half way through an upgrade older replicas might not read what a newer one sends. */
+/**
+ * Returns the target of a switchover without `--to`: the best eligible replica among those with the oldest
+ * version. During a rolling upgrade, older replicas may be unable to load data from a newer master.
+ */
 export function selectSwitchoverTarget(view: ClusterView): NodeId | null {
   const eligible = listEligibleReplicas(view);
   const oldest = eligible.filter((node) => !eligible.some((other) => isOlderRelease(other, node)));
@@ -124,8 +136,11 @@ function selectBestReplica(view: ClusterView, eligible: readonly RedisStatus[]):
 }
 
 /**
- * The replica that this Sentinel would promote, by what it has polled: the lowest priority above 0, then the highest
- * offset, then the smallest run id (compareSlavesForPromotion). Null when it finds none fit.
+ * Returns the replica that the Sentinel would promote based on its last poll, or null if it considers none
+ * eligible.
+ *
+ * Sentinel picks the lowest priority above 0, then the highest offset, then the smallest run ID
+ * (compareSlavesForPromotion).
  */
 export function predictSentinelChoice(topology: Topology, sentinel: SentinelStatus): NodeId | null {
   const eligible = sentinel.replicas.filter(
@@ -139,7 +154,7 @@ export function predictSentinelChoice(topology: Topology, sentinel: SentinelStat
   return first === undefined ? null : (findNodeByAddress(topology, first.host, first.port)?.id ?? null);
 }
 
-/** strcasecmp; an instance whose run id is not known yet counts as the greatest. */
+/** Compares run IDs like `strcasecmp`. An unknown run ID sorts last. */
 function compareRunIds(left: string | null, right: string | null): number {
   if (left === null || right === null) return Number(left === null) - Number(right === null);
   const [a, b] = [left.toLowerCase(), right.toLowerCase()];
@@ -147,17 +162,21 @@ function compareRunIds(left: string | null, right: string | null): number {
 }
 
 export type SentinelChoiceQuality =
-  /** The replica that it promotes has all that is left of the data. */
+  /** The Sentinel would promote a replica that has all the surviving data. */
   | "good"
-  /** Somebody still reads what the dead master has sent. */
+  /** A replica is still reading data that the failed master sent. */
   | "draining"
-  /** By its last poll, 10 s old at most, it would promote one that has less than another. */
+  /**
+   * The Sentinel's last poll (up to 10 s old) would make it promote a replica that has less data than
+   * another.
+   */
   | "stale";
 
 /**
- * Would a forced failover that this Sentinel begins now promote a replica that has everything? Sentinel compares the
- * offsets of its last poll; what counts after a crash are those of now. Unequal priorities are the user's word: among
- * them the best priority is compared only with its equals.
+ * Checks whether a forced failover on this Sentinel would promote the most up-to-date replica.
+ *
+ * Sentinel compares the offsets from its last poll, but after a crash only the current offsets matter.
+ * Priorities are the user's decision, so only replicas with the best priority are compared.
  */
 export function evaluateSentinelChoice(
   topology: Topology,

@@ -9,21 +9,30 @@ import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
 import { listPromotableForeignReplicas } from "./stale.ts";
 import { isAtMaxClients } from "./trouble.ts";
 
-/** One thing that an operation needs: null when it is so. */
+/**
+ * A requirement that must hold before an operation starts. Returns null if it holds, or the reason for
+ * refusing.
+ */
 export type Precondition = (view: ClusterView) => OperationRefusal | null;
 
-/** The usual advice when nodes are missing. */
+/** The suggested next step when nodes are down. */
 export const START_NODES_HINT = "vedette up, then vedette health";
 
-/** Where addresses were changed since the start, each name may stand for another node than the one that answers. */
+/**
+ * Refuses if the configured addresses differ from those of the running nodes, because a node name could then
+ * refer to the wrong server.
+ */
 export function checkAddressesUnchanged(view: ClusterView): OperationRefusal | null {
   const finding = checkAddressMismatch(view);
   return finding === null ? null : { reason: finding.message, next: finding.action };
 }
 
 /**
- * Another directory's cluster is none of our business, and we are none of its. A cluster of ours that lives
- * is not stopped by somebody who has the address of a dead replica.
+ * Refuses if the configured addresses are served by another cluster, such as one started from a different
+ * directory.
+ *
+ * Passes while this cluster's master is up and no Sentinel address is taken: a foreign process on a dead
+ * replica's address does not block operations.
  */
 export function checkClusterIsManaged(view: ClusterView): OperationRefusal | null {
   const isRunning =
@@ -31,7 +40,10 @@ export function checkClusterIsManaged(view: ClusterView): OperationRefusal | nul
   return isRunning ? null : checkNoForeignListeners(view);
 }
 
-/** For what has a Sentinel choose among those that answer where it knows a replica. */
+/**
+ * Refuses if a foreign process listens on any node's address. Required by operations that make a Sentinel
+ * select a replica, because it could select that process.
+ */
 export function checkNoForeignListeners({ topology, snapshot }: ClusterView): OperationRefusal | null {
   const displaced = listDisplacedNodes(snapshot);
   if (displaced.length === 0) return null;
@@ -41,8 +53,10 @@ export function checkNoForeignListeners({ topology, snapshot }: ClusterView): Op
   };
 }
 
+/** Refuses while another operation holds the lease, except for a repair by the supervisor. */
 export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView): OperationRefusal | null {
-  // A repair by the steward ends by itself: the lease waits for it, and whoever has it looks again.
+  // A supervisor repair finishes on its own. Acquiring the lease waits for it, and the new holder observes
+  // the cluster again.
   if (operation === null || operation.kind === "repair") return null;
   return {
     reason: `${operation.name} is under way (process ${operation.pid})`,
@@ -50,19 +64,25 @@ export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView):
   };
 }
 
-/** For whatever would delete old data: it may be the only way back. */
+/**
+ * Refuses while a restore is unfinished or uncommitted. Required by operations that delete old data, which a
+ * rollback may need.
+ */
 export function checkNoPendingRestore(view: ClusterView): OperationRefusal | null {
   const finding = checkUnfinishedRestore(view);
   return finding === null ? null : { reason: finding.message, next: finding.action };
 }
 
-/** For whatever needs a failover to be possible. */
+/** Refuses while automatic failover is paused. Required by operations that depend on a failover. */
 export function checkNotPaused({ snapshot: { pause, observedAt } }: ClusterView): OperationRefusal | null {
   if (pause === null) return null;
   return { reason: describePause(pause, observedAt), next: "vedette resume" };
 }
 
-/** A Sentinel that lives and does not listen would go on with its short down-after as soon as it wakes up. */
+/**
+ * Refuses a pause if no Sentinel is running, or if one is running but does not reply. An unresponsive
+ * Sentinel would miss the pause and use its short `down-after-milliseconds` as soon as it recovers.
+ */
 export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRefusal | null {
   const unresponsive = snapshot.sentinels.filter((sentinel) => !sentinel.up && sentinel.pid !== null);
   const [first] = unresponsive;
@@ -76,12 +96,18 @@ export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRe
   };
 }
 
-/** Silence from before the pause would count against its length; within one it does not. */
+/**
+ * Requires the master to be up when a pause starts, because earlier downtime would count against the length
+ * of the pause. An active pause can be extended regardless.
+ */
 export function checkMasterUpUnlessPaused(view: ClusterView): OperationRefusal | null {
   return view.snapshot.pause === null ? checkReportedMasterUp(view) : null;
 }
 
-/** A node that a Sentinel forgets while the node is away may not be found again: an old master would come back as a second one. */
+/**
+ * Refuses a Sentinel reset unless all replicas and Sentinels are healthy. A node that is down during the
+ * reset may never be rediscovered, so an old master could return as a second master.
+ */
 export function checkAllNodesPresent({ snapshot, master }: ClusterView): OperationRefusal | null {
   const unhealthy = [
     ...snapshot.nodes.filter((node) => node !== master && (node.state !== "up" || node.link !== "up")),
@@ -94,6 +120,10 @@ export function checkAllNodesPresent({ snapshot, master }: ClusterView): Operati
   };
 }
 
+/**
+ * Refuses unless enough Sentinels are reachable to authorize a failover and none reports a failed
+ * `SENTINEL CKQUORUM`.
+ */
 export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusal | null {
   const { ok, needed, reachable } = snapshot.quorum;
   if (ok) return null;
@@ -105,7 +135,12 @@ export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusa
   return { reason, next: "vedette up, then vedette health" };
 }
 
-/** Sentinels that are gone count as voters until they are forgotten: as many as ours, and there is no majority, which a reset alone mends. */
+/**
+ * Checks the quorum, but ignores a failure that is caused by stale Sentinel entries.
+ *
+ * Removed Sentinels count as voters until `SENTINEL RESET`. With as many stale entries as live Sentinels
+ * there is no majority, and only a reset repairs that.
+ */
 export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefusal | null {
   const { quorum: configuredQuorum, sentinels } = view.snapshot;
   const isOkOrHasStalePeers = ({ quorumOk, otherSentinels }: SentinelStatus) =>
@@ -115,6 +150,10 @@ export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefus
     : checkQuorumAvailable(view);
 }
 
+/**
+ * Refuses unless a majority of Sentinels reports a master that is a managed node, is up, and has the master
+ * role.
+ */
 export function checkReportedMasterUp({ snapshot, master }: ClusterView): OperationRefusal | null {
   if (snapshot.master === null) {
     return { reason: "no majority of the Sentinels names a master", next: "vedette sentinel-status" };
@@ -135,6 +174,7 @@ export function checkReportedMasterUp({ snapshot, master }: ClusterView): Operat
   return { reason: `${master.node} is named as master but is a replica`, next: "vedette status" };
 }
 
+/** Refuses if more than one unfenced node has the master role. */
 export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal | null {
   const masters = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
   if (masters.length < 2) return null;
@@ -144,6 +184,7 @@ export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal |
   };
 }
 
+/** Refuses while the master is fenced and therefore rejects writes. */
 export function checkMasterWritable({ master }: ClusterView): OperationRefusal | null {
   if (master?.fenced !== true) return null;
   return {
@@ -152,12 +193,15 @@ export function checkMasterWritable({ master }: ClusterView): OperationRefusal |
   };
 }
 
+/** Refuses while any Sentinel reports a failover in progress. */
 export function checkNoFailoverInProgress({ isFailingOver }: ClusterView): OperationRefusal | null {
   if (!isFailingOver) return null;
   return { reason: "a failover is under way", next: "vedette status --watch" };
 }
 
-/** A server that is none of ours would become master, and our clients would follow it there. */
+/**
+ * Refuses if the Sentinels could promote an unmanaged server, because clients would then be directed to it.
+ */
 export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | null {
   const finding = checkForeignReplicas(view).find(({ severity }) => severity !== "info");
   if (finding !== undefined) return { reason: finding.message, next: finding.action };
@@ -165,7 +209,8 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
     listPromotableForeignReplicas(view.topology, sentinel),
   );
   if (foreignReplica === undefined) return null;
-  // A master that was replaced has the default priority for a Sentinel until that has polled it as a replica (sentinelRefreshInstanceInfo).
+  // Sentinel assumes the default priority for a demoted master until it has polled it as a replica
+  // (sentinelRefreshInstanceInfo).
   if (isExternalMaster(view.snapshot, foreignReplica))
     return {
       reason: `the Sentinels may promote ${foreignReplica.host}:${foreignReplica.port}, the adopted server`,
@@ -178,7 +223,10 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
   };
 }
 
-/** A replica that every reachable Sentinel would take: whichever of them leads must find it. */
+/**
+ * Refuses unless some replica is eligible for promotion on every reachable Sentinel, because any of them may
+ * lead the failover.
+ */
 export function checkFailoverCandidateExists(view: ClusterView): OperationRefusal | null {
   const linked = listLinkedReplicas(view);
   if (linked.length === 0)
@@ -197,18 +245,22 @@ export function checkFailoverCandidateExists(view: ClusterView): OperationRefusa
   };
 }
 
+/** Refuses unless at least one replica has a working replication link. */
 export function checkLinkedReplicaExists(view: ClusterView): OperationRefusal | null {
   if (listLinkedReplicas(view).length > 0) return null;
   return { reason: "no replica has a link to the master", next: START_NODES_HINT };
 }
 
+/** Returns the replicas that are up and whose replication link is up. */
 export function listLinkedReplicas({ snapshot }: ClusterView): RedisStatus[] {
   return snapshot.nodes.filter(
     (node) => node.state === "up" && node.role === "replica" && node.link === "up",
   );
 }
 
-/** The named master, or a linked replica, which has its data. */
+/**
+ * Refuses unless a node can supply current data: a replica with a working replication link, or the master.
+ */
 export function checkBackupSourceExists(view: ClusterView): OperationRefusal | null {
   return listLinkedReplicas(view).length > 0 ? null : checkReportedMasterUp(view);
 }

@@ -15,7 +15,7 @@ const createStatus = (limitMb: number, evictionPolicy = "allkeys-lru") => ({
   evictionPolicy,
 });
 
-it("a change deletes what is above the new limit and was not above the old one", () => {
+it("estimates eviction as the usage above the new limit that was not above the old limit", () => {
   expect(estimateEvictedBytes(configureNode("100mb", "allkeys-lru"), createStatus(400))).toBe(200 * MB);
   expect(estimateEvictedBytes(configureNode("100mb", "allkeys-lru"), createStatus(0))).toBe(200 * MB);
   expect(estimateEvictedBytes(configureNode("100mb", "allkeys-lru"), createStatus(250))).toBe(150 * MB);
@@ -27,7 +27,7 @@ it("a change deletes what is above the new limit and was not above the old one",
   expect(estimateEvictedBytes(configureNode("400mb", "allkeys-lru"), createStatus(300))).toBe(0);
 });
 
-it("nothing is deleted on the way to settings that delete nothing", () => {
+it("orders maxmemory and its policy so that no intermediate state evicts keys", () => {
   const sortChanges = (...changes: string[]) => sortChangesToAvoidEviction(changes, (change) => change);
   const [noEviction, evictLru] = ["maxmemory-policy noeviction", "maxmemory-policy allkeys-lru"];
   expect(sortChanges("maxmemory 100", "hz 20", noEviction)).toEqual([noEviction, "maxmemory 100", "hz 20"]);

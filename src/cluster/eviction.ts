@@ -5,8 +5,10 @@ import type { RedisStatus } from "./snapshot.ts";
 type MemoryStatus = Pick<RedisStatus, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;
 
 /**
- * The amount of keys that a running node would drop at once if it got what the topology says of memory, beyond what it drops as it is:
- * bytes. A lower `maxmemory` is not refused by Redis, and deletes until it is met.
+ * Estimates how many additional bytes of keys a running node would evict immediately if its configured memory
+ * settings were applied.
+ *
+ * Redis accepts a `maxmemory` below the current usage and evicts keys until the limit is met.
  */
 export function estimateEvictedBytes(node: RedisNode, status: MemoryStatus): number {
   const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
@@ -21,10 +23,12 @@ export function estimateEvictedBytes(node: RedisNode, status: MemoryStatus): num
 }
 
 /**
- * The changes in an order in which no key is deleted on the way: a policy that deletes none before a lower `maxmemory`, any other
- * one after a higher `maxmemory`. The replication backlog counts toward `maxmemory`, so it is resized first.
+ * Sorts setting changes so that no intermediate state evicts keys.
  *
- * @param textOf the name of the setting and its new value
+ * `noeviction` is set before `maxmemory` is lowered, and any other policy is set after `maxmemory` is raised.
+ * The replication backlog counts toward `maxmemory`, so it is resized first.
+ *
+ * @param formatChange formats a change as the setting's name followed by its new value
  */
 export function sortChangesToAvoidEviction<T>(
   changes: readonly T[],

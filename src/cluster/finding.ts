@@ -1,6 +1,6 @@
 import type { NodeId } from "../topology/model.ts";
 
-/** Where a finding shows up: at its node's own check, or at a check of the cluster. */
+/** The line of `vedette health` that shows a finding: the affected node's own line, or a cluster-wide one. */
 export type HealthCheckGroup =
   | "node"
   | "cluster"
@@ -22,8 +22,9 @@ const RISK_REDUCED_REDUNDANCY = "one failure less can be borne";
 const RISK_WRITES_REFUSED = "writes are refused";
 
 /**
- * Every finding there is, worst subjects first, with the risk if nothing is done. The codes are a contract: scripts, alerts and
- * docs/findings.md name them.
+ * All finding codes, most serious first, each with its health check group and the risk of ignoring it.
+ *
+ * The codes are a stable interface: scripts, alerts and `docs/findings.md` refer to them.
  */
 export const FINDING_CATALOG = {
   NOT_OURS: {
@@ -183,22 +184,25 @@ export type FindingCode = keyof typeof FINDING_CATALOG;
 
 export const FINDING_CODES = Object.keys(FINDING_CATALOG) as readonly FindingCode[];
 
-/** `error` hurts service now, `warning` may later, `info` is advice and never changes an exit code. */
+/**
+ * `error` affects service now, and `warning` may affect it later. `info` is a recommendation and never
+ * changes an exit code.
+ */
 export type Severity = "error" | "warning" | "info";
 
-/** A judged difference between what is and what should be. */
+/** A problem or recommendation that a check derived from the observed state of the cluster. */
 export interface Finding {
   code: FindingCode;
   severity: Severity;
-  /** The node it is about, null when it is about the cluster. */
+  /** The affected node, or null if the finding concerns the whole cluster. */
   node: NodeId | null;
-  /** The observed state, and what was expected where that is not plain. */
+  /** The observed state, and the expected state where that is not obvious. */
   message: string;
-  /** The remedy: the command to type, where there is one. */
+  /** How to fix the problem, as a command to run where possible. */
   action: string;
 }
 
-/** Makes one, with its fields in the order in which `--json` has them. */
+/** Creates a finding with its fields in the order of the `--json` output. */
 export function createFinding(
   code: FindingCode,
   severity: Severity,
@@ -208,14 +212,16 @@ export function createFinding(
   return { code, severity, node, ...text };
 }
 
-/** True when nothing is wrong: healthy means nothing above `info`. */
+/** Returns true if no finding is a warning or an error. */
 export function isHealthy(findings: readonly Pick<Finding, "severity">[]): boolean {
   return findings.every(({ severity }) => severity === "info");
 }
 
 const SEVERITY_RANK = { error: 0, warning: 1, info: 2 } as const;
 
-/** Compares by severity, then by the order of `codes`. */
+/**
+ * Creates a comparator that sorts findings by severity, errors first, and then by their position in `codes`.
+ */
 export function createSeverityComparator<Code>(codes: readonly Code[]) {
   return (one: { code: Code; severity: Severity }, other: typeof one): number =>
     SEVERITY_RANK[one.severity] - SEVERITY_RANK[other.severity] ||

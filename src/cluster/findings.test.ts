@@ -13,7 +13,7 @@ import { evaluateFindings } from "./findings.ts";
 
 type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
 
-/** Everything above advice, as `CODE node`. */
+/** Returns all warnings and errors, each formatted as `CODE node`. */
 function listProblems(builder: ClusterBuilder): string[] {
   return getFindings(builder)
     .filter((finding) => finding.severity !== "info")
@@ -35,7 +35,7 @@ function requireFinding(builder: ClusterBuilder, code: Finding["code"]): Finding
   return match;
 }
 
-/** A cluster of which one replica is as given. */
+/** Builds a cluster whose first replica has the given status and settings. */
 const withReplica = (
   status: Parameters<ClusterBuilder["replica"]>[1],
   settings?: Parameters<ClusterBuilder["replica"]>[2],
@@ -59,12 +59,12 @@ const withSentinel = (status: Parameters<ClusterBuilder["sentinel"]>[1]) =>
     .sentinel("redis-sentinel-3", status);
 
 describe("a healthy cluster", () => {
-  it("has advice only", () => {
+  it("reports only informational findings", () => {
     expect(listProblems(buildDefaultCluster())).toEqual([]);
     expect(getFindings(buildDefaultCluster()).map(({ code }) => code)).toEqual(["ONE_HOST"]);
   });
 
-  it("is healthy whatever the nodes are called and whoever is master", () => {
+  it("reports no problem when a node named as a replica is the master", () => {
     const builder = createClusterBuilder()
       .replica("redis-master")
       .replica("redis-slave-1")
@@ -73,7 +73,7 @@ describe("a healthy cluster", () => {
     expect(listProblems(builder)).toEqual([]);
   });
 
-  it("does not mind a full cache, but a full store", () => {
+  it("reports high memory usage only on a master that cannot evict keys", () => {
     const full = { memoryBytes: 260_000_000 };
     expect(listProblems(withMaster(full))).toEqual([]);
     const store = { ...full, evictionPolicy: "noeviction" };
@@ -90,8 +90,8 @@ describe("a healthy cluster", () => {
   });
 });
 
-describe("a master", () => {
-  it("that is down: one finding, and none about the links that went with it", () => {
+describe("master findings", () => {
+  it("reports a master that is down once, without findings for the replication links", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1", { link: "down", lagSeconds: 3, follows: { host: "127.0.0.1", port: 6379 } })
@@ -106,7 +106,7 @@ describe("a master", () => {
     );
   });
 
-  it("that hangs: its replicas' silence is no lag of theirs", () => {
+  it("does not report replica lag when the master hangs", () => {
     const builder = createClusterBuilder()
       .master("redis-master", {
         ...createUnreachableStatus("unreachable", "INFO 127.0.0.1:6379: timed out after 500 ms"),
@@ -121,7 +121,7 @@ describe("a master", () => {
     expect(requireFinding(builder, "MASTER_DOWN").message).toContain("timed out after 500 ms");
   });
 
-  it("that is full: no failover comes of it, and the finding does not promise one", () => {
+  it("reports a master at maxclients as full instead of down", () => {
     const full = createUnreachableStatus(
       "unreachable",
       "INFO 127.0.0.1:6379: ERR max number of clients reached",
@@ -131,7 +131,7 @@ describe("a master", () => {
     expect(requireFinding(builder, "NODE_FULL").message).toContain("(maxclients 60)");
   });
 
-  it("that is nearly full, or a Sentinel that is", () => {
+  it("reports a master or Sentinel that is close to maxclients", () => {
     expect(listProblems(withMaster({ clients: 81, maxClients: 100 }))).toEqual(["NODE_CROWDED redis-master"]);
     expect(listProblems(withMaster({ clients: 80, maxClients: 100 }))).toEqual([]);
     const builder = buildDefaultCluster().sentinel("redis-sentinel-4", { clients: 55, maxClients: 60 });
@@ -143,7 +143,7 @@ describe("a master", () => {
     });
   });
 
-  it("that is down beside replicas that may not be promoted: nobody need wait for the Sentinels", () => {
+  it("advises starting a failed master when no replica can be promoted", () => {
     const reportedMaster = { master: { host: "127.0.0.1", port: 6379 }, masterNode: "redis-master" };
     const builder = createClusterBuilder()
       .down("redis-master")
@@ -155,18 +155,18 @@ describe("a master", () => {
     expect(action).toBe("vedette start redis-master");
   });
 
-  it("that is down while no failover can happen: the action is to start it", () => {
+  it("advises starting a failed master without replicas, even during a failover attempt", () => {
     const reportedMaster = { master: { host: "127.0.0.1", port: 6379 }, masterNode: "redis-master" };
     const buildCluster = (flags: string[]) =>
       createClusterBuilder()
         .down("redis-master")
         .sentinels(3, { ...reportedMaster, flags });
-    // A Sentinel begins one, and finds nobody.
+    // A Sentinel starts a failover even if it has no replica to promote.
     for (const flags of [["master"], ["master", "o_down", "failover_in_progress"]])
       expect(requireFinding(buildCluster(flags), "MASTER_DOWN").action).toBe("vedette start redis-master");
   });
 
-  it("beside a named one, both writable", () => {
+  it("reports a second writable master", () => {
     const builder = createClusterBuilder()
       .master("redis-slave-1")
       .master("redis-master")
@@ -176,7 +176,7 @@ describe("a master", () => {
     expect(requireFinding(builder, "TWO_MASTERS").message).toContain("redis-slave-1 is the named one");
   });
 
-  it("beside a named one, but fenced: no second place for writes", () => {
+  it("reports only a warning for a second master that is fenced", () => {
     const builder = createClusterBuilder()
       .master("redis-slave-1")
       .master("redis-master", { fenced: true })
@@ -185,11 +185,11 @@ describe("a master", () => {
     expect(requireFinding(builder, "MASTER_FENCED").severity).toBe("warning");
   });
 
-  it("that is named and fenced takes no writes: an error", () => {
+  it("reports an error when the current master is fenced", () => {
     expect(requireFinding(withMaster({ fenced: true }), "MASTER_FENCED").severity).toBe("error");
   });
 
-  it("that nobody names", () => {
+  it("reports a master that the Sentinels do not recognize", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
       .master("redis-slave-1")
@@ -200,7 +200,7 @@ describe("a master", () => {
     expect(listProblems(builder)).toEqual(["MASTER_DOWN redis-master", "MASTER_NOT_NAMED redis-slave-1"]);
   });
 
-  it("that was promoted while the failover is not told yet", () => {
+  it("reports a failover in progress while the Sentinels still return the old master", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
       .master("redis-slave-1")
@@ -214,7 +214,7 @@ describe("a master", () => {
     expect(requireFinding(builder, "MASTER_DOWN").action).toBe("vedette status --watch");
   });
 
-  it("that is named but is a replica", () => {
+  it("reports when the node that the Sentinels return is a replica", () => {
     const builder = createClusterBuilder()
       .replica("redis-master")
       .master("redis-slave-1")
@@ -228,7 +228,7 @@ describe("a master", () => {
     ]);
   });
 
-  it("that is no node of ours", () => {
+  it("reports a master that is not a managed node", () => {
     const unmanaged = { host: "10.0.0.9", port: 6379 };
     const builder = createClusterBuilder()
       .replica("redis-master", { follows: unmanaged })
@@ -250,7 +250,7 @@ describe("a master", () => {
     expect(listProblems(builder)).toEqual(["MASTER_UNKNOWN"]);
   });
 
-  it("that refuses writes for want of replicas", () => {
+  it("reports a master that rejects writes because it has too few replicas", () => {
     expect(listProblems(withMaster({ minReplicas: { toWrite: 1, good: 0 } }))).toEqual([
       "TOO_FEW_REPLICAS redis-master",
     ]);
@@ -259,7 +259,7 @@ describe("a master", () => {
     expect(requireFinding(manuallyRaised, "TOO_FEW_REPLICAS").action).toBe("vedette doctor --fix");
   });
 
-  it("that loads is not down", () => {
+  it("reports a master that is loading its data set as loading, not as down", () => {
     expect(listProblems(withMaster({ state: "loading" }))).toEqual(["NODE_LOADING redis-master"]);
     expect(requireFinding(withMaster({ state: "loading" }), "NODE_LOADING").severity).toBe("error");
   });
@@ -272,53 +272,57 @@ const HEALTHY_PERSISTENCE = {
   lastAofRewriteOk: true,
 };
 
-describe("a node", () => {
+describe("node findings", () => {
   const cases: [string, Parameters<ClusterBuilder["replica"]>[1], string[]][] = [
-    ["down", createUnreachableStatus("down"), ["NODE_DOWN"]],
-    ["given up", { ...createUnreachableStatus("down"), gaveUp: true }, ["NODE_GAVE_UP"]],
-    ["hung", createUnreachableStatus("unreachable"), ["NODE_UNREACHABLE"]],
-    ["waiting for safe start", createUnreachableStatus("waiting", "no Sentinel answers"), ["NODE_WAITING"]],
-    ["rejecting our password", { ...createUnreachableStatus("unreachable"), authError: true }, ["NODE_AUTH"]],
-    ["loading", { state: "loading", link: "down" }, ["NODE_LOADING"]],
-    ["without its link", { link: "down", lagSeconds: 12 }, ["REPLICA_LINK_DOWN"]],
-    ["syncing", { link: "sync", priority: 0 }, ["REPLICA_SYNCING"]],
-    ["whose syncing fails", { link: "sync", complaints: { link: "NOAUTH" } }, ["REPLICA_LINK_DOWN"]],
-    ["behind by 10 MB", { lagBytes: 10_000_000 }, []],
-    ["behind by more than 10 MB", { lagBytes: 10_000_001 }, ["REPLICA_LAGS"]],
-    ["silent for 10 s", { lagSeconds: 10 }, []],
-    ["silent for 11 s", { lagSeconds: 11 }, ["REPLICA_LAGS"]],
+    ["is down", createUnreachableStatus("down"), ["NODE_DOWN"]],
+    ["is crash-looping", { ...createUnreachableStatus("down"), gaveUp: true }, ["NODE_GAVE_UP"]],
+    ["hangs", createUnreachableStatus("unreachable"), ["NODE_UNREACHABLE"]],
+    ["waits for safe start", createUnreachableStatus("waiting", "no Sentinel answers"), ["NODE_WAITING"]],
+    ["rejects the password", { ...createUnreachableStatus("unreachable"), authError: true }, ["NODE_AUTH"]],
+    ["is loading", { state: "loading", link: "down" }, ["NODE_LOADING"]],
+    ["has lost its replication link", { link: "down", lagSeconds: 12 }, ["REPLICA_LINK_DOWN"]],
+    ["is syncing", { link: "sync", priority: 0 }, ["REPLICA_SYNCING"]],
+    ["fails to sync", { link: "sync", complaints: { link: "NOAUTH" } }, ["REPLICA_LINK_DOWN"]],
+    ["lags by 10 MB", { lagBytes: 10_000_000 }, []],
+    ["lags by more than 10 MB", { lagBytes: 10_000_001 }, ["REPLICA_LAGS"]],
+    ["has received nothing for 10 s", { lagSeconds: 10 }, []],
+    ["has received nothing for 11 s", { lagSeconds: 11 }, ["REPLICA_LAGS"]],
     [
-      "of the wrong master",
+      "replicates from the wrong master",
       { follows: { host: "127.0.0.1", port: 6381 }, link: "down" },
       ["REPLICA_WRONG_MASTER"],
     ],
-    ["synced but at priority 0", { priority: 0 }, ["REPLICA_NOT_PROMOTABLE"]],
-    ["that cannot save", { persistence: { ...HEALTHY_PERSISTENCE, lastSaveOk: false } }, ["SAVE_FAILING"]],
+    ["is in sync but has priority 0", { priority: 0 }, ["REPLICA_NOT_PROMOTABLE"]],
     [
-      "that cannot append",
+      "cannot save an RDB file",
+      { persistence: { ...HEALTHY_PERSISTENCE, lastSaveOk: false } },
+      ["SAVE_FAILING"],
+    ],
+    [
+      "cannot write its AOF",
       { persistence: { ...HEALTHY_PERSISTENCE, lastAofWriteOk: false } },
       ["AOF_FAILING"],
     ],
     [
-      "that appends no more, whose last AOF state is old news",
+      "has AOF disabled and an outdated AOF error",
       { persistence: { ...HEALTHY_PERSISTENCE, aofEnabled: false, lastAofWriteOk: false } },
       ["AOF_OFF"],
     ],
     [
-      "that appends nothing while it copies its master",
+      "has AOF disabled during a full resync",
       { link: "sync", persistence: { ...HEALTHY_PERSISTENCE, aofEnabled: false } },
       ["REPLICA_SYNCING"],
     ],
   ];
-  it.each(cases)("%s", (_, status, codes) => {
+  it.each(cases)("reports the expected findings for a replica that %s", (_, status, codes) => {
     expect(listProblems(withReplica(status))).toEqual(codes.map((code) => `${code} redis-slave-1`));
   });
 
-  it("that is never to be promoted may have priority 0", () => {
+  it("accepts priority 0 on a replica that is configured never to be promoted", () => {
     expect(listProblems(withReplica({ priority: 0 }, { configuredPriority: 0 }))).toEqual([]);
   });
 
-  it("tells what to type: who restarts it depends on who runs and what was asked", () => {
+  it("suggests a command for a down node based on the supervisor's state and the desired state", () => {
     const down = createUnreachableStatus("down");
     expect(requireFinding(withReplica(down), "NODE_DOWN").action).toBe("vedette logs redis-slave-1");
     expect(requireFinding(withReplica(down).supervisor({ running: false }), "NODE_DOWN").action).toBe(
@@ -329,13 +333,13 @@ describe("a node", () => {
     expect(stopped.message).toContain("on request");
   });
 
-  it("of another version", () => {
+  it("reports a replica with a different version", () => {
     expect(listProblems(withReplica({ version: "7.2.4" }))).toEqual(["VERSION_MIX"]);
   });
 });
 
-describe("Sentinels", () => {
-  it("too few to decide", () => {
+describe("Sentinel findings", () => {
+  it("reports a lost quorum when two of three Sentinels are down", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -349,7 +353,7 @@ describe("Sentinels", () => {
     ]);
   });
 
-  it("too few to decide, while the last master is gone and two of them hang", () => {
+  it("reports a write outage when the master is down and two Sentinels hang", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1")
@@ -364,7 +368,7 @@ describe("Sentinels", () => {
     });
   });
 
-  it("one of three down still decides", () => {
+  it("keeps the quorum when one of three Sentinels is down", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -373,7 +377,7 @@ describe("Sentinels", () => {
     expect(listProblems(builder)).toEqual(["SENTINEL_DOWN redis-sentinel-3"]);
   });
 
-  it("all of another opinion", () => {
+  it("reports no master when each Sentinel returns a different one", () => {
     const withMasterPort = (port: number) => ({ master: { host: "127.0.0.1", port } });
     const builder = createClusterBuilder()
       .master("redis-master")
@@ -388,52 +392,48 @@ describe("Sentinels", () => {
 
   const cases: [string, Parameters<ClusterBuilder["sentinel"]>[1], string[]][] = [
     [
-      "of another opinion",
+      "returns a different master",
       { master: { host: "127.0.0.1", port: 6380 }, masterNode: "redis-slave-1" },
       ["SENTINELS_DISAGREE"],
     ],
-    ["in TILT", { tilt: true }, ["SENTINEL_TILT redis-sentinel-3"]],
-    ["whose clock was set back by 2 h", { silentMs: -7_196_683 }, ["SENTINEL_CLOCK redis-sentinel-3"]],
-    ["whose clock is right again in a moment", { silentMs: -9_000 }, []],
+    ["is in TILT mode", { tilt: true }, ["SENTINEL_TILT redis-sentinel-3"]],
+    ["had its clock set back by 2 h", { silentMs: -7_196_683 }, ["SENTINEL_CLOCK redis-sentinel-3"]],
+    ["had its clock set back by a few seconds", { silentMs: -9_000 }, []],
+    ["considers the master down", { flags: ["master", "s_down"] }, ["SENTINEL_SEES_DOWN redis-sentinel-3"]],
+    ["knows no replica", { replicas: [] }, ["SENTINEL_MISSES_REPLICA redis-sentinel-3"]],
     [
-      "that holds the master for down",
-      { flags: ["master", "s_down"] },
-      ["SENTINEL_SEES_DOWN redis-sentinel-3"],
-    ],
-    ["that knows no replica", { replicas: [] }, ["SENTINEL_MISSES_REPLICA redis-sentinel-3"]],
-    [
-      "that has no link to a peer",
+      "has no link to a peer",
       { peers: [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }] },
       ["SENTINEL_MISSES_PEER redis-sentinel-3"],
     ],
-    ["that knows one peer", { otherSentinels: 1 }, ["SENTINEL_MISSES_PEER redis-sentinel-3"]],
-    ["that knows three peers", { otherSentinels: 3 }, ["SENTINEL_STALE_ENTRY redis-sentinel-3"]],
+    ["knows too few peers", { otherSentinels: 1 }, ["SENTINEL_MISSES_PEER redis-sentinel-3"]],
+    ["knows too many peers", { otherSentinels: 3 }, ["SENTINEL_STALE_ENTRY redis-sentinel-3"]],
     [
-      "without a quorum of its own",
+      "fails CKQUORUM",
       { quorumOk: false, quorumMessage: "NOQUORUM 1 usable Sentinels." },
       ["NO_QUORUM redis-sentinel-3"],
     ],
     [
-      "that watches nothing",
+      "monitors no master",
       { master: null, masterNode: null, epoch: null, flags: [], quorumOk: false },
       ["SENTINEL_NOT_MONITORING redis-sentinel-3"],
     ],
     [
-      "that rejects us",
+      "rejects the password",
       { up: false, authError: true, master: null, epoch: null, reason: "NOAUTH" },
       ["SENTINEL_AUTH redis-sentinel-3"],
     ],
     [
-      "given up",
+      "is crash-looping",
       { up: false, gaveUp: true, master: null, epoch: null, pid: null },
       ["NODE_GAVE_UP redis-sentinel-3"],
     ],
   ];
-  it.each(cases)("one %s", (_, status, expected) => {
+  it.each(cases)("reports the expected findings for a Sentinel that %s", (_, status, expected) => {
     expect(listProblems(withSentinel(status))).toEqual(expected);
   });
 
-  it("that has only just started is not missed by one that has no link to it yet", () => {
+  it("tolerates a missing link to a Sentinel for 10 s after that Sentinel starts", () => {
     const peers = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }];
     const listProblemsAtUptime = (uptimeSeconds: number) =>
       listProblems(
@@ -447,7 +447,7 @@ describe("Sentinels", () => {
     expect(listProblemsAtUptime(10)).toEqual(["SENTINEL_MISSES_PEER redis-sentinel-3"]);
   });
 
-  it("of older news than the others", () => {
+  it("reports a Sentinel with an older config epoch", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -456,7 +456,7 @@ describe("Sentinels", () => {
     expect(listProblems(builder)).toEqual(["SENTINELS_DISAGREE"]);
   });
 
-  it("that remember a replica which is gone from the topology", () => {
+  it("reports a stale entry for a replica that was removed from the topology", () => {
     const removed = {
       host: "127.0.0.1",
       port: 6399,
@@ -481,11 +481,11 @@ describe("Sentinels", () => {
   });
 });
 
-describe("the cluster", () => {
+describe("cluster-wide findings", () => {
   const stoppedNode = { wanted: false };
   const stoppedSentinel = { wanted: false, pid: null };
 
-  it("that was never started has one finding", () => {
+  it("reports a single NOT_STARTED finding for a cluster that was never started", () => {
     const builder = createClusterBuilder()
       .down("redis-master", stoppedNode)
       .down("redis-slave-1", stoppedNode)
@@ -496,7 +496,7 @@ describe("the cluster", () => {
     ]);
   });
 
-  it("that should run and of which nothing runs has one too", () => {
+  it("reports a single ALL_DOWN finding when a started cluster has no running process", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
       .down("redis-slave-1")
@@ -504,7 +504,7 @@ describe("the cluster", () => {
     expect(getFindings(builder).map(({ code }) => code)).toEqual(["ALL_DOWN"]);
   });
 
-  it("is not `not started` when a single process is there", () => {
+  it("reports individual nodes as down when one process is still running", () => {
     const builder = createClusterBuilder()
       .down("redis-master", stoppedNode)
       .down("redis-slave-1", stoppedNode)
@@ -512,13 +512,13 @@ describe("the cluster", () => {
     expect(getFindings(builder).map(({ code }) => code)).toContain("NODE_DOWN");
   });
 
-  it("misses its steward", () => {
+  it("reports a supervisor that is not running", () => {
     expect(listProblems(buildDefaultCluster().supervisor({ running: false, pid: null }))).toEqual([
       "STEWARD_DOWN",
     ]);
   });
 
-  it("gets advice on what it is too small for", () => {
+  it("reports informational findings for a minimal cluster", () => {
     const builder = createClusterBuilder()
       .master(
         "redis-master",
@@ -542,7 +542,7 @@ describe("the cluster", () => {
     ).toEqual([]);
   });
 
-  it("tells of a node whose last `save` takes back those before it", () => {
+  it("reports disabled persistence when the last `save` directive clears the earlier ones", () => {
     const builder = createClusterBuilder().master("a", {}, { appendOnly: false }).sentinels(1);
     const { topology, snapshot } = builder;
     const getCodesForSaves = (...saves: string[][]) => {
@@ -557,7 +557,7 @@ describe("the cluster", () => {
     expect(getCodesForSaves([""], ["3600", "1"])).not.toContain("PERSISTENCE_OFF");
   });
 
-  it("tells of Sentinels that would go with one machine", () => {
+  it("reports when one host runs a majority of the Sentinels", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const getMessageForHosts = (...hosts: string[]) => {
       const ids = topology.sentinel.nodes.map(({ id }, index) => [id, hosts[index] ?? ""] as const);
@@ -569,7 +569,7 @@ describe("the cluster", () => {
     expect(getMessageForHosts("m1", "m2", "m2")).toMatch(/redis-sentinel-2 and redis-sentinel-3 are on m2/);
   });
 
-  it("tells of data nodes without which nobody would take writes", () => {
+  it("reports data nodes that share a host whose loss would stop or lose writes", () => {
     const { snapshot } = buildDefaultCluster();
     const getMessageForHosts = (durability: string, ...hosts: string[]) => {
       const { topology } = parseTopology(`durability: ${durability}`, "/srv/vedette.yaml", "vedette.yaml");
@@ -590,7 +590,7 @@ describe("the cluster", () => {
     expect(getMessageForHosts("async", "m1", "m1", "m2", "m2")).toBeUndefined();
   });
 
-  it("tells errors before warnings before advice", () => {
+  it("sorts errors before warnings and warnings before informational findings", () => {
     const builder = withReplica({ link: "down" }).supervisor({ running: false });
     const severities = getFindings(builder).map(({ severity }) => severity);
     expect(severities).toEqual(
@@ -603,7 +603,7 @@ describe("the cluster", () => {
 });
 
 describe("docs/findings.md", () => {
-  it("explains every code and no other, in the same order", () => {
+  it("documents exactly the defined codes, in the same order", () => {
     const text = readFileSync(new URL("../../docs/findings.md", import.meta.url), "utf8");
     const documented = [...text.matchAll(/^### ([A-Z_]+)$/gm)].map((match) => match[1]);
     expect(documented).toEqual([...FINDING_CODES, ...DOCTOR_CODES]);

@@ -36,10 +36,11 @@ import type { Snapshot } from "./snapshot.ts";
 import { formatList, createClusterView, type ClusterView } from "./view.ts";
 
 /**
- * Judges a snapshot: everything that is not as it should be, the worst first.
+ * Runs all checks on a snapshot and returns the findings, most severe first.
  *
- * The only place where that is decided; commands, console, metrics and exit codes print what it says. A
- * finding that merely follows from another is left out: a node that is down has no link to report.
+ * This is the only place that decides cluster health: commands, the console, metrics and exit codes all use
+ * its result. Findings that are only a consequence of another are omitted. For example, a node that is down
+ * gets no finding about its replication link.
  */
 export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
   const view = createClusterView(topology, snapshot);
@@ -80,7 +81,10 @@ export function evaluateFindings(topology: Topology, snapshot: Snapshot): Findin
     .sort(createSeverityComparator(FINDING_CODES));
 }
 
-/** Only advice can be dismissed: what hurts somebody is told whatever was said of it once. */
+/**
+ * Returns false if the user has dismissed the finding. Only `info` findings can be dismissed; warnings and
+ * errors are always reported.
+ */
 export function shouldReportFinding(
   { dismissed }: Snapshot,
   { code, severity }: { code: string; severity: Severity },
@@ -88,7 +92,7 @@ export function shouldReportFinding(
   return severity !== "info" || dismissed?.[code] === undefined;
 }
 
-/** The findings that Sentinels have alike when they have them, and that one command mends for all. */
+/** Findings that usually affect several Sentinels identically and that one command fixes for all of them. */
 const MERGEABLE_CODES: ReadonlySet<FindingCode> = new Set([
   "SENTINEL_MISSES_REPLICA",
   "SENTINEL_STALE_ENTRY",
@@ -96,7 +100,10 @@ const MERGEABLE_CODES: ReadonlySet<FindingCode> = new Set([
   "SENTINEL_TIMING",
 ]);
 
-/** Three Sentinels that remember the same replica are one finding, as they are one thing to do. */
+/**
+ * Merges identical findings from several Sentinels into one, because they need only one fix. An example is a
+ * stale replica entry on all Sentinels.
+ */
 function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
   const groups = new Map<string, [Finding, ...Finding[]]>();
   for (const [index, finding] of all.entries()) {
@@ -114,7 +121,10 @@ function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
   });
 }
 
-/** Instead of one finding a node. A node that was given up is worth its own. */
+/**
+ * Returns one finding for a cluster in which no process runs, instead of one per node. Returns null if a node
+ * is crash-looping, because that needs its own finding.
+ */
 function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Finding | null {
   const isAllDown =
     nodes.every((node) => node.state === "down" && !node.gaveUp) &&

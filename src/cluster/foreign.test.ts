@@ -28,40 +28,50 @@ const createInfoReply = (pid: number | null) => ({
 });
 const createErrorReply = (kind: RedisErrorKind) => ({ error: new RedisError(kind, "INFO", "no") });
 
-describe("whoever answers at a node's address", () => {
+describe("detecting a foreign listener on a node's address", () => {
   it.each([
-    ["is the node when its process does", createProcess(7), createInfoReply(7), false],
-    ["is foreign when another process does", createProcess(7), createInfoReply(9), true],
-    ["is foreign when the node has no process", createProcess(null), createInfoReply(9), true],
+    ["accepts a reply from the node's own process", createProcess(7), createInfoReply(7), false],
+    ["detects a reply from another process", createProcess(7), createInfoReply(9), true],
+    ["detects a reply while the node has no process", createProcess(null), createInfoReply(9), true],
     [
-      "is one of ours when another node does, whose port has changed",
+      "accepts a reply from another managed node whose port has changed",
       createProcess(null),
       createInfoReply(8),
       false,
     ],
+    ["accepts a reply without a process ID", createProcess(7), createInfoReply(null), false],
     [
-      "is taken for the node when it does not tell its process",
-      createProcess(7),
-      createInfoReply(null),
+      "accepts any reply when the runtime does not know the server's PID",
+      createProcess(),
+      createInfoReply(9),
       false,
     ],
-    ["is taken for the node where processes are not known", createProcess(), createInfoReply(9), false],
     [
-      "is foreign when it wants a password and the node has no process",
+      "detects an authentication error while the node has no process",
       createProcess(null),
       createErrorReply("auth"),
       true,
     ],
-    ["may be the node when it wants a password", createProcess(7), createErrorReply("auth"), false],
     [
-      "is foreign when it is another user's server, whatever runs",
+      "accepts an authentication error while the node is running",
+      createProcess(7),
+      createErrorReply("auth"),
+      false,
+    ],
+    [
+      "detects another OS user's server even while the node is running",
       createProcess(7),
       createErrorReply("stranger"),
       true,
     ],
-    ["is nobody when nothing listens", createProcess(null), createErrorReply("refused"), false],
     [
-      "is nobody that we know when it does not answer",
+      "does not treat a refused connection as a foreign listener",
+      createProcess(null),
+      createErrorReply("refused"),
+      false,
+    ],
+    [
+      "does not treat a timeout as a foreign listener",
       createProcess(null),
       createErrorReply("timeout"),
       false,
@@ -74,24 +84,24 @@ describe("whoever answers at a node's address", () => {
 const foreignProcess = "redis-server (pid 9) of cluster mymaster in /srv/one";
 const displaced = { ...createUnreachableStatus("down"), foreign: foreignProcess };
 
-describe("a cluster whose addresses another one has", () => {
+describe("a cluster whose addresses are used by another cluster", () => {
   const builder = createClusterBuilder()
     .master("redis-master", displaced)
     .sentinelDown("redis-sentinel-1", { foreign: foreignProcess, pid: null });
 
-  it("is told in one finding, with where the other one is at home", () => {
+  it("reports one finding that includes the other cluster's directory", () => {
     const [first] = evaluateFindings(builder.topology, builder.snapshot);
     expect(first).toMatchObject({ code: "NOT_OURS", severity: "error", node: null });
     expect(first?.message).toMatch(/127.0.0.1:6379 and 1 more address are answered by .* in \/srv\/one/);
   });
 
-  it("is shown the way to itself where Compose alone has started it", () => {
+  it("suggests the Docker runtime when docker-proxy holds the ports", () => {
     const proxy = { ...createUnreachableStatus("down"), foreign: "/usr/sbin/docker-proxy (pid 9)" };
     const { topology, snapshot } = createClusterBuilder().master("redis-master", proxy).sentinels(1);
     expect(evaluateFindings(topology, snapshot)[0]?.action).toContain("add --runtime docker");
   });
 
-  it("tells when another user's server may have been told passwords, which takes new ones", () => {
+  it("advises rotating passwords when another OS user's process may have received them", () => {
     const otherUsersProcess = {
       ...createUnreachableStatus("down"),
       foreign: "nc (pid 9) of another user (uid 1001)",
@@ -108,7 +118,7 @@ describe("a cluster whose addresses another one has", () => {
     expect(evaluateFindings(topology, snapshot)[0]?.action).not.toContain("rotate");
   });
 
-  it("lets no operation begin", () => {
+  it("refuses every operation", () => {
     const simple = [
       "testFailover",
       "testReplication",
@@ -128,7 +138,7 @@ describe("a cluster whose addresses another one has", () => {
   });
 });
 
-it("a stranger in the place of a dead replica stops nothing but what has a Sentinel choose", () => {
+it("refuses only failover and switchover when a foreign process uses a dead replica's address", () => {
   const { topology, snapshot } = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1", displaced)
@@ -141,7 +151,7 @@ it("a stranger in the place of a dead replica stops nothing but what has a Senti
   expect(isRefused({ operation: "switchover", to: "redis-slave-2", lastMoveAt: null })).toBe(true);
 });
 
-it("a Sentinel of another cluster is not told of a pause, though our master lives", () => {
+it("refuses a pause when a Sentinel address belongs to another cluster, even if the master is up", () => {
   const { topology, snapshot } = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")
@@ -150,7 +160,7 @@ it("a Sentinel of another cluster is not told of a pause, though our master live
   expect(checkPreconditions(topology, snapshot, { operation: "pause" })?.reason).toContain("in /srv/one");
 });
 
-it("a single address that somebody else has is told at its node", () => {
+it("attributes a single address conflict to the affected node", () => {
   const { topology, snapshot } = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1", displaced)
@@ -162,7 +172,7 @@ it("a single address that somebody else has is told at its node", () => {
   expect(failed.map(({ check }) => check)).toEqual(["redis-slave-1"]);
 });
 
-it("how many addresses are somebody else's is told in words", () => {
+it("describes one or several address conflicts with the correct plural", () => {
   const [one, two, three] = buildDefaultCluster().snapshot.nodes.map((status) => ({
     ...status,
     foreign: "X",

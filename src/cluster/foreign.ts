@@ -4,17 +4,24 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 const FOREIGN_LISTENER_HINT =
   "type the command in that cluster's own directory; to have both, set redis.port and sentinel.port in this one's vedette.yaml to others; a process of no cluster: stop it";
 
-/** The cure for a foreign process that answers in our place, as the runtime has named it. */
+/**
+ * Returns advice for resolving an address conflict with a foreign process.
+ *
+ * @param foreign the runtime's description of the process that listens on a node's address
+ */
 export function getForeignListenerHint(foreign: string | null | undefined): string {
-  // Docker's own way to a published port: it may well be our cluster, started by Compose alone.
+  // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
+  // Compose.
   return foreign?.includes("docker-proxy")
     ? "a container has them: if it is this very cluster, started with plain Compose, add --runtime docker; else set redis.port and sentinel.port in vedette.yaml to others"
     : FOREIGN_LISTENER_HINT;
 }
 
 /**
- * Whether he may have been told passwords: without TLS nothing tells another user's server from a node, and Sentinels and replicas log
- * in to whoever answers.
+ * Returns true if another OS user's process on a node's address may have received the cluster's passwords.
+ *
+ * Without TLS, Sentinels and replicas cannot verify a server's identity and authenticate to any process that
+ * listens there.
  */
 export function canHaveLeakedPasswords(
   { security }: Topology,
@@ -25,12 +32,15 @@ export function canHaveLeakedPasswords(
   return security.auth !== "off" && security.tls === null && displaced.some(isOwnedByAnotherUser);
 }
 
-/** The nodes in whose place somebody else answers. */
+/** Returns the data nodes and Sentinels whose address is in use by a foreign process. */
 export function listDisplacedNodes({ nodes, sentinels }: Snapshot): (RedisStatus | SentinelStatus)[] {
   return [...nodes, ...sentinels].filter(({ foreign }) => foreign !== null);
 }
 
-/** `127.0.0.1:6379 and 6 more are answered by redis-server (pid 812) of the cluster mymaster in /srv/one` */
+/**
+ * Describes which process has taken the nodes' addresses, for example `127.0.0.1:6379 and 6 more addresses
+ * are answered by redis-server (pid 812) of the cluster mymaster in /srv/one`.
+ */
 export function describeForeignListeners(displaced: readonly (RedisStatus | SentinelStatus)[]): string {
   const [first] = displaced;
   if (first === undefined) return "";

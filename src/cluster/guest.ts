@@ -2,7 +2,10 @@ import type { OperationRefusal } from "./view.ts";
 import type { Address } from "./snapshot.ts";
 import type { ExternalMasterStatus } from "./upkeep-seen.ts";
 
-/** Whether the server at this address is the one that `vedette adopt` has brought in: it has our users, and may be told passwords. */
+/**
+ * Returns true if the address is that of the server adopted with `vedette adopt`. That server has the
+ * cluster's users, so it may be sent passwords.
+ */
 export function isExternalMaster(
   { guest: externalMaster }: { guest?: Address | null },
   { host, port }: Address,
@@ -10,7 +13,10 @@ export function isExternalMaster(
   return externalMaster?.host === host && externalMaster.port === port;
 }
 
-/** The operation that was begun with that server and not brought to its end, and the command that goes on with it; null where there is none. */
+/**
+ * Returns a refusal with the command to resume if an adoption or its rollback was interrupted, or null
+ * otherwise.
+ */
 export function checkInterruptedAdoption({
   host,
   port,

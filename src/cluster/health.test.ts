@@ -21,8 +21,8 @@ const listFailedChecks = (builder: ClusterBuilder) =>
     .filter(({ ok }) => !ok)
     .map(({ check }) => check);
 
-describe("healthChecks", () => {
-  it("has a line that fails for each finding, whatever is set up", () => {
+describe("health checks", () => {
+  it("fails a check for every finding code, even for components that are not configured", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const unreported = (Object.keys(FINDING_CATALOG) as Finding["code"][]).filter((code) => {
       const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
@@ -33,7 +33,7 @@ describe("healthChecks", () => {
     expect(unreported).toEqual([]);
   });
 
-  it("passes every check of a healthy cluster, one line a subject", () => {
+  it("passes one check per component on a healthy cluster", () => {
     expect(listFailedChecks(buildDefaultCluster())).toEqual([]);
     expect(getChecks(buildDefaultCluster()).map(({ check }) => check)).toEqual([
       "master",
@@ -53,7 +53,7 @@ describe("healthChecks", () => {
     ]);
   });
 
-  it("says no `ok` of what merely follows: without Sentinels nobody knows the master", () => {
+  it("fails the dependent checks when no Sentinel is up to report the master", () => {
     const builder = createClusterBuilder()
       .master("redis-master")
       .sentinelDown("redis-sentinel-1")
@@ -67,7 +67,7 @@ describe("healthChecks", () => {
     ]);
   });
 
-  it("has one line for a cluster that was not started", () => {
+  it("returns a single check for a cluster that was not started", () => {
     const builder = createClusterBuilder()
       .down("redis-master", { wanted: false })
       .sentinelDown("redis-sentinel-1", { wanted: false });
@@ -76,7 +76,7 @@ describe("healthChecks", () => {
     ]);
   });
 
-  it("is not fooled by a node that wants a password, loads, lags or cannot save", () => {
+  it("fails for a replica that rejects the password, is loading, lags or cannot save", () => {
     const listFailuresForReplica = (status: Parameters<ClusterBuilder["replica"]>[1]) =>
       listFailedChecks(
         createClusterBuilder().master("redis-master").replica("redis-slave-1", status).sentinels(3),
@@ -93,7 +93,7 @@ describe("healthChecks", () => {
     expect(listFailuresForReplica({ persistence })).toEqual(["persistence"]);
   });
 
-  it("fails exactly when a finding is above info, whatever the cluster looks like", () => {
+  it("fails a check if and only if there is a warning or an error, for any cluster state", () => {
     const state = fc.constantFrom("up", "waiting", "loading", "unreachable", "down");
     const node = fc.record({
       state,
@@ -150,7 +150,7 @@ describe("healthChecks", () => {
     expect(unhealthy).toBeGreaterThan(100);
   });
 
-  it("shows every finding above info at a check", () => {
+  it("includes every warning and error in the details of a check", () => {
     const builder = createClusterBuilder()
       .master("redis-master", { minReplicas: { toWrite: 1, good: 0 } })
       .replica("redis-slave-1", { priority: 0, version: "7.2.4" })

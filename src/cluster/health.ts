@@ -7,19 +7,19 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { formatList, formatNodeOrAddress, createClusterView, type ClusterView } from "./view.ts";
 import { formatBytes } from "../topology/units.ts";
 
-/** One line of `vedette health`. */
+/** One line in the output of `vedette health`. */
 export interface HealthCheck {
-  /** A stable name: `master`, `redis-slave-1`, `quorum`, … */
+  /** The stable name of the check, such as `master`, `redis-slave-1` or `quorum`. */
   check: string;
   ok: boolean;
   detail: string;
 }
 
 /**
- * The findings as a list of checks, each passed or failed.
+ * Converts findings into the pass/fail checks that `vedette health` prints.
  *
- * Some check fails exactly when a finding is above `info`. A check whose subject is not well, but only as a
- * consequence of something else that was found, fails too: no line says `ok` of what was not seen to be well.
+ * At least one check fails if and only if there is a warning or an error. In that case, a component that is
+ * unhealthy only as a consequence of another finding fails too, so `ok` always means observed to be healthy.
  */
 export function buildHealthChecks(
   topology: Topology,
@@ -33,7 +33,7 @@ export function buildHealthChecks(
   if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
   const view = createClusterView(topology, snapshot);
   const components = summarizeComponents(view);
-  // Some subjects have a line only where they are set up, and may have a finding without.
+  // Optional components have a line only when they are configured, but can have a finding regardless.
   const unlisted = [...new Set(problems.map(getGroup))].filter((group) =>
     components.every(({ kind }) => kind !== group),
   );
@@ -57,9 +57,9 @@ function createFailedCheck(check: string, findings: Finding[]): HealthCheck {
 
 interface ComponentHealth {
   kind: HealthCheckGroup;
-  /** The name of its line, where that is not its kind: a node's. */
+  /** The name of the check if it differs from `kind`. Node checks use the node ID. */
   check?: string;
-  /** Its observed state when nothing was found. */
+  /** The observed state, shown when the component has no finding. */
   summary: string;
   isOk: boolean;
 }
@@ -170,7 +170,7 @@ function summarizeProxy({ snapshot: { companions } }: ClusterView): ComponentHea
   }));
 }
 
-/** A line of its own only where something is to watch the cluster. */
+/** Summarizes the monitoring services. Returns no line if none is configured. */
 function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
   const services = snapshot.companions.filter(({ kind }) => kind !== "proxy");
   if (services.length === 0) return [];
@@ -202,7 +202,10 @@ function summarizeBackups({
   return [{ kind: "backups", summary, isOk: true }];
 }
 
-/** A line of its own only while there is something to say: a pause was asked for, so it is no failure. */
+/**
+ * Summarizes an active failover pause, or returns no line. The check passes because the user requested the
+ * pause.
+ */
 function summarizePause({ snapshot: { pause: activePause, observedAt } }: ClusterView): ComponentHealth[] {
   if (activePause === null) return [];
   return [{ kind: "failover", summary: describePause(activePause, observedAt), isOk: true }];

@@ -16,7 +16,7 @@ const createBaseline = (
   ...overrides,
 });
 
-it("more than half of the keys of a database, or all there were, are a fall", () => {
+it("detects the loss of more than half of a database's keys, or of all keys", () => {
   const before = createBaseline({ db0: 1000, db3: 20 });
   expect(detectKeyCountDrop(before, {}, 0)).toEqual({ expected: 1020, actual: 0 });
   expect(detectKeyCountDrop(before, { db0: 499, db3: 20 }, 0)).toEqual({ expected: 1000, actual: 499 });
@@ -25,12 +25,12 @@ it("more than half of the keys of a database, or all there were, are a fall", ()
   expect(detectKeyCountDrop(createBaseline({ db0: 1 }), {}, 0)).toEqual({ expected: 1, actual: 0 });
 });
 
-it("few keys among others may go, and nothing is no less than nothing", () => {
+it("ignores the loss of a small database and an empty baseline", () => {
   expect(detectKeyCountDrop(createBaseline({ db0: 1000, db1: 9 }), { db0: 1000 }, 0)).toBeNull();
   expect(detectKeyCountDrop(createBaseline({}), {}, 0)).toBeNull();
 });
 
-it("what had a lifetime may be over, as far as was looked at", () => {
+it("discounts keys that have expired according to the sampled TTLs", () => {
   const sessions = { expires: { db0: 1000 }, ends: [100, 200, 300, 400] };
   expect(detectKeyCountDrop(createBaseline({ db0: 1000 }, sessions), {}, 250)).toEqual({
     expected: 500,

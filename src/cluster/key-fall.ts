@@ -1,18 +1,24 @@
 import type { Snapshot } from "./snapshot.ts";
 import type { KeyCountBaseline } from "./upkeep-seen.ts";
 
-/** So few keys come and go by themselves: those of a queue, say. */
+/**
+ * The minimum expected key count for a drop to be significant. Fewer keys, such as those of a queue,
+ * disappear in normal use.
+ */
 export const KEY_DROP_MIN_KEYS = 10;
 
-/** Far fewer keys than were to be expected, in the databases that it happened to. */
+/** A large drop in the key count. Both counts are summed over the affected databases. */
 export interface KeyCountDrop {
   expected: number;
   actual: number;
 }
 
 /**
- * Whether keys have gone that no lifetime has ended: more than half of those in some database, or all there were. `keys` as INFO
- * tells them now, per database. Null: nothing of the kind.
+ * Detects a loss of keys that TTLs do not explain: more than half of the keys in one database, or all keys.
+ * Returns null if there is no such drop.
+ *
+ * @param keys the current key count per database, from `INFO keyspace`
+ * @param now wall clock time in ms
  */
 export function detectKeyCountDrop(
   baseline: KeyCountBaseline,
@@ -32,7 +38,10 @@ export function detectKeyCountDrop(
   return isEmpty && total.expected > 0 ? total : null;
 }
 
-/** Of keys with a lifetime so many are left as of those whose end was looked at; none where nobody has looked. */
+/**
+ * Estimates how many of a database's keys should still exist. Keys with a TTL are assumed to survive at the
+ * same rate as the sampled ones, or not at all if there is no sample.
+ */
 function estimateRemainingKeys({ keys, expires, ends }: KeyCountBaseline, db: string, now: number): number {
   const keysWithTtl = expires[db] ?? 0;
   const survivalRate =
@@ -50,7 +59,10 @@ function sumCounts(counts: readonly KeyCountDrop[]): KeyCountDrop {
   );
 }
 
-/** The same of the keys that the master has now, where there are enough of them to tell anybody. */
+/**
+ * Returns the drop in the master's key count since the baseline backup. Returns null if there is none, it is
+ * too small to report, or the master is not up.
+ */
 export function detectMasterKeyCountDrop({
   keysKept,
   master,
@@ -63,7 +75,10 @@ export function detectMasterKeyCountDrop({
   return drop !== null && drop.expected >= KEY_DROP_MIN_KEYS ? drop : null;
 }
 
-/** For a cluster that was emptied by name: nothing is to be expected of it until its next backup. */
+/**
+ * Creates an empty baseline for a cluster that the user emptied on purpose, so that no drop is reported
+ * before the next backup.
+ */
 export function createEmptyKeyBaseline(time: number): KeyCountBaseline {
   return { id: null, place: "", time, keys: {}, expires: {}, ends: [], fell: null };
 }

@@ -1,14 +1,15 @@
-/** Less says nothing of a trend: ms. */
+/** The minimum time that the samples must span to show a trend (ms). */
 const MIN_SAMPLE_SPAN_MS = 10 * 60_000;
-/** A forecast that reaches further will have changed by then: ms. */
+/** Forecasts further ahead than this are discarded as unreliable (ms). */
 const MAX_FORECAST_MS = 30 * 86_400_000;
-/** Of the differences so much must come from the trend itself (r²): what goes up and down fills nothing. */
+/** The minimum r² of the linear fit. Usage that only fluctuates must not produce a forecast. */
 const MIN_R_SQUARED = 0.5;
 
 /**
- * In how many ms a node is full if it goes on as it did. Null when it does not grow, or not clearly.
+ * Estimates the time until a node reaches `maxmemory`, in ms, by linear regression. Returns null if usage
+ * shows no clear growth.
  *
- * @param points wall clock ms, and which share of `maxmemory` was in use; NaN where nobody knows
+ * @param points pairs of wall clock time (ms) and the fraction of `maxmemory` in use, NaN if unknown
  */
 export function estimateMsUntilMemoryFull(points: readonly (readonly [number, number])[]): number | null {
   const known = points.filter(([, share]) => Number.isFinite(share));

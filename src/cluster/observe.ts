@@ -8,10 +8,11 @@ import { parseInfo, getServerInfo } from "../redis/info.ts";
 import { RedisError } from "../redis/redis-error.ts";
 
 /**
- * Looks at the whole cluster once.
+ * Queries all data nodes and Sentinels in parallel, one round trip each, and returns a snapshot of the
+ * cluster.
  *
- * Asks every node and Sentinel in parallel, one round trip each. Never throws for a dead, hung or
- * foreign node: that is a value in the snapshot. Nothing is told of a foreign one but that it answers.
+ * Never throws for a dead, hung or foreign node; the snapshot records that state. Replies from a foreign
+ * process are discarded, and only its presence is recorded.
  */
 export async function collectSnapshot(
   topology: Topology,
@@ -33,7 +34,7 @@ export async function collectSnapshot(
       foreign: "another process",
     };
   };
-  // Where everybody is meant to come in, it is no question.
+  // A cluster without a password is meant to be open, so there is no need to check the default user.
   const aclCommands: BatchCommand[] = options.access.password === null ? [] : [["ACL", "GETUSER", "default"]];
   const redisCommands = [...REDIS_STATUS_COMMANDS, ...aclCommands];
   const sentinelCommands = [...listSentinelStatusCommands(topology.name), ...aclCommands];
@@ -54,12 +55,12 @@ export async function collectSnapshot(
   return assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: options.clock.now() });
 }
 
-// One parameter each and no section list: CONFIG GET takes several since 7.0 only, as INFO does.
+// CONFIG GET accepts several parameters, and INFO several sections, only since Redis 7.0.
 const REDIS_STATUS_COMMANDS: BatchCommand[] = [
   ["INFO"],
   ["CONFIG", "GET", "replica-priority"],
   ["CONFIG", "GET", "min-replicas-to-write"],
-  // For its number alone: exporters may not ask, since it shows keys and values.
+  // Only the entry ID is used. Exporters may not run SLOWLOG GET, because it exposes keys and values.
   ["SLOWLOG", "GET", "1"],
 ];
 
@@ -75,7 +76,10 @@ function listSentinelStatusCommands(name: string): BatchCommand[] {
   ];
 }
 
-/** A node that the runtime knows nothing of: it may still answer. */
+/**
+ * Returns the node's process, or a stopped placeholder if the runtime knows none. Such a node may still
+ * reply.
+ */
 function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode): NodeProcess {
   return (
     processes.get(node.id) ?? {
@@ -91,10 +95,11 @@ function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode):
 }
 
 /**
- * Whether somebody else answers at a node's address than the process that this cluster has started for it: another
- * directory's cluster, say, with the same default ports.
+ * Returns true if the reply from a node's address came from a process that this cluster did not start, such
+ * as another directory's cluster with the same default ports.
  *
- * @param own what all nodes of the cluster serve as: one of them at another's address is no stranger
+ * @param managedPids the server PIDs of all managed nodes; a managed node on another node's address is not
+ *   foreign
  */
 export function isForeignListener(
   process: NodeProcess,
@@ -105,16 +110,16 @@ export function isForeignListener(
   if (process.serves === undefined) return false;
   if ("error" in reply) return process.serves === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
   const [info] = reply.replies;
-  // Its first section alone: all of it is read later, and once is enough.
+  // Parse only the first section here. The full reply is parsed later.
   const [server = ""] = typeof info === "string" ? info.split("\r\n\r\n", 1) : [];
   const { pid } = getServerInfo(parseInfo(server));
   return pid !== null && !managedPids.has(pid);
 }
 
-/** The kinds of error that only a living server gives to a client that it does not know. */
+/** Error kinds that prove that a server is listening on the address. */
 const LIVE_SERVER_ERROR_KINDS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
 
-/** A node's own reply while somebody else answered: nothing. */
+/** Creates the error reply that is recorded for a node whose address is in use by a foreign process. */
 function createDisplacedReply(address: string): NodeReply {
   return { error: new RedisError("refused", `asking ${address}`, "another process answers there") };
 }

@@ -6,7 +6,10 @@ import type { Snapshot } from "./snapshot.ts";
 import { createClusterView } from "./view.ts";
 import type { NodeId, Topology } from "../topology/model.ts";
 
-/** The outlook, as a sentence: who takes over should the master die now, and what would be lost. */
+/**
+ * Returns a sentence that says which replica would take over if the master failed now, how soon, and how far
+ * it lags.
+ */
 export function describeFailoverForecast(topology: Topology, snapshot: Snapshot): string {
   const { master, pause, observedAt, steward, nodes } = snapshot;
   if (master?.node == null) return "Nobody of this cluster is master.";
@@ -24,13 +27,16 @@ export function describeFailoverForecast(topology: Topology, snapshot: Snapshot)
   const successor = predictNextMaster(topology, snapshot);
   const lag = nodes.find((each) => each.node === successor)?.lagBytes ?? null;
   const lagText = lag === null ? "" : `; it is ${prettyBytes(lag)} behind`;
-  // Of a process that lives nobody knows before that whether it is only busy.
+  // A process that is still running may only be busy, so its failover has to wait for the down-after period.
   const isFast = steward.running && topology.failover.fast && state !== "unreachable";
   const delayText = isFast ? "at once" : `after ${topology.sentinel.downAfterMs / 1000} s`;
   return `${condition}${conjunction} ${successor ?? "one of its replicas"} takes over ${delayText}${lagText}.`;
 }
 
-/** The replica that would take over should the master die now; null where none would, or nobody can tell. */
+/**
+ * Returns the replica that would be promoted if the master failed now, or null if there is none or it cannot
+ * be determined.
+ */
 export function predictNextMaster(topology: Topology, snapshot: Snapshot): NodeId | null {
   const node = snapshot.master?.node ?? null;
   if (node === null || snapshot.pause !== null || findFailoverBlocker(topology, snapshot, node) !== null)

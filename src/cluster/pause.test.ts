@@ -15,7 +15,9 @@ const PAUSE = { by: "ann", reason: "new kernel", since: FIXTURE_NOW - 60_000, un
 const getFindings = (builder: ClusterBuilder) => evaluateFindings(builder.topology, builder.snapshot);
 const getDownAfterMs = (builder: ClusterBuilder) => getResumeDownAfterMs(builder.topology, builder.snapshot);
 
-/** The master is gone, and its replicas have had no link for so many seconds. */
+/**
+ * Builds a cluster whose master is down and whose replicas lost their link the given number of seconds ago.
+ */
 const withMasterDownFor = (seconds: number, sentinels = 3) => {
   const disconnected = { link: "down", lagSeconds: seconds } as const;
   const builder = createClusterBuilder()
@@ -29,21 +31,21 @@ const withMasterDownFor = (seconds: number, sentinels = 3) => {
   return builder.reportedMaster({ node: "redis-master", host: "127.0.0.1", port: 6379 });
 };
 
-describe("a pause", () => {
-  it("is in force until its time is over", () => {
+describe("a failover pause", () => {
+  it("stays active until it expires", () => {
     expect(getActivePause(PAUSE, FIXTURE_NOW)).toEqual(PAUSE);
     expect(getActivePause(PAUSE, PAUSE.until)).toBeNull();
     expect(getActivePause(null, FIXTURE_NOW)).toBeNull();
   });
 
-  it("is one sentence", () => {
+  it("formats as one sentence with the user, end time and reason", () => {
     expect(describePause(PAUSE, FIXTURE_NOW)).toBe(
       "paused by ann until 2026-01-02 03:05:35 UTC (1m 30s left): new kernel",
     );
     expect(describePause({ ...PAUSE, reason: "" }, FIXTURE_NOW)).toMatch(/left\)$/);
   });
 
-  it("is advice and no failure, and a Sentinel that does not keep it is a warning", () => {
+  it("counts as healthy, but warns about a Sentinel that does not apply the pause", () => {
     const builder = buildDefaultCluster().paused();
     expect(getFindings(builder).map((each) => each.code)).toContain("PAUSED");
     expect(isHealthy(getFindings(builder))).toBe(true);
@@ -60,7 +62,7 @@ describe("a pause", () => {
     });
   });
 
-  it("that is over and was not put back is one warning, for all Sentinels", () => {
+  it("reports one warning for all Sentinels when their timing was not restored after it expired", () => {
     const all = getFindings(
       createClusterBuilder().master("m").replica("r").sentinels(3, { downAfterMs: 60_000 }),
     );
@@ -70,7 +72,7 @@ describe("a pause", () => {
     ]);
   });
 
-  it("changes what is said of a dead master and of a dead node", () => {
+  it("changes the messages for a master and a replica that are down", () => {
     const builder = createClusterBuilder()
       .master("redis-master", createUnreachableStatus("down"))
       .down("redis-slave-1")
@@ -84,18 +86,18 @@ describe("a pause", () => {
   });
 });
 
-describe("the way back from a pause in which the master died", () => {
+describe("resuming after the master failed during a pause", () => {
   it.each<[string, ClusterBuilder, number | null]>([
-    ["the master is well", buildDefaultCluster(), null],
-    ["it has just died", withMasterDownFor(30), null],
-    ["ten down-afters are nearly over: INFO may be old", withMasterDownFor(45), 5500],
-    ["it died minutes ago", withMasterDownFor(600), 61_000],
-    ["nobody could fail over", withMasterDownFor(600, 1), null],
+    ["keeps down-after when the master is healthy", buildDefaultCluster(), null],
+    ["keeps down-after when the master failed recently", withMasterDownFor(30), null],
+    ["raises down-after near the limit because INFO may be outdated", withMasterDownFor(45), 5500],
+    ["raises down-after when the master failed minutes ago", withMasterDownFor(600), 61_000],
+    ["keeps down-after when there is no quorum", withMasterDownFor(600, 1), null],
   ])("%s", (_, builder, ms) => {
     expect(getDownAfterMs(builder)).toBe(ms);
   });
 
-  it("is what sentinelSelectSlave accepts, and short enough to call the master down at once", () => {
+  it("picks a down-after that sentinelSelectSlave accepts and that has already elapsed", () => {
     for (const seconds of [60, 600, 86_400]) {
       const ms = getDownAfterMs(withMasterDownFor(seconds)) ?? 0;
       expect(10 * ms).toBeGreaterThanOrEqual(seconds * 1000);

@@ -4,24 +4,32 @@ import type { Topology } from "../topology/model.ts";
 import type { PauseStatus, Snapshot } from "./snapshot.ts";
 import { createClusterView } from "./view.ts";
 
-/** The longest pause that may be asked for at once; a longer one is extended while somebody is there: ms. */
+/**
+ * The longest failover pause that can be requested at once (ms). A longer pause requires an operator to
+ * extend it.
+ */
 export const MAX_PAUSE_MS = 24 * 3_600_000;
 
-/** The pause itself, or null when there is none or its time is over. `now` is wall clock ms. */
+/** Returns the failover pause, or null if there is none or it has expired. `now` is wall clock time in ms. */
 export function getActivePause(pause: PauseStatus | null, now: number): PauseStatus | null {
   if (pause === null || !isWindowActive(pause, now)) return null;
   const { by, reason, since, until } = pause;
   return { by, reason, since, until };
 }
 
-/** Sentinel reads a replica's link-down time from an INFO that may be as old as its INFO period: ms. */
+/**
+ * The maximum age of the `INFO` reply from which Sentinel reads a replica's link-down time: one INFO period
+ * (ms).
+ */
 const MAX_INFO_AGE_MS = 10_000;
 
 /**
- * The down-after to go through on the way back, when the master has died in the pause: ms, null when none is needed.
+ * Returns the temporary `down-after-milliseconds` to use when resuming from a pause during which the master
+ * failed, or null if none is needed.
  *
- * sentinelSelectSlave passes over replicas whose link has been down for longer than ten down-afters and the time
- * since s_down. Put straight back to 5 s after a minute without a master, no Sentinel would ever find a good one.
+ * sentinelSelectSlave skips replicas whose link has been down for longer than ten times down-after plus the
+ * time since `s_down`. If down-after went straight back to 5 s after a minute without a master, no Sentinel
+ * would ever find an eligible replica.
  */
 export function getResumeDownAfterMs(topology: Topology, snapshot: Snapshot): number | null {
   const { masterUp, master, reachableSentinels } = createClusterView(topology, snapshot);
@@ -32,7 +40,10 @@ export function getResumeDownAfterMs(topology: Topology, snapshot: Snapshot): nu
   return longestLinkDownMs === 0 || neededMs <= topology.sentinel.downAfterMs ? null : neededMs;
 }
 
-/** "paused by ann until 2026-05-04 12:30:00 UTC (28m left): new kernel" */
+/**
+ * Describes a failover pause, for example `paused by ann until 2026-05-04 12:30:00 UTC (28m left): new
+ * kernel`.
+ */
 export function describePause({ by, reason, until }: PauseStatus, now: number): string {
   const end = new Date(until).toISOString().slice(0, 19).replace("T", " ");
   const left = prettyMs(Math.max(0, until - now), { secondsDecimalDigits: 0, unitCount: 2 });

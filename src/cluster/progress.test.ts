@@ -9,7 +9,7 @@ const createLoadTask = (done: number, total: number | null = 2 * GB): NodeTask =
   progress: { work: "load", done, total, unit: "bytes" },
 });
 
-describe("how far a node is", () => {
+describe("node progress", () => {
   it.each<[NodeTask, number | null, string]>([
     [createLoadTask(0.5 * GB), null, "redis-master reads its data: 25 % of 2 GB"],
     [createLoadTask(0.5 * GB), 25e6, "redis-master reads its data: 25 % of 2 GB, 25 MB/s, about 1m left"],
@@ -20,11 +20,11 @@ describe("how far a node is", () => {
       99.6,
       "a saves its data: 1 % of 1000 keys, 100 keys/s, about 10s left",
     ],
-  ])("%o at %s a second: %s", (task, perSecond, sentence) => {
+  ])("describes %o at %s per second as: %s", (task, perSecond, sentence) => {
     expect(describeNodeTask(task, perSecond)).toBe(sentence);
   });
 
-  it("is told of the one that is least far, and of a save only when a replica waits for it", () => {
+  it("lists the least advanced node first, and a save only when a replica waits for it", () => {
     const save: Progress = { work: "save", done: 1, total: 100, unit: "keys" };
     const copy: Progress = { work: "copy", done: 50, total: 100, unit: "bytes" };
     const listBusyNodes = (link: "up" | "sync", done: number) =>
@@ -40,21 +40,21 @@ describe("how far a node is", () => {
   });
 });
 
-describe("the pace", () => {
-  it("is that of late", () => {
+describe("progress tracking", () => {
+  it("computes the rate from recent samples only", () => {
     const tracker = new ProgressTracker();
     tracker.record(1_000, [createLoadTask(100)]);
     tracker.record(3_000, [createLoadTask(500)]);
     expect(tracker.getElapsedMs(3_000, createLoadTask(500))).toBe(2_000);
     expect(tracker.getRatePerSecond(3_000, createLoadTask(500))).toBe(200);
     for (const at of [20_000, 40_000, 60_000]) tracker.record(at, [createLoadTask(500)]);
-    expect(tracker.getRatePerSecond(60_000, createLoadTask(500)), "it stands still").toBe(0);
+    expect(tracker.getRatePerSecond(60_000, createLoadTask(500)), "the task has stalled").toBe(0);
     tracker.record(61_000, []);
     tracker.record(62_000, [createLoadTask(600)]);
-    expect(tracker.getRatePerSecond(62_000, createLoadTask(600)), "it has begun anew").toBeNull();
+    expect(tracker.getRatePerSecond(62_000, createLoadTask(600)), "the task has restarted").toBeNull();
   });
 
-  it("is no progress when a copy is cut off and begins again each time", () => {
+  it("stops counting progress when a sync keeps restarting", () => {
     const tracker = new ProgressTracker();
     const countAdvancesInAttempt = () => {
       const before = tracker.advances;
@@ -69,6 +69,6 @@ describe("the pace", () => {
       countAdvancesInAttempt(),
     ]).toEqual([3, 3, 3, 0, 0]);
     for (const done of [81, 82, 100]) tracker.record(0, [createLoadTask(done)]);
-    expect(tracker.advances, "further than ever").toBe(10);
+    expect(tracker.advances, "beyond the previous best").toBe(10);
   });
 });

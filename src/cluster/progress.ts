@@ -3,15 +3,19 @@ import prettyMs from "pretty-ms";
 import type { NodeId } from "../topology/model.ts";
 import type { Progress, Snapshot } from "./snapshot.ts";
 
-/** A node at work that takes longer the more data there is. */
+/**
+ * A node's progress in a task whose duration depends on the size of the data set: loading, a full resync or
+ * saving.
+ */
 export interface NodeTask {
   node: NodeId;
   progress: Progress;
 }
 
 /**
- * The nodes that one waits for because of how much data there is, the one that is least far first. A replica that has got nothing yet
- * waits for its master to save; how far a master is with a save that nobody waits for says nothing.
+ * Returns the nodes that are loading, syncing or saving data, least advanced first.
+ *
+ * A save is included only while a syncing replica has received nothing yet and is therefore waiting for it.
  */
 export function listNodeTasks({ nodes }: Snapshot): NodeTask[] {
   const isWaitingForSave = nodes.some(({ link, progress }) => link === "sync" && (progress?.done ?? 0) === 0);
@@ -21,7 +25,7 @@ export function listNodeTasks({ nodes }: Snapshot): NodeTask[] {
     .toSorted((one, other) => getProgressFraction(one.progress) - getProgressFraction(other.progress));
 }
 
-/** From 0 to 1; 0 also where nobody knows how much there is. */
+/** Returns the completed fraction of a task, from 0 to 1. Returns 0 if the total is unknown. */
 export function getProgressFraction({ done, total }: Progress): number {
   return total === null || total === 0 ? 0 : Math.min(1, done / total);
 }
@@ -33,7 +37,12 @@ const TASK_LABELS: Record<Progress["work"], string> = {
   save: "saves its data",
 };
 
-/** `redis-master reads its data: 43 % of 2 GB, 25 MB/s, about 45 s left`; `perSecond` is null while it is unknown. */
+/**
+ * Describes a task's progress, for example `redis-master reads its data: 43 % of 2 GB, 25 MB/s, about 45 s
+ * left`.
+ *
+ * @param perSecond the current rate, or null if it is not known yet
+ */
 export function describeNodeTask({ node, progress }: NodeTask, perSecond: number | null): string {
   const { done, total, unit, work } = progress;
   const formatAmount = (count: number) =>
@@ -47,42 +56,55 @@ export function describeNodeTask({ node, progress }: NodeTask, perSecond: number
   return `${node} ${TASK_LABELS[work]}: ${doneText}, ${rate}${remainingText}`;
 }
 
+/** Formats progress as a percentage that is rounded down, such as `43 %`. */
 export function formatProgressPercent(progress: Progress): string {
   return `${Math.floor(getProgressFraction(progress) * 100)} %`;
 }
 
-/** A sync may be cut off by accident and begin again; one that is cut off each time never ends. */
+/**
+ * How many attempts at a task count as progress from their start. A sync may be interrupted by chance, but
+ * one that is interrupted every time never finishes.
+ */
 const MAX_COUNTED_ATTEMPTS = 3;
-/** It is not cut off at the same byte each time: how much further counts, as a share. */
+/**
+ * Later attempts count as progress only beyond this multiple of the previous best, because a failing sync
+ * does not stop at the same byte each time.
+ */
 const MIN_ADVANCE_FACTOR = 1.05;
-/** The rate is that of the last one or two such spans: ms. */
+/** The transfer rate is averaged over the last one to two windows of this length (ms). */
 const RATE_WINDOW_MS = 15_000;
 
 interface ProgressSample {
-  /** Monotonic ms. */
+  /** Monotonic time in ms. */
   at: number;
   done: number;
 }
 
 interface TrackedTask {
-  /** When it began, as far as we have seen: monotonic ms. */
+  /** When the current attempt was first observed (monotonic ms). */
   startedAt: number;
-  /** The mark that the rate is measured from, and the one that it will be measured from next. */
+  /** The sample that starts the current rate window, and the one that will start the next. */
   windowStart: ProgressSample;
   nextWindowStart: ProgressSample;
-  /** Infinity once it was not at work: whatever comes next is a new beginning. */
+  /**
+   * The last observed amount done. Set to Infinity when the task disappears, so that its next sample starts a
+   * new attempt.
+   */
   lastDone: number;
-  /** The furthest that counts. */
+  /** The amount that a sample must exceed to count as progress. */
   highWaterMark: number;
   attempts: number;
 }
 
-/** Remembers from look to look how far nodes are, so that a deadline can follow them. */
+/** Tracks the progress of nodes across observations, so that a timeout can be extended while they advance. */
 export class ProgressTracker {
   private readonly tasks = new Map<string, TrackedTask>();
   private advanceCount = 0;
 
-  /** How often anything has come further. What begins again and again comes no further than it ever was. */
+  /**
+   * The number of times that any task has advanced. A task that keeps restarting counts only when it gets
+   * further than before.
+   */
   get advances(): number {
     return this.advanceCount;
   }
@@ -93,7 +115,8 @@ export class ProgressTracker {
     for (const task of activeTasks) {
       const { done } = task.progress;
       const previous = this.tasks.get(getTaskKey(task));
-      // The progress that a node tells and the progress that its open files show differ a little, and either may come next.
+      // Progress reported by the node and progress read from its open files differ slightly, so a small
+      // decrease is not a restart.
       const tracked =
         previous === undefined || done < previous.lastDone / 2 ? startAttempt(now, done, previous) : previous;
       if (done > tracked.highWaterMark) this.advanceCount += 1;
@@ -105,12 +128,12 @@ export class ProgressTracker {
     }
   }
 
-  /** For how long we have seen it at work: ms. */
+  /** Returns how long the task has been observed running, in ms. */
   getElapsedMs(now: number, task: NodeTask): number {
     return now - (this.tasks.get(getTaskKey(task))?.startedAt ?? now);
   }
 
-  /** Bytes or keys a second of late, null when it has only begun. */
+  /** Returns the task's recent rate in bytes or keys per second, or null if it has just started. */
   getRatePerSecond(now: number, task: NodeTask): number | null {
     const start = this.tasks.get(getTaskKey(task))?.windowStart;
     if (start === undefined || start.at === now) return null;

@@ -21,10 +21,13 @@ import type { NodeReply } from "./ask.ts";
 import { NOT_LISTENING_YET_REASON } from "./trouble.ts";
 import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
 
-/** Of a node that answers nothing else yet. */
+/** The state and reason of a node that is still loading its data set. */
 export const LOADING_STATE = { state: "loading", reason: "reads its data set" } as const;
 
-/** Joins what a data node said with what the runtime knows of its process. `lagBytes` is filled in later. */
+/**
+ * Builds a data node's status from its replies and the runtime's information about its process. `lagBytes` is
+ * left null and filled in later.
+ */
 export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeReply): RedisStatus {
   if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
   const [text, priority, minReplicas, slowLog, defaultUser] = reply.replies;
@@ -116,7 +119,10 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
   };
 }
 
-/** The process of a node or Sentinel, with what its server tells of it; `server` is null when that does not answer. */
+/**
+ * Builds the process-related status fields of a data node or Sentinel. `server` is the parsed `INFO server`
+ * section, or null if the node did not reply.
+ */
 export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
   return {
     runId: server?.runId ?? null,
@@ -124,7 +130,8 @@ export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess
     version: server?.version ?? null,
     build: server?.build ?? null,
     uptimeSeconds: server?.uptimeSeconds ?? null,
-    // The server that answers on our port is reported, even when the runtime started another process.
+    // Prefer the PID of the server that replies on the node's port, even if the runtime started another
+    // process.
     pid: server?.pid ?? pid,
     gaveUp,
     ...(failing && { failing }),
@@ -132,14 +139,19 @@ export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess
   };
 }
 
-/** Why a node whose process runs does not answer. */
+/**
+ * Returns the reason why a node did not reply. A running process that refuses connections is reported as
+ * still starting.
+ */
 export function describeUnreachableReason({ state }: NodeProcess, error: RedisError): string {
   return state === "running" && error.kind === "refused" ? NOT_LISTENING_YET_REASON : error.message;
 }
 
 /**
- * A node that rejects us or hangs is there, whether or not the runtime knows its process; only silence with
- * no process behind it is `down`.
+ * Derives a node's state from the error of a failed query.
+ *
+ * A node that rejects the query or hangs is `unreachable`, even if the runtime knows no process for it. It is
+ * `down` only if it neither accepts connections nor has a process.
  */
 function deriveNodeState(process: NodeProcess, error: RedisError): NodeState {
   if (error.kind === "auth" || error.kind === "reply" || error.kind === "tls") return "unreachable";
@@ -188,7 +200,9 @@ function getProgress(persistence: PersistenceInfo, { syncing, ...sync }: Replica
   return { work: "save", done: savedKeys, total: saveTotalKeys || null, unit: "keys" };
 }
 
-/** A status that the server does not report has not failed. */
+/**
+ * Extracts the persistence status from `INFO`. A result that the server does not report counts as successful.
+ */
 function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
   const persistence = getPersistenceInfo(info);
   if (persistence.aofEnabled === null) return null;
@@ -204,13 +218,19 @@ function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
   };
 }
 
-/** The value of a CONFIG GET of one parameter; null when it was refused (an ACL, a renamed command). */
+/**
+ * Parses the numeric reply to `CONFIG GET` for one parameter. Returns null if the command was rejected, for
+ * example by an ACL or `rename-command`.
+ */
 function parseConfigNumber(reply: unknown): number | null {
   if (!Array.isArray(reply) || typeof reply[1] !== "string" || !/^\d+$/.test(reply[1])) return null;
   return Number(reply[1]);
 }
 
-/** Counts distinct addresses, because Vedette's backlog reader announces the address of a data node. Port 0 is a tool such as `redis-cli --rdb`. */
+/**
+ * Counts a master's online replicas by distinct address, because Vedette's backlog reader announces the
+ * address of a data node. Ignores port 0, which indicates a tool such as `redis-cli --rdb`.
+ */
 export function countOnlineReplicas({ replicas }: Pick<ReplicationInfo, "replicas">): number {
   const online = replicas.filter(({ state, port }) => state === "online" && port > 0);
   return new Set(online.map(({ host, port }) => `${host}:${port}`)).size;

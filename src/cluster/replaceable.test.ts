@@ -12,16 +12,19 @@ it.each([
   [0, true],
   [1, true],
   [2, false],
-])("with %i of three Sentinels in TILT a master that has ended can be replaced: %s", (tilted, expected) => {
-  const builder = createClusterBuilder()
-    .master("redis-master")
-    .replica("redis-slave-1")
-    .sentinels(3 - tilted);
-  if (tilted > 0) builder.sentinels(tilted, { tilt: true });
-  expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(expected);
-});
+])(
+  "decides whether a failed master can be replaced with %i of three Sentinels in TILT: %s",
+  (tilted, expected) => {
+    const builder = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1")
+      .sentinels(3 - tilted);
+    if (tilted > 0) builder.sentinels(tilted, { tilt: true });
+    expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(expected);
+  },
+);
 
-it("counts by the quorum that the Sentinels have, and not by the topology's, and tells of it", () => {
+it("uses the Sentinels' effective quorum and reports that it differs from the configured one", () => {
   const strict = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")
@@ -40,7 +43,7 @@ it("counts by the quorum that the Sentinels have, and not by the topology's, and
   expect(getRequiredFailoverVotes(topology, [{ up: false, quorum: 5 }])).toBe(2);
 });
 
-it("promises a promotion only where there is somebody to be promoted, and to promote", () => {
+it("predicts a promotion only when there are an eligible replica and enough Sentinels", () => {
   const describeImpact = (builder: ReturnType<typeof createClusterBuilder>) =>
     describeMasterStopImpact(builder.topology, builder.snapshot, "redis-master");
   const buildMasterAndReplica = () => createClusterBuilder().master("redis-master").replica("redis-slave-1");

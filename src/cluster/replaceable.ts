@@ -4,13 +4,16 @@ import type { SentinelStatus, Snapshot } from "./snapshot.ts";
 import { listPromotableForeignReplicas } from "./stale.ts";
 import { hasMaster } from "./view.ts";
 
-/** Votes that a failover takes: of a majority, and of as many as the Sentinels ask for now, whatever the topology says. */
+/**
+ * Returns the number of Sentinels that a failover requires: the greater of the majority and the quorum. Uses
+ * the quorum that the running Sentinels report, or the configured one if none does.
+ */
 export function getRequiredFailoverVotes(
   topology: Topology,
   sentinels: readonly Pick<SentinelStatus, "up" | "quorum">[],
 ): number {
   const effectiveQuorums = sentinels.flatMap(({ up, quorum }) => (up ? (quorum ?? []) : []));
-  // The one that asks for the fewest begins it.
+  // The Sentinel with the lowest quorum starts the failover.
   return Math.max(
     getSentinelMajority(topology),
     effectiveQuorums.length === 0 ? topology.sentinel.quorum : Math.min(...effectiveQuorums),
@@ -18,10 +21,11 @@ export function getRequiredFailoverVotes(
 }
 
 /**
- * Can the Sentinels still put another node in the place of this master, should it stay down?
+ * Returns true if the Sentinels can promote a managed replica in case this master stays down.
  *
- * Only then may a master that has ended be held back for their decision. Where they cannot, everybody would wait for the
- * very node that is kept waiting; where they might promote a server that is none of ours, it is better back before they do.
+ * The restart of a failed master may be delayed only in that case. If the Sentinels cannot fail over, the
+ * cluster would wait for the very node that is held back. If they might promote an unmanaged server, the
+ * master should return before they do.
  */
 export function canReplaceMaster(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
   const hasOnlyManagedCandidates = snapshot.sentinels.every(
@@ -31,11 +35,12 @@ export function canReplaceMaster(topology: Topology, snapshot: Snapshot, id: Nod
 }
 
 /**
- * Why nobody would take the place of this master; null when somebody would.
+ * Returns the reason why the Sentinels could not replace this master, or null if they could.
  *
- * A Sentinel finds down, and votes about, the master that stands in its own table. One that leads a failover keeps the old
- * master there until the promoted one has been seen up and the replicas follow it (sentinelFailoverDetectEnd): if the
- * promoted one dies before, that Sentinel waits for it without end, and has no vote about it.
+ * A Sentinel monitors and votes on only the master in its own table. A failover leader keeps the old master
+ * there until the promoted node has been seen up and the replicas replicate from it
+ * (sentinelFailoverDetectEnd). If the promoted node fails before that, the leader waits indefinitely and
+ * cannot vote on it.
  */
 export function findFailoverBlocker(
   topology: Topology,
@@ -53,7 +58,7 @@ export function findFailoverBlocker(
   return hasCandidate ? null : "no replica that is up may be promoted";
 }
 
-/** The fate of writes if this master were stopped now. */
+/** Describes how long writes would fail if this master were stopped now. */
 export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot, id: NodeId): string {
   const { pause, observedAt } = snapshot;
   const blocker =
@@ -64,19 +69,22 @@ export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot,
 }
 
 /**
- * Whether the Sentinels run, and too few of them can act to replace a master that is gone. One that is asked without a pause reads what
- * all its clients have sent before it looks at its nodes again (aeProcessEvents); when that takes 2 s it takes itself for one that was
- * frozen (TILT), and neither votes nor leads for as long as it goes on.
+ * Returns true if there is no master and enough Sentinels are running, but too few are responsive to fail
+ * over.
  *
- * @param forMs how long nobody has been master
+ * A Sentinel reads all pending client input before it checks its nodes again (aeProcessEvents). When a flood
+ * of requests makes that take 2 s, it enters TILT mode and neither votes nor leads a failover while the load
+ * lasts.
+ *
+ * @param masterlessMs how long the cluster has had no master
  */
 export function areSentinelsStalled(topology: Topology, snapshot: Snapshot, masterlessMs: number): boolean {
   const { nodes, sentinels } = snapshot;
   if (hasMaster(snapshot)) return false;
-  // A node that does not answer may be a master that is merely slow: Sentinels wait, too.
+  // An unresponsive node may be a master that is only slow, so wait for down-after as the Sentinels do.
   const hasUnresponsiveNode = nodes.some(({ state }) => state === "unreachable" || state === "loading");
   if (hasUnresponsiveNode && masterlessMs <= topology.sentinel.downAfterMs) return false;
-  // A node that waits to be started safely waits for an answer of theirs.
+  // A node that is waiting in safe start also depends on a reply from the Sentinels.
   const hasCandidate = nodes.some(
     ({ state, role, priority }) =>
       state === "waiting" || (state === "up" && role === "replica" && priority !== 0),

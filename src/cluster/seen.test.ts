@@ -25,7 +25,7 @@ const createErrorReply = (kind: RedisErrorKind) => ({
   error: new RedisError(kind, "INFO 127.0.0.1:6379", `${kind}!`),
 });
 
-describe("a data node that gave no answer", () => {
+describe("status of a data node that did not reply", () => {
   const cases: [NodeProcess["state"], RedisErrorKind, RedisStatus["state"]][] = [
     ["stopped", "refused", "down"],
     ["stopped", "timeout", "unreachable"],
@@ -36,7 +36,7 @@ describe("a data node that gave no answer", () => {
     ["waiting", "refused", "waiting"],
     ["waiting", "auth", "unreachable"],
   ];
-  it.each(cases)("whose process is %s, met with %s, is %s", (state, kind, expected) => {
+  it.each(cases)("maps a %s process and a %s error to the state %s", (state, kind, expected) => {
     const status = buildRedisStatus(node, createProcess(state, "why"), createErrorReply(kind));
     expect(status).toMatchObject({ state: expected, authError: kind === "auth", role: null, lagBytes: null });
     const usesProcessReason = expected === "down" || expected === "waiting";
@@ -47,7 +47,7 @@ describe("a data node that gave no answer", () => {
   });
 });
 
-describe("a data node that answers", () => {
+describe("status of a data node that replied", () => {
   const buildInfo = (...lines: string[]) => lines.join("\r\n");
   const MASTER_INFO = buildInfo(
     "# Server",
@@ -62,14 +62,14 @@ describe("a data node that answers", () => {
   });
 
   it.each<[string, string[], RedisStatus["progress"]]>([
-    ["rests", ["# Persistence", "loading:0", "rdb_bgsave_in_progress:0"], null],
+    ["is idle", ["# Persistence", "loading:0", "rdb_bgsave_in_progress:0"], null],
     [
-      "loads",
+      "is loading",
       ["# Persistence", "loading:1", "loading_loaded_bytes:5", "loading_total_bytes:9"],
       { work: "load", done: 5, total: 9, unit: "bytes" },
     ],
     [
-      "copies from a master that does not know how much it will send",
+      "receives a diskless sync of unknown size",
       [
         "# Replication",
         "role:slave",
@@ -80,7 +80,7 @@ describe("a data node that answers", () => {
       { work: "copy", done: 5, total: null, unit: "bytes" },
     ],
     [
-      "saves",
+      "is saving",
       [
         "# Persistence",
         "rdb_bgsave_in_progress:1",
@@ -89,13 +89,13 @@ describe("a data node that answers", () => {
       ],
       { work: "save", done: 5, total: 9, unit: "keys" },
     ],
-  ])("tells how far it is when it %s", (_, lines, progress) => {
+  ])("reports the progress of a node that %s", (_, lines, progress) => {
     expect(
       buildRedisStatus(node, createProcess("running"), createReplies(buildInfo(...lines))),
     ).toMatchObject({ progress });
   });
 
-  it("is up though the runtime knows no process, and its own pid counts", () => {
+  it("reports the node as up with its own PID even if the runtime knows no process", () => {
     expect(buildRedisStatus(node, createProcess("stopped"), createReplies(MASTER_INFO))).toMatchObject({
       state: "up",
       pid: 77,
@@ -104,7 +104,7 @@ describe("a data node that answers", () => {
     expect(buildRedisStatus(node, createProcess("running"), createReplies(MASTER_INFO)).pid).toBe(77);
   });
 
-  it("is fenced from the start fence up, and only as a master", () => {
+  it("reports only a master as fenced, when min-replicas-to-write reaches the fence value", () => {
     const isFenced = (text: string, minimum: string) =>
       buildRedisStatus(node, createProcess("running"), createReplies(text, undefined, minimum)).fenced;
     expect(isFenced(MASTER_INFO, "1000")).toBe(true);
@@ -112,7 +112,7 @@ describe("a data node that answers", () => {
     expect(isFenced(MASTER_INFO.replace("role:master", "role:slave"), "1000")).toBe(false);
   });
 
-  it("that refuses CONFIG still tells what INFO has", () => {
+  it("falls back to INFO when CONFIG GET is denied", () => {
     const text = buildInfo(
       "# Replication",
       "role:slave",
@@ -129,8 +129,8 @@ describe("a data node that answers", () => {
   });
 });
 
-describe("a Sentinel", () => {
-  it("names whom it tells to clients, not its entry's old address", () => {
+describe("status of a Sentinel", () => {
+  it("reports the master address that clients receive, not the old address in the master entry", () => {
     const entry = [
       "name",
       "mymaster",
@@ -155,7 +155,7 @@ describe("a Sentinel", () => {
     });
   });
 
-  it("that does not answer keeps the reason", () => {
+  it("records the reason when the Sentinel does not reply", () => {
     const hung = buildSentinelStatus(
       topology,
       sentinel,
@@ -170,7 +170,7 @@ describe("a Sentinel", () => {
   });
 });
 
-describe("assemble", () => {
+describe("assembling a snapshot", () => {
   const facts = {
     processes: [],
     steward: { running: true, pid: 1, startedAt: null },
@@ -191,7 +191,7 @@ describe("assemble", () => {
     ...createClusterBuilder().master("a").sentinelDown("s").snapshot.sentinels[0]!,
   };
 
-  it("names a master only by a majority of all Sentinels, not of those that answer", () => {
+  it("requires a majority of all Sentinels, not of the reachable ones, to determine the master", () => {
     expect(
       buildSnapshot(nodes, [withMasterAt(6379), withMasterAt(6379), withMasterAt(6380)]).master?.node,
     ).toBe("redis-master");
@@ -204,14 +204,14 @@ describe("assemble", () => {
     });
   });
 
-  it("takes the highest epoch, whoever has it", () => {
+  it("uses the highest config epoch of any Sentinel", () => {
     expect(
       buildSnapshot(nodes, [withMasterAt(6379, 3), withMasterAt(6379, 3), withMasterAt(6380, 4)]).epoch,
     ).toBe(4);
     expect(buildSnapshot(nodes, [downSentinel, downSentinel, downSentinel]).epoch).toBeNull();
   });
 
-  it("has a quorum when enough answer and none says no", () => {
+  it("has a quorum when enough Sentinels are reachable and none fails CKQUORUM", () => {
     expect(buildSnapshot(nodes, [withMasterAt(6379), withMasterAt(6379), downSentinel]).quorum).toEqual({
       ok: true,
       needed: 2,
@@ -227,7 +227,7 @@ describe("assemble", () => {
     ).toBe(false);
   });
 
-  it("counts lag against the named master, never below 0, and only within one history", () => {
+  it("computes a non-negative lag behind the reported master, only for the same replication ID", () => {
     const withOffset = (status: RedisStatus | undefined, offset: number, replId = "h") => ({
       ...status!,
       lagBytes: null,

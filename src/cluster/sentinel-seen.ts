@@ -16,7 +16,10 @@ import { describeUnreachableReason, buildProcessStatus } from "./redis-seen.ts";
 import type { NodeProcess, SentinelStatus } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./view.ts";
 
-/** Joins what a Sentinel said (the replies to `sentinelQuestions`, in their order) with its process. */
+/**
+ * Builds a Sentinel's status from its replies and the runtime's information about its process. The replies
+ * must be in the order of `sentinelQuestions`.
+ */
 export function buildSentinelStatus(
   topology: Topology,
   node: SentinelNode,
@@ -28,7 +31,8 @@ export function buildSentinelStatus(
   const info = parseInfo(typeof text === "string" ? text : "");
   const clients = getClientsInfo(info);
   const monitored = parseSentinelMaster(entry);
-  // Not the entry's own address: during a failover clients are told the promoted replica already.
+  // Do not use the address in the master entry: during a failover, clients already receive the promoted
+  // replica's address.
   const master = parseMasterAddress(address);
   const quorum = parseQuorumCheck(ckquorum);
   return {

@@ -18,61 +18,76 @@ const fast = { ...standard, downAfterMs: 1000, startDownAfterMs: 1500, periods: 
 const downAfterStep = (ms: number): SentinelTimingStep => ({ set: "down-after", ms });
 const periodsStep = (desired: SentinelPeriods): SentinelTimingStep => ({ set: "periods", periods: desired });
 
-describe("what to set on a Sentinel", () => {
+describe("planning Sentinel timing changes", () => {
   const cases: [string, Topology["sentinel"], SentinelTimingStatus, SentinelTimingStep[]][] = [
-    ["nothing when all is as it should be", standard, { downAfterMs: 5000, periods: DEFAULT_PERIODS }, []],
-    ["nothing when all is fast", fast, { downAfterMs: 1000, periods: FAST_PERIODS }, []],
     [
-      "the periods first, after a start, and no lower down-after yet",
+      "nothing when the standard timing is already applied",
+      standard,
+      { downAfterMs: 5000, periods: DEFAULT_PERIODS },
+      [],
+    ],
+    [
+      "nothing when the fast timing is already applied",
+      fast,
+      { downAfterMs: 1000, periods: FAST_PERIODS },
+      [],
+    ],
+    [
+      "only the periods after a start, before down-after is lowered",
       fast,
       { downAfterMs: 1500, periods: DEFAULT_PERIODS },
       [periodsStep(FAST_PERIODS)],
     ],
     [
-      "the lower down-after only when the periods are confirmed",
+      "the lower down-after once the periods are confirmed",
       fast,
       { downAfterMs: 1500, periods: FAST_PERIODS },
       [downAfterStep(1000)],
     ],
     [
-      "a higher down-after before periods that have drifted",
+      "a higher down-after before it corrects drifted periods",
       fast,
       { downAfterMs: 1000, periods: DEFAULT_PERIODS },
       [downAfterStep(1500), periodsStep(FAST_PERIODS)],
     ],
     [
-      "no higher down-after when only a period has drifted that rule A does not know",
+      "only the periods when the ping period has not drifted",
       fast,
       { downAfterMs: 1000, periods: { ...FAST_PERIODS, info: 10_000 } },
       [periodsStep(FAST_PERIODS)],
     ],
     [
-      "a higher down-after before longer periods that are wanted now",
+      "a higher down-after before it lengthens the periods",
       { ...standard, downAfterMs: 2500, startDownAfterMs: 2500, periods: { ...DEFAULT_PERIODS, ping: 2000 } },
       { downAfterMs: 1000, periods: FAST_PERIODS },
       [downAfterStep(2500), periodsStep({ ...DEFAULT_PERIODS, ping: 2000 })],
     ],
     [
-      "a down-after that was set by hand",
+      "the configured down-after when it was changed manually",
       standard,
       { downAfterMs: 60_000, periods: DEFAULT_PERIODS },
       [downAfterStep(5000)],
     ],
     [
-      "nothing on one that does not watch our master",
+      "nothing on a Sentinel that does not monitor the master",
       fast,
       { downAfterMs: null, periods: DEFAULT_PERIODS },
       [],
     ],
-    ["nothing on an old one with the wanted down-after", standard, { downAfterMs: 5000, periods: null }, []],
-    ["nothing on an old one that can go no lower", fast, { downAfterMs: 1500, periods: null }, []],
-    ["a safe down-after on an old one", fast, { downAfterMs: 1000, periods: null }, [downAfterStep(1500)]],
+    ["nothing on Redis 6.2 when down-after is correct", standard, { downAfterMs: 5000, periods: null }, []],
+    [
+      "nothing on Redis 6.2 when down-after is at its safe minimum",
+      fast,
+      { downAfterMs: 1500, periods: null },
+      [],
+    ],
+    ["a safe down-after on Redis 6.2", fast, { downAfterMs: 1000, periods: null }, [downAfterStep(1500)]],
   ];
-  it.each(cases)("is %s", (_, desired, actual, steps) => {
+  it.each(cases)("sets %s", (_, desired, actual, steps) => {
     expect(planSentinelTimingSteps(desired, actual)).toEqual(steps);
   });
 
-  it("ends, whatever it starts from, and never breaks rule A on its way", () => {
+  it("converges from any initial timing and keeps down-after safely above the ping period", () => {
     const pings = [50, 250, 1000, 3000];
     const targets = [standard, fast, { ...fast, periods: { ...FAST_PERIODS, ping: 800 } }];
     for (const desired of targets)
@@ -90,7 +105,7 @@ describe("what to set on a Sentinel", () => {
             for (const step of steps) {
               if (step.set === "periods") current.periods = step.periods;
               else current.downAfterMs = step.ms;
-              // Once safe it stays safe, and the first step makes it so.
+              // The first step must make the timing safe, and every later step must keep it safe.
               isSafe = current.downAfterMs >= current.periods.ping + 200;
               expect(isSafe).toBe(true);
             }
@@ -100,7 +115,7 @@ describe("what to set on a Sentinel", () => {
   });
 });
 
-describe("the finding", () => {
+describe("the SENTINEL_TIMING finding", () => {
   const getTimingMessages = (
     desired: Topology["sentinel"],
     actual: Partial<SentinelTimingStatus>,
@@ -120,29 +135,29 @@ describe("the finding", () => {
       .map(({ message }) => message);
   };
 
-  it("names what differs", () => {
+  it("lists the timing values that differ", () => {
     expect(getTimingMessages(fast, { downAfterMs: 1500, periods: { ...FAST_PERIODS, ping: 1000 } })).toEqual([
       "redis-sentinel-2 runs with down-after 1.5s (expected 1s) and ping period 1s (expected 250ms)",
     ]);
   });
 
-  it("says why an old Sentinel cannot be fast", () => {
+  it("explains that a Sentinel without SENTINEL DEBUG cannot use the fast timing", () => {
     expect(getTimingMessages(fast, { downAfterMs: 1500, periods: null })).toEqual([
       "redis-sentinel-2 has no SENTINEL DEBUG, so its ping period stays 1s and its down-after 1.5s, expected 1s",
     ]);
   });
 
   it.each([
-    ["all is as it should be", fast, {}, undefined],
-    ["an old Sentinel has the standard profile", standard, { periods: null }, undefined],
-    ["an operation has set other periods", fast, { periods: DEFAULT_PERIODS }, "test-failover"],
+    ["the timing is correct", fast, {}, undefined],
+    ["a Redis 6.2 Sentinel uses the standard profile", standard, { periods: null }, undefined],
+    ["a running operation has changed the periods", fast, { periods: DEFAULT_PERIODS }, "test-failover"],
     [
-      "a Sentinel does not watch our master",
+      "a Sentinel does not monitor the master",
       fast,
       { downAfterMs: null, periods: DEFAULT_PERIODS },
       undefined,
     ],
-  ])("is absent when %s", (_, desired, actual, operation) => {
+  ])("reports nothing when %s", (_, desired, actual, operation) => {
     expect(getTimingMessages(desired, actual, operation)).toEqual([]);
   });
 });

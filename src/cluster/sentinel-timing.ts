@@ -3,15 +3,18 @@ import { getMinDownAfterMs } from "../topology/failover-profiles.ts";
 import type { Topology } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
 
-/** A Sentinel's timing, as it says itself; ms. */
+/** The timing settings that a Sentinel reports, in ms. */
 export interface SentinelTimingStatus {
-  /** Null when it does not watch our master. */
+  /** Null if the Sentinel does not monitor this cluster's master. */
   downAfterMs: number | null;
-  /** Null where it cannot say (Redis 6.2): then it runs with the stock ones and cannot be given others. */
+  /** Null on Redis 6.2, which always uses the default periods and can neither report nor change them. */
   periods: SentinelPeriods | null;
 }
 
-/** The timing that the Sentinels should have now: the topology's, or while it is paused a longer down-after. */
+/**
+ * Returns the Sentinel settings that should apply now: the configured ones, with a longer down-after while
+ * failover is paused.
+ */
 export function getDesiredSentinelTiming(
   desired: Topology["sentinel"],
   pause: { since: number; until: number } | null,
@@ -30,10 +33,12 @@ export type SentinelTimingStep =
   | { set: "periods"; periods: SentinelPeriods };
 
 /**
- * The timing values to set on a Sentinel now, in this order; nothing when it runs as it should.
+ * Returns the timing changes to apply to a Sentinel, in order. The list is empty if its timing is already
+ * correct.
  *
- * The down-after is lowered only by a look that found the periods right, and raised before they are touched: with a
- * longer ping period than the down-after allows for (rule A), a healthy new master is failed over again.
+ * Down-after must stay safely above the ping period; otherwise a healthy new master is failed over again. It
+ * is therefore raised before the periods change, and lowered only after an observation has confirmed the
+ * periods.
  */
 export function planSentinelTimingSteps(
   desired: Topology["sentinel"],
@@ -59,13 +64,13 @@ function arePeriodsEqual(one: SentinelPeriods, other: SentinelPeriods): boolean 
   return toSentinelDebugArgs(one).join(" ") === toSentinelDebugArgs(other).join(" ");
 }
 
-/** The arguments of SENTINEL DEBUG for these periods. */
+/** Returns the `SENTINEL DEBUG` arguments that set these timer periods. */
 export function toSentinelDebugArgs({ ping, info, ask, publish, tilt }: SentinelPeriods): string[] {
   const pairs = { ping, info, ask, publish, tilt };
   return Object.entries(pairs).flatMap(([name, ms]) => [`${name}-period`, String(ms)]);
 }
 
-/** `ping-period 250, info-period 500, …` or `down-after 1000`, in ms. */
+/** Describes an applied timing change, for example `down-after is 1000 ms now`. */
 export function describeTimingStep(step: SentinelTimingStep): string {
   if (step.set === "down-after") return `down-after is ${step.ms} ms now`;
   const { ping, info, ask, publish, tilt } = step.periods;

@@ -20,18 +20,18 @@ function isStalled(
 const exited: Partial<RedisStatus> = { state: "down", role: null, pid: null };
 const unreachable: Partial<RedisStatus> = { state: "unreachable", role: null };
 
-it("Sentinels are held up that run and cannot act, while nobody is master", () => {
+it("reports stalled Sentinels when they run but cannot act and there is no master", () => {
   expect(isStalled(exited, [BUSY, BUSY])).toBe(true);
   expect(isStalled(exited, [BUSY, { tilt: true }])).toBe(true);
   expect(isStalled({}, [BUSY, BUSY, BUSY])).toBe(false);
 });
 
-it("they are not where enough of them can act, or too few of them run at all", () => {
+it("reports no stall when enough Sentinels can act or too few are running", () => {
   expect(isStalled(exited, [BUSY])).toBe(false);
   expect(isStalled(exited, [BUSY, STOPPED, STOPPED])).toBe(false);
 });
 
-it("nor where nobody could be promoted; whoever waits to be started can be, once they answer", () => {
+it("reports a stall only if a node can become master, including one waiting in safe start", () => {
   const { topology, snapshot } = buildDefaultCluster();
   for (const node of snapshot.nodes) Object.assign(node, exited);
   for (const sentinel of snapshot.sentinels) Object.assign(sentinel, BUSY);
@@ -40,7 +40,7 @@ it("nor where nobody could be promoted; whoever waits to be started can be, once
   expect(areSentinelsStalled(topology, snapshot, 0)).toBe(true);
 });
 
-it("a master that is merely silent is waited for as long as by Sentinels", () => {
+it("waits for down-after before reporting a stall when the master is only unreachable", () => {
   expect(isStalled(unreachable, [BUSY, BUSY], 4_000)).toBe(false);
   expect(isStalled(unreachable, [BUSY, BUSY], 6_000)).toBe(true);
 });

@@ -12,14 +12,14 @@ function listIssues(builder: ReturnType<typeof createClusterBuilder>): string[] 
 
 const DISCONNECTED_PEERS = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
 
-describe("a whole cluster", () => {
-  it("misses nothing, whatever its size", () => {
+describe("a converged cluster", () => {
+  it("has no issues at any cluster size", () => {
     expect(listIssues(buildDefaultCluster())).toEqual([]);
     expect(listIssues(createClusterBuilder().master("redis-master").sentinels(1))).toEqual([]);
     expect(listIssues(buildDefaultCluster().sentinels(2))).toEqual([]);
   });
 
-  it("may have a Sentinel that another one never reaches: to wait for that would hold up every operation", () => {
+  it("tolerates a permanently missing Sentinel link, which would otherwise block every operation", () => {
     expect(
       listIssues(
         createClusterBuilder()
@@ -30,7 +30,7 @@ describe("a whole cluster", () => {
     ).toEqual([]);
   });
 
-  it("may have a replica that shall never be promoted", () => {
+  it("tolerates a replica that is configured never to be promoted", () => {
     const withUnpromotableReplica = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 0 })
@@ -39,17 +39,17 @@ describe("a whole cluster", () => {
   });
 });
 
-describe("a cluster is not whole", () => {
+describe("a cluster that has not converged", () => {
   const buildMaster = () => createClusterBuilder().master("redis-master");
 
   it.each<[string, ReturnType<typeof createClusterBuilder>, string[]]>([
     [
-      "before a master is named",
+      "the Sentinels report no master",
       buildDefaultCluster().reportedMaster(null),
       ["no majority of the Sentinels names a master yet"],
     ],
     [
-      "before a master is named, which Sentinels are silent",
+      "no master is reported and some Sentinels are down",
       createClusterBuilder()
         .master("redis-master")
         .sentinelDown("a", { reason: "refused" })
@@ -58,31 +58,31 @@ describe("a cluster is not whole", () => {
       ["a does not answer: refused", "b does not answer", "no majority of the Sentinels names a master yet"],
     ],
     [
-      "while the master is fenced",
+      "the master is fenced",
       createClusterBuilder().master("redis-master", { fenced: true }).sentinels(1),
       ["redis-master refuses writes until the Sentinels confirm it as master"],
     ],
     [
-      "while the named node is a replica",
+      "the reported master is still a replica",
       createClusterBuilder()
         .replica("redis-master", { follows: { host: "h", port: 1 } })
         .sentinels(1),
       ["redis-master is named master but still a replica"],
     ],
     [
-      "while a node waits",
+      "a node waits in safe start",
       buildMaster()
         .down("redis-slave-1", { ...createUnreachableStatus("waiting"), reason: "no Sentinel answers" })
         .sentinels(1),
       ["redis-slave-1 is waiting: no Sentinel answers"],
     ],
     [
-      "with a second master",
+      "there is a second master",
       buildMaster().master("redis-slave-1", { link: "up" }).sentinels(1),
       ["redis-slave-1 is not a replica yet"],
     ],
     [
-      "while a replica has its data through another replica",
+      "a replica replicates from another replica",
       buildMaster()
         .replica("redis-slave-1")
         .replica("redis-slave-2", { follows: { host: "127.0.0.1", port: 6380 } })
@@ -90,7 +90,7 @@ describe("a cluster is not whole", () => {
       ["redis-slave-2 still follows redis-slave-1"],
     ],
     [
-      "while a replica may not be promoted",
+      "a replica still has priority 0",
       buildMaster().replica("redis-slave-1", { priority: 0 }).sentinels(1),
       [
         "redis-slave-1 may not be promoted yet",
@@ -98,52 +98,52 @@ describe("a cluster is not whole", () => {
       ],
     ],
     [
-      "while a Sentinel is at an older epoch",
+      "a Sentinel has an older config epoch",
       buildMaster().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 }),
       ["s does not agree with the others yet"],
     ],
     [
-      "while a Sentinel takes the master for down",
+      "a Sentinel considers the master down",
       buildMaster()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "s_down"] }),
       ["s reports s_down"],
     ],
     [
-      "without a quorum",
+      "a Sentinel has no quorum",
       buildMaster().sentinels(2).sentinel("s", { quorumOk: false, quorumMessage: "NOQUORUM 1" }),
       ["s sees no quorum: NOQUORUM 1"],
     ],
     [
-      // Of five Sentinels, two that know only each other would see a majority of two in CKQUORUM.
-      "while a Sentinel does not know all others",
+      // With five Sentinels, two that know only each other would pass CKQUORUM with a majority of two.
+      "a Sentinel has not discovered all peers",
       buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
       ["s knows 2 of 4 other Sentinels yet"],
     ],
     [
-      "while a Sentinel has no link to one that has just started",
+      "a Sentinel has no link to a peer that just started",
       buildMaster().sentinels(2, { uptimeSeconds: 1 }).sentinel("s", { peers: DISCONNECTED_PEERS }),
       ["s has not reached redis-sentinel-1 yet"],
     ],
     [
-      "while a Sentinel is down, which is said once",
+      "a Sentinel is down, without duplicates",
       buildMaster()
         .sentinelDown("a", { uptimeSeconds: 1 })
         .sentinel("b")
         .sentinel("s", { peers: DISCONNECTED_PEERS }),
       ["a does not answer"],
     ],
-  ])("%s", (_, builder, expected) => {
+  ])("lists the issues when %s", (_, builder, expected) => {
     expect(listIssues(builder)).toEqual(expected);
   });
 
   it.each<[string, object]>([
-    ["has not heard of", { port: 1 }],
-    ["takes for down", { flags: ["s_down", "slave"] }],
+    ["has not discovered", { port: 1 }],
+    ["has flagged s_down on", { flags: ["s_down", "slave"] }],
     ["has no link to", { flags: ["slave", "disconnected"] }],
-    ["has not seen in sync", { linkUp: false }],
-    ["still reads priority 0 of", { priority: 0 }],
-  ])("while a Sentinel %s a replica", (_, entry) => {
+    ["has not seen an active replication link on", { linkUp: false }],
+    ["still sees priority 0 on", { priority: 0 }],
+  ])("reports an issue when a Sentinel %s a replica", (_, entry) => {
     const healthy = buildMaster().replica("redis-slave-1");
     const polled = {
       host: "127.0.0.1",
@@ -164,7 +164,7 @@ describe("a cluster is not whole", () => {
   });
 });
 
-it("a Sentinel that was restarted does its part once the others have reached it", () => {
+it("considers a restarted Sentinel ready once its peers have reconnected to it", () => {
   const buildRestartedCluster = () =>
     createClusterBuilder().master("redis-master").sentinels(2, { uptimeSeconds: 1 });
   const listSentinelIssues = ({ topology, snapshot }: ReturnType<typeof createClusterBuilder>) =>
@@ -175,13 +175,13 @@ it("a Sentinel that was restarted does its part once the others have reached it"
   expect(listSentinelIssues(buildRestartedCluster().sentinel("s"))).toEqual([]);
 });
 
-describe("a cluster that settles is waited for", () => {
+describe("summary of what a converging cluster is waiting for", () => {
   const buildMaster = () => createClusterBuilder().master("redis-master");
   const unpromotable = { priority: 0 };
 
   it.each<[string, ReturnType<typeof createClusterBuilder>, string | null]>([
     [
-      "for its replicas",
+      "counts the replicas that are not ready",
       buildMaster()
         .replica("redis-slave-1", unpromotable)
         .replica("redis-slave-2", unpromotable)
@@ -189,18 +189,18 @@ describe("a cluster that settles is waited for", () => {
       "2 replicas to sync",
     ],
     [
-      "for its master",
+      "names a master that is not confirmed yet",
       createClusterBuilder().master("redis-master", { fenced: true }).sentinels(1),
       "the Sentinels to confirm redis-master as master",
     ],
     [
-      "for its Sentinels",
+      "mentions the Sentinels while they discover each other",
       buildMaster().sentinels(4).sentinel("s", { otherSentinels: 2 }),
       "the Sentinels to agree and know every replica",
     ],
-    ["and told in full where a node is down", buildMaster().down("redis-slave-1").sentinels(1), null],
+    ["returns null when a node is down", buildMaster().down("redis-slave-1").sentinels(1), null],
     [
-      "and told in full where a Sentinel sees trouble",
+      "returns null when a Sentinel considers the master down",
       buildMaster()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "s_down"] }),

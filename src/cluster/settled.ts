@@ -3,10 +3,12 @@ import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
 import { formatNodeOrAddress, isSameNode } from "./view.ts";
 
 /**
- * The problems that still keep the cluster from being whole: one sentence each, none when it is.
+ * Lists the conditions that keep the cluster from being fully healthy, one message each. The list is empty
+ * once the cluster has converged.
  *
- * Whole means that it would survive the loss of its master this instant: every Sentinel answers, agrees, has
- * polled every replica and would find it fit to be promoted (a Sentinel that has not polled answers NOGOODSLAVE).
+ * A converged cluster would survive the immediate loss of its master: every Sentinel is reachable, agrees
+ * with the others, and has polled every replica and found it eligible. A Sentinel that has not polled yet
+ * replies `NOGOODSLAVE`.
  */
 export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): string[] {
   const master = snapshot.master;
@@ -22,8 +24,8 @@ export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): s
 }
 
 /**
- * The same in a few words while it only takes its time, as in `waiting for 3 replicas to sync`; null where something is wrong
- * that only a sentence tells.
+ * Returns a short phrase for what a converging cluster is waiting for, such as `3 replicas to sync`. Returns
+ * null if there is a problem that needs a full message.
  */
 export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot): string | null {
   const { master, nodes, sentinels } = snapshot;
@@ -39,7 +41,10 @@ export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot)
   return "the Sentinels to agree and know every replica";
 }
 
-/** The problems that still keep one node from doing its part, whatever the others do. */
+/**
+ * Lists the conditions that keep one data node or Sentinel from being ready, regardless of the health of the
+ * other nodes.
+ */
 export function listNodeConvergenceIssues(
   topology: Topology,
   { nodes, sentinels, master }: Snapshot,
@@ -52,7 +57,7 @@ export function listNodeConvergenceIssues(
   return status === undefined ? [] : listDataNodeIssues(topology, status, master);
 }
 
-/** Whether such a sentence is about one of these nodes. */
+/** Returns true if the message contains one of the node IDs as a complete word. */
 export function doesMentionNode(message: string, nodes: readonly NodeId[]): boolean {
   const words = new Set(message.split(/[\s:,]+/));
   return nodes.some((node) => words.has(node));
@@ -70,7 +75,7 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Sna
     const detail = status.complaints.link === undefined ? "" : `: ${status.complaints.link}`;
     return [`${status.node} is not in sync with its master yet${detail}`];
   }
-  // It has its data through another replica, and none once that one ends.
+  // A chained replica stops receiving data when the intermediate replica exits.
   if (master !== null && status.follows !== null && !isSameNode(topology, status.follows, master))
     return [`${status.node} still follows ${formatNodeOrAddress(topology, status.follows)}`];
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
@@ -95,15 +100,18 @@ function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot
   ];
 }
 
-/** So long after its start a Sentinel is waited for to be reached. After that it will not pass by itself, and is a finding. */
+/**
+ * How long peers may take to connect to a Sentinel after it starts. After that, a missing link will not
+ * recover on its own and is reported as a finding.
+ */
 const SENTINEL_STARTUP_GRACE_SECONDS = 10;
 
-/** Whether a Sentinel has only just started. */
+/** Returns true if the Sentinel is still within its startup grace period. */
 export function isSentinelJustStarted({ uptimeSeconds }: SentinelStatus): boolean {
   return uptimeSeconds !== null && uptimeSeconds < SENTINEL_STARTUP_GRACE_SECONDS;
 }
 
-/** Whether a Sentinel knows another one that answers us, and has no link to it. */
+/** Returns true if Sentinel `from` knows Sentinel `to` but has no link to it, although `to` is up. */
 export function isPeerLinkDown(topology: Topology, from: SentinelStatus, to: SentinelStatus): boolean {
   const entries = from.peers.filter(
     ({ host, port }) => findNodeByAddress(topology, host, port)?.id === to.node,
@@ -112,8 +120,11 @@ export function isPeerLinkDown(topology: Topology, from: SentinelStatus, to: Sen
 }
 
 /**
- * A Sentinel that was restarted is reached by the others up to a ping period later (sentinelReconnectInstance). Until then nobody asks for
- * its vote, so nothing keeps it from standing for election right after another one has won, and from promoting a second replica.
+ * Lists the peers that have not yet reconnected to a Sentinel that just started.
+ *
+ * Reconnecting takes up to one ping period (sentinelReconnectInstance). Until then the restarted Sentinel
+ * receives no vote requests, so it could start an election right after another Sentinel has won and promote a
+ * second replica.
  */
 function listPendingPeerLinks(
   topology: Topology,
@@ -130,7 +141,10 @@ function getFailureFlags({ flags }: SentinelStatus): string[] {
   return flags.filter((flag) => ["s_down", "o_down", "failover_in_progress"].includes(flag));
 }
 
-/** A replica that is not up says so itself. */
+/**
+ * Lists the replicas that the Sentinel does not yet consider eligible. Skips replicas that are not up,
+ * because they are reported separately.
+ */
 function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
   const up = new Set(snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node));
   return topology.redis.nodes

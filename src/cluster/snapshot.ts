@@ -3,7 +3,7 @@ import type { NodeId } from "../topology/model.ts";
 import type { SentinelPeriods } from "../topology/failover-profiles.ts";
 import type { AuxServiceKind } from "../topology/companions.ts";
 
-/** The state of the cluster now. A snapshot is taken once by `observe` and judged afterwards; a dead node is a value in it, never an exception. */
+/** The host and TCP port of a server. */
 
 export interface Address {
   host: string;
@@ -11,67 +11,78 @@ export interface Address {
 }
 
 /**
- * `up` answers commands; `waiting` its start is held back by safe start (the process is there, Redis is not); `loading` reads its data
- * set; `unreachable` the process lives but does not answer us (hung, refused, or it rejects our password: see `reason`); `down` no process.
+ * The observed state of a data node.
+ *
+ * - `up`: replies to commands.
+ * - `waiting`: safe start is holding it back; the process exists, but Redis has not started.
+ * - `loading`: is loading its data set.
+ * - `unreachable`: the process runs but hangs, refuses connections or rejects the password; see `reason`.
+ * - `down`: has no process.
  */
 export type NodeState = "up" | "waiting" | "loading" | "unreachable" | "down";
 
-/** The runtime's view of a process, without asking Redis. */
+/** A node's process as the runtime reports it, without querying Redis. */
 export interface NodeProcess {
   node: NodeId;
   state: "running" | "waiting" | "stopped";
   pid: number | null;
-  /** Wall clock ms of the start, if known. */
+  /** When the process started (wall clock ms), or null if unknown. */
   startedAt: number | null;
-  /** Why it waits, how it ended, or that the steward gave it up. */
+  /** Why the process is waiting, how it exited, or that the supervisor gave up restarting it. */
   reason: string | null;
-  /** True when the user asked for it to be up (`up`, `start`) and nobody has asked otherwise since. */
+  /** True if the user started the node (`up`, `start`) and has not stopped it since. */
   wanted: boolean;
-  /** It is down, and `failing`. */
+  /** True if the process is down and in a crash loop. */
   gaveUp: boolean;
-  /** Null or absent for one that does not end again and again. */
+  /** Null or absent unless the process exits repeatedly. */
   failing?: CrashLoop | null;
   /**
-   * The `process_id` that the node's own server answers with; null when it has none, so that whoever answers is somebody
-   * else. Absent where the runtime cannot tell.
+   * The `process_id` that the node's own server reports in `INFO`. Null if the node has no server process, so
+   * any reply comes from a foreign one. Absent if the runtime cannot determine it.
    */
   serves?: number | null;
-  /** The machine it is on; absent where all nodes are on one. */
+  /** The host that runs the process. Absent if all nodes share one host. */
   machine?: string;
 }
 
-/** Of what ends again and again, until it has been up for long enough. */
+/** The state of a process that exits repeatedly. Cleared once the process has stayed up long enough. */
 export interface CrashLoop {
-  /** With its own last words, where there are any. */
+  /** Why the process exited, including its last log message if there is one. */
   why: string;
-  /** When the steward tries it again: wall clock ms; null while it runs. */
+  /** When the supervisor will restart the process (wall clock ms), or null while it is running. */
   nextTryAt: number | null;
 }
 
-/** The process of a companion: an exporter, Prometheus, Alertmanager, Grafana. */
+/** The process of an auxiliary service, such as an exporter, Prometheus, Alertmanager or Grafana. */
 export interface AuxServiceStatus extends NodeProcess {
   kind: AuxServiceKind;
-  /** Where it is reached from this machine. */
+  /** The URL at which this host reaches the service. */
   url: string;
-  /** Why it cannot run here at all, with what to do; null when it can. */
+  /** Why the service cannot run on this host and how to fix that, or null if it can run. */
   missing: string | null;
-  /** Why it could not listen now, since somebody else has its port; null when it could, and while it runs. */
+  /**
+   * Describes the conflict if another process holds the service's port. Null if the port is free or the
+   * service is running.
+   */
   blocked: string | null;
 }
 
-/** How far a node is with work that takes longer the more data there is. */
+/** A node's progress in loading, syncing or saving its data set. */
 export interface Progress {
-  /** Reads what it has on disk, copies its master's data, reads that copy, or saves. */
+  /**
+   * `load` reads data from disk, `copy` receives a full resync, `load-copy` loads the received data, and
+   * `save` writes an RDB file.
+   */
   work: "load" | "copy" | "load-copy" | "save";
   done: number;
-  /** Null when nobody can know, as of a copy that its master sends without saving it first. */
+  /** Null if the total is unknown, as in a diskless sync. */
   total: number | null;
   unit: "bytes" | "keys";
 }
 
 /**
- * The complaints of a node in trouble, from its own log: why it ended, has no link to its master, could not save, or not write its
- * append-only file. Nothing where it does not tell.
+ * Error messages from a node's own log that explain why it exited, lost its replication link, failed to save,
+ * or failed to write its AOF. A field is absent if the log has no such message.
  */
 export interface NodeLogErrors {
   end?: string;
@@ -80,114 +91,137 @@ export interface NodeLogErrors {
   append?: string;
 }
 
-/** The facts that every server tells of itself, and its process. */
+/** The status fields that data nodes and Sentinels have in common. */
 interface ServerStatus extends Address {
   node: NodeId;
-  /** Set when it is not up: the waiting reason, or the error that we met. */
+  /** Why the server is not up: the reason it is waiting, or the query error. Null while it is up. */
   reason: string | null;
   complaints: NodeLogErrors;
-  /** `NOAUTH` or `WRONGPASS` when the node rejected our credentials. */
+  /** True if the server rejected the credentials with `NOAUTH` or `WRONGPASS`. */
   authError: boolean;
-  /** It lets in who gives no password, though the cluster has one. */
+  /** True if the server accepts clients without a password although the cluster is configured with one. */
   open: boolean;
-  /** The server that answers at its address in its place, of which nothing else is told here; null for none. */
+  /**
+   * Describes the foreign process that listens on this node's address, or null if there is none. No other
+   * field contains data from that process.
+   */
   foreign: string | null;
   clients: number | null;
-  /** `maxclients`; null when it is not told. */
+  /** `maxclients`, or null if the server does not report it. */
   maxClients: number | null;
-  /** Until when the certificate that it shows is valid: wall clock ms; null without TLS. */
+  /** When the server's TLS certificate expires (wall clock ms), or null without TLS. */
   certificateUntil: number | null;
   runId: string | null;
   /** `Redis` or `Valkey`. Versions are only comparable within one product. */
   product: string | null;
   version: string | null;
-  /** Of the program: differs also between two packages of one version. */
+  /** The build ID of the server binary. It also differs between two packages of the same version. */
   build: string | null;
   uptimeSeconds: number | null;
   pid: number | null;
   gaveUp: boolean;
-  /** As of its process. */
+  /** Null or absent unless the server's process exits repeatedly. */
   failing?: CrashLoop | null;
   wanted: boolean;
 }
 
 export interface RedisStatus extends ServerStatus {
   state: NodeState;
-  /** It says that it is in a script, and hears nobody until that ends. Absent: it does not. */
+  /**
+   * True if the node replied `BUSY`: it is running a script and serves no client until the script finishes.
+   * Absent means false.
+   */
   isInScript?: boolean;
   role: "master" | "replica" | null;
-  /** A replica's link to its master; null on a master. */
+  /** The state of a replica's replication link. Null on a master. */
   link: "up" | "sync" | "down" | null;
-  /** The address a replica follows. */
+  /** The address of the master that this replica replicates from. */
   follows: Address | null;
-  /** `master_repl_offset` of a master, `slave_repl_offset` of a replica: bytes. */
+  /** The replication offset in bytes: `master_repl_offset` on a master, `slave_repl_offset` on a replica. */
   offset: number | null;
   replId: string | null;
-  /** The name of the history before it, of zeroes when there is none; null or absent when unknown. */
+  /**
+   * The previous replication ID (`master_replid2`), all zeros if there is none. Null or absent if unknown.
+   */
   replId2?: string | null;
-  /** Behind the master that a majority names: bytes by offset, seconds since it last heard from it. */
+  /**
+   * Replication lag. `lagBytes` is the offset difference to the master that a majority of Sentinels reports;
+   * `lagSeconds` is the time since the replica last received data.
+   */
   lagBytes: number | null;
   lagSeconds: number | null;
-  /** `replica-priority` in force. */
+  /** The effective `replica-priority`. */
   priority: number | null;
-  /** True while safe start keeps a master from taking writes. */
+  /** True while safe start blocks writes on this master. */
   fenced: boolean;
-  /** Replicas that the master itself lists as online. A copy without a port, as redis-cli makes, is none. */
+  /**
+   * The number of replicas that the master lists as online. Excludes clients without a listening port, such
+   * as `redis-cli --rdb`.
+   */
   connectedReplicas: number | null;
   /**
-   * How many replicas a write needs (`min-replicas-to-write` in force), and how many have acknowledged in time as the
-   * master counts them; null without such a rule.
+   * The effective `min-replicas-to-write`, and the number of replicas that the master counts as acknowledging
+   * in time. Null if the setting is disabled.
    */
   minReplicas: { toWrite: number; good: number } | null;
   memoryBytes: number | null;
-  /** 0 = no limit. */
+  /** `maxmemory`; 0 means no limit. */
   maxMemoryBytes: number | null;
-  /** The memory taken by scripts that anybody has sent; null or absent when unknown. */
+  /** Memory used by scripts that clients have sent. Null or absent if unknown. */
   scriptBytes?: number | null;
-  /** `maxmemory-policy` in force. */
+  /** The effective `maxmemory-policy`. */
   evictionPolicy: string | null;
-  /** The number of the last entry of its slow log: it counts them, and begins anew when the server does. */
+  /** The ID of the newest slow log entry. IDs count up and reset when the server restarts. */
   lastSlowId: number | null;
   opsPerSecond: number | null;
   evictedKeys: number | null;
-  /** Key names in the table of CLIENT TRACKING; null or absent when unknown. */
+  /** The number of keys in the `CLIENT TRACKING` table. Null or absent if unknown. */
   trackedKeys?: number | null;
-  /** Keys per database, `db0` → n. */
+  /** The key count per database, keyed by name such as `db0`. */
   keys: Record<string, number> | null;
-  /** Null while it does nothing of the kind. */
+  /** Null unless the node is loading, syncing or saving. */
   progress: Progress | null;
   persistence: {
     aofEnabled: boolean;
     lastSaveOk: boolean;
     lastAofWriteOk: boolean;
     lastAofRewriteOk: boolean;
-    /** How far its append-only files go, and how far they went when they were last written anew: bytes. */
+    /** The current size of the AOF and its size after the last rewrite, in bytes. */
     appended?: { bytes: number; rewritten: number } | null;
-    /** Changes of keys since it saved last, and when that was: seconds since the epoch. */
+    /** The number of changes since the last RDB save, and the time of that save in Unix seconds. */
     changed?: { changes: number; savedAt: number } | null;
   } | null;
 }
 
 export interface SentinelStatus extends ServerStatus {
   up: boolean;
-  /** The master's address as this Sentinel tells it to clients. */
+  /** The master address that this Sentinel returns to clients. */
   master: Address | null;
-  /** The node at that address, null when it is none of ours. */
+  /** The managed node at the master address, or null if there is none. */
   masterNode: NodeId | null;
-  /** The node in its own table of masters: in a failover that it leads still the old one, though clients are told the new. */
+  /**
+   * The node in this Sentinel's own master table. While the Sentinel leads a failover, this is still the old
+   * master, although clients already receive the new one.
+   */
   watches: NodeId | null;
-  /** config-epoch of the master's entry. */
+  /** The `config-epoch` of the master entry. */
   epoch: number | null;
-  /** `master`, `s_down`, `o_down`, `failover_in_progress`, … */
+  /** The flags of the master entry, such as `master`, `s_down`, `o_down` and `failover_in_progress`. */
   flags: string[];
-  /** `SENTINEL CKQUORUM`: null when it could not be asked. */
+  /** The result of `SENTINEL CKQUORUM`, or null if the query failed. */
   quorumOk: boolean | null;
   quorumMessage: string | null;
-  /** How many Sentinels must take the master for down before it begins a failover, in force; null or absent when unknown. */
+  /**
+   * The effective quorum: how many Sentinels must consider the master down before a failover starts. Null or
+   * absent if unknown.
+   */
   quorum?: number | null;
-  /** How many replicas it has follow a new master at the same time, in force; null or absent when unknown. */
+  /**
+   * The effective `parallel-syncs`: how many replicas are reconfigured at once after a failover. Null or
+   * absent if unknown.
+   */
   parallelSyncs?: number | null;
-  /** In TILT a Sentinel acts on nothing. */
+  /** True in TILT mode, in which a Sentinel takes no action. */
   tilt: boolean;
   replicas: {
     host: string;
@@ -195,21 +229,32 @@ export interface SentinelStatus extends ServerStatus {
     flags: string[];
     linkUp: boolean;
     priority: number;
-    /** `slave_repl_offset` of its last poll, bytes. */
+    /** The replica's `slave_repl_offset` at the Sentinel's last poll, in bytes. */
     offset: number | null;
     runId: string | null;
   }[];
-  /** How many other Sentinels it knows. */
+  /** The number of other Sentinels that this Sentinel knows. */
   otherSentinels: number | null;
-  /** Where it knows them, and whether they answer it; `silentMs` as of its master. */
+  /**
+   * The other Sentinels that this Sentinel knows, whether each is reachable from it, and the time since each
+   * last replied to `PING` (ms).
+   */
   peers: (Address & { up: boolean; silentMs: number | null })[];
-  /** Since the master last answered its PING: ms. It comes close to its ping period while all is well. */
+  /**
+   * Time since the master last replied to this Sentinel's `PING`, in ms. Values up to about one ping period
+   * are normal.
+   */
   silentMs: number | null;
-  /** Since the PING that the master has not answered yet: ms; 0 when there is none. */
+  /** The age of this Sentinel's unanswered `PING` to the master, in ms, or 0 if there is none. */
   pendingMs: number | null;
-  /** How long a node must be silent before it takes it for down: ms. */
+  /**
+   * `down-after-milliseconds`: how long a node may be unresponsive before this Sentinel considers it down.
+   */
   downAfterMs: number | null;
-  /** Its own timers, ms; null when it cannot tell them (Redis 6.2, which always runs with the stock ones). */
+  /**
+   * The Sentinel's timer periods in ms. Null on Redis 6.2, which cannot report them and always uses the
+   * defaults.
+   */
   periods: SentinelPeriods | null;
 }
 
@@ -217,24 +262,27 @@ export interface SupervisorStatus {
   running: boolean;
   pid: number | null;
   startedAt: number | null;
-  /** Why Prometheus cannot ask it for its figures; null or absent when it can. */
+  /** Why Prometheus cannot scrape the supervisor's metrics. Null or absent if it can. */
   unserved?: string | null;
 }
 
-/** The kind of an operation that changes the cluster, as far as others need to know it. Its name is for people. */
+/**
+ * The category of an operation that changes the cluster. Other processes act on the category; the operation's
+ * name is only for display.
+ */
 export type OperationKind =
   | "change"
-  /** Only ends nodes, wherever they listen. */
+  /** Only stops nodes, regardless of the addresses they listen on. */
   | "stop"
-  /** Has running nodes listen, and let in, as the topology says by now. */
+  /** An access migration: applies changed addresses, authentication or TLS settings to running nodes. */
   | "new-way"
-  /** Has the master moved, and demotes the old one itself once its last write is accounted for. */
+  /** Moves the master role, and demotes the old master itself once its last write is accounted for. */
   | "move-master"
-  /** Makes nodes fail to see what the cluster does: the steward reacts as to real failures. */
+  /** A drill that injects failures. The supervisor handles them like real ones. */
   | "practise"
   | "restore"
   | "rotate"
-  /** The steward's own, which it may do beside an operation that only waits. */
+  /** A repair by the supervisor. It may run while another operation is only waiting. */
   | "repair";
 
 /** The operation that holds the cluster's lease. */
@@ -244,41 +292,52 @@ export interface OperationStatus {
   pid: number;
   since: number;
   token: number;
-  /** It changes nothing now, and leaves repairs to the steward. */
+  /** True while the operation is only waiting, so the supervisor may make repairs. */
   waits: boolean;
 }
 
-/** Failover and the steward's own acting are held until a time, by a person. Times are wall clock ms. */
+/** A user-requested pause of automatic failover and of the supervisor's actions. Times are wall clock ms. */
 export interface PauseStatus {
   by: string;
-  /** "" when none was given. */
+  /** Empty if the user gave no reason. */
   reason: string;
   since: number;
   until: number;
 }
 
+/**
+ * The state of the cluster at one moment, as collected by `collectSnapshot`. Checks evaluate it afterwards. A
+ * dead node is recorded as a value and never causes an exception.
+ */
 export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
   cluster: string;
-  /** Wall clock ms. */
+  /** When the snapshot was taken (wall clock ms). */
   observedAt: number;
-  /** Null unless a majority of all configured Sentinels names it. */
+  /** The master that a majority of all configured Sentinels reports, or null if there is no majority. */
   master: (Address & { node: NodeId | null }) | null;
   /** The highest config epoch that any Sentinel reports. */
   epoch: number | null;
-  /** Sentinels: how many must vote, how many answered us, and whether that is enough. */
+  /**
+   * How many Sentinels a failover needs, how many are reachable, and whether a failover can be authorized.
+   */
   quorum: { ok: boolean; needed: number; reachable: number };
   nodes: RedisStatus[];
   sentinels: SentinelStatus[];
-  /** On which machine each node is, as far as there are several and that is known. */
+  /** The host of each node. Present only if the cluster spans several hosts and they are known. */
   machines?: ReadonlyMap<NodeId, string>;
 }
 
-/** Facts of the runtime, which `observe` gathers beside the wire. */
+/**
+ * The parts of a snapshot that come from the runtime and the state directory instead of from Redis queries.
+ */
 export interface RuntimeStatus extends MaintenanceStatus {
   processes: NodeProcess[];
   steward: SupervisorStatus;
   operation: OperationStatus | null;
-  /** Null also when a pause has run out, whether or not everything it changed was put back. */
+  /**
+   * The active failover pause. Null once it has expired, even if the settings that it changed have not been
+   * restored yet.
+   */
   pause: PauseStatus | null;
   companions: AuxServiceStatus[];
 }

@@ -5,9 +5,10 @@ import { isSameNode } from "./view.ts";
 type ReplicaEntry = SentinelStatus["replicas"][number];
 
 /**
- * The entries that a Sentinel remembers and this topology does not have, one name each. Sentinel's lists only grow.
+ * Describes each dead replica or Sentinel that a Sentinel still lists although it is not in the topology.
+ * Sentinel never removes entries on its own.
  *
- * `count` is how many Sentinels there should be.
+ * @param sentinelCount the configured number of Sentinels
  */
 export function listStaleSentinelEntries(
   topology: Topology,
@@ -28,21 +29,29 @@ export function listStaleSentinelEntries(
 }
 
 /**
- * Where programs copy the master, or did, that are no servers: redis-cli with `--replica` or `--rdb`. A master lists them
- * with port 0. A Sentinel notes that, never connects to it, and forgets it only when it is reset.
+ * Returns the hosts from which tools such as `redis-cli --replica` or `--rdb` replicate, or once replicated,
+ * from the master.
+ *
+ * The master lists these clients with port 0. Sentinel records them, never connects to them, and removes them
+ * only on a reset.
  */
 export function listReplicationToolHosts(sentinel: SentinelStatus): string[] {
   return sentinel.replicas.filter(({ port }) => port === 0).map(({ host }) => host);
 }
 
-/** Servers that copy the master and are no nodes of this topology: a Sentinel would find them again after a reset. */
+/**
+ * Returns the live replicas that a Sentinel lists and that are not in the topology. The Sentinel would
+ * rediscover them after a reset.
+ */
 export function listForeignReplicas(topology: Topology, sentinel: SentinelStatus): ReplicaEntry[] {
   return sentinel.replicas.filter((entry) => isUnmanaged(topology, entry) && isAlive(entry));
 }
 
 /**
- * Of those that are no nodes of this topology whom a failover may promote now. Whether their link is up is their own word, and
- * Sentinel takes one whose link went down a moment ago (sentinelSelectSlave).
+ * Returns the replicas outside the topology that this Sentinel could promote now.
+ *
+ * The link state is ignored: it is self-reported, and Sentinel accepts a replica whose link went down
+ * recently (sentinelSelectSlave).
  */
 export function listPromotableForeignReplicas(topology: Topology, sentinel: SentinelStatus): ReplicaEntry[] {
   return sentinel.replicas.filter(
@@ -54,7 +63,7 @@ export function listPromotableForeignReplicas(topology: Topology, sentinel: Sent
   );
 }
 
-/** Sentinels that are alive, know this one and are none of ours. */
+/** Returns the live peers of a Sentinel that are not in the topology. */
 export function listForeignSentinels(topology: Topology, sentinel: SentinelStatus): Address[] {
   return sentinel.peers.filter((entry) => isUnmanaged(topology, entry) && entry.up);
 }
@@ -67,7 +76,7 @@ function isAlive({ linkUp, flags }: ReplicaEntry): boolean {
   return linkUp && !isFlaggedUnreachable(flags);
 }
 
-/** As a Sentinel flags an instance that does not answer it. */
+/** Returns true if a Sentinel's flags for an instance include `s_down` or `disconnected`. */
 export function isFlaggedUnreachable(flags: readonly string[]): boolean {
   return flags.some((flag) => flag === "s_down" || flag === "disconnected");
 }

@@ -16,7 +16,7 @@ function buildStatusJson(builder: ReturnType<typeof createClusterBuilder>) {
   return toStatusJson(topology, snapshot, evaluateFindings(topology, snapshot));
 }
 
-it("keeps the contract, well or not", async () => {
+it("matches the golden files for a healthy and a degraded cluster", async () => {
   const broken = createClusterBuilder()
     .master("redis-master")
     .replica(
@@ -33,7 +33,7 @@ it("keeps the contract, well or not", async () => {
   );
 });
 
-it("names no master when the snapshot has none, and a stranger without a node", () => {
+it("outputs null for an unknown master, and a null node for an unmanaged master", () => {
   expect(buildStatusJson(buildDefaultCluster().reportedMaster(null)).master).toBeNull();
   expect(
     buildStatusJson(buildDefaultCluster().reportedMaster({ host: "10.0.0.9", port: 1, node: null })).master,
@@ -44,7 +44,7 @@ it("names no master when the snapshot has none, and a stranger without a node", 
   });
 });
 
-it("is documented field by field in docs/json-output.md", () => {
+it("has every field documented in docs/json-output.md", () => {
   const text = readFileSync(new URL("../../docs/json-output.md", import.meta.url), "utf8");
   const section = /## `vedette status --json`\n([\s\S]*?)(?=\n## |$)/.exec(text)?.[1] ?? "";
   const documented = [...section.matchAll(/^\| `([^`]+)`/gm)].map((match) => match[1]);

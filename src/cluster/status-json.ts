@@ -12,25 +12,28 @@ import type {
 } from "./snapshot.ts";
 import { findRedisNodeIdAt } from "./view.ts";
 
-/** `vedette status --json`. Fields are added, never renamed or removed, within one `schema`. */
+/**
+ * The output of `vedette status --json`. Within one `schema` version, fields may be added but are never
+ * renamed or removed.
+ */
 export interface StatusJson {
   schema: 1;
   cluster: string;
-  /** ISO 8601, UTC. */
+  /** When the status was observed, as an ISO 8601 time in UTC. */
   observedAt: string;
   master: NamedAddress | null;
   epoch: number | null;
   quorum: { ok: boolean; needed: number; reachable: number };
   nodes: NodeJson[];
   sentinels: SentinelJson[];
-  /** While failover is held on request. Times are ISO 8601, UTC. */
+  /** The active failover pause, or null. Times are ISO 8601 in UTC. */
   pause: { by: string; reason: string; since: string; until: string } | null;
-  /** The companions that watch the cluster, in the order in which they start. */
+  /** The auxiliary services, in startup order. */
   monitoring: { name: string; kind: AuxServiceKind; state: "up" | "down" | "missing"; url: string }[];
   findings: Finding[];
 }
 
-/** `node` is null when the address is none of the topology's nodes. */
+/** An address and the node that it belongs to. `node` is null if the address is not in the topology. */
 export interface NamedAddress {
   node: NodeId | null;
   host: string;
@@ -43,7 +46,7 @@ export interface NodeJson {
   port: number;
   state: NodeState;
   role: "master" | "replica" | null;
-  /** Sentinels tell clients nothing of it (`replica-announced no`). */
+  /** True if the Sentinels do not announce this replica to clients (`replica-announced no`). */
   hidden: boolean;
   link: "up" | "sync" | "down" | null;
   offset: number | null;
@@ -54,7 +57,7 @@ export interface NodeJson {
   opsPerSecond: number | null;
   version: string | null;
   uptimeSeconds: number | null;
-  /** While it reads, copies or saves its data. */
+  /** Null unless the node is loading, syncing or saving its data set. */
   progress: Progress | null;
 }
 
@@ -68,6 +71,7 @@ export interface SentinelJson {
   flags: string[];
 }
 
+/** Converts a snapshot and its findings to the output of `vedette status --json`. */
 export function toStatusJson(
   topology: Topology,
   snapshot: Snapshot,

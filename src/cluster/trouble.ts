@@ -1,33 +1,36 @@
-/** The meaning of a node's own words, where that decides what helps. */
+/** The cause of a node's error message. Only causes that need different remediation are distinguished. */
 export type FailureCause =
-  /** Its data is whole, and of a newer Redis, or of another one. */
+  /** The data is intact, but was written by a newer version or by a different product. */
   | "newer data"
-  /** The same, and needs a module that it does not load. */
+  /** The data is intact, but requires a module that is not loaded. */
   | "missing module"
-  /** The same, and has more databases than it may. */
+  /** The data is intact, but uses more databases than `databases` allows. */
   | "few databases"
-  /** It cannot read what it has on disk. */
+  /** The RDB or AOF file on disk is corrupt. */
   | "damaged data"
-  /** Somebody else has its port. */
+  /** Another process is using the node's port. */
   | "taken port"
   | "full disk"
-  /** A file that it may not read, write or run. */
+  /** The node lacks permission to read, write or execute a file. */
   | "closed file"
-  /** Its configuration, or a file that this names, says what it does not understand. */
+  /** The node's configuration, or a file that it references, is invalid. */
   | "wrong configuration"
-  /** It turns new clients away, since it has as many as it may. */
+  /** The node rejects new connections because it has reached `maxclients`. */
   | "too many clients"
-  /** The server that it talks to wants another password. */
+  /** The server that the node connects to rejects its password. */
   | "wrong password";
 
-/** In this order: what is the matter with a file matters more than which file it is. */
+/**
+ * Error message patterns; the first match wins. Patterns for why a file operation failed come before those
+ * for which file it was.
+ */
 const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
   ["too many clients", /max number of clients/],
   ["taken port", /address already in use/i],
   ["full disk", /no space left|disk quota|disk full|short write|unable to write command to disk/i],
   ["closed file", /permission denied|read-only file system|not permitted|not writable|is it not ours/i],
   ["wrong password", /NOAUTH|WRONGPASS|unable to AUTH/i],
-  // These before damage: whoever takes whole data for damaged throws it away.
+  // Match these before "damaged data", because a user would discard intact data that is reported as corrupt.
   ["missing module", /no matching module|module data for the module type/],
   ["newer data", /RDB format version|^Unknown command .* reading the append only file|Unknown AOF file type/],
   ["few databases", /configured to handle more than \d+ databases/],
@@ -43,19 +46,31 @@ const DATA_LOAD_FAILURES: ReadonlySet<FailureCause> = new Set([
   "damaged data",
 ]);
 
-/** Of a process that nobody can connect to: Redis listens before it reads its data. */
+/**
+ * The reason shown for a running process that refuses connections. Redis listens before it loads its data, so
+ * the process must have just started.
+ */
 export const NOT_LISTENING_YET_REASON = "it has just started and does not listen yet";
 
-/** Of a node that answers so: it is there, and goes on for those whom it has let in. */
+/**
+ * Returns true if the node rejected the connection because it has reached `maxclients`. Such a node is
+ * running and still serves its existing clients.
+ */
 export function isAtMaxClients({ reason }: { reason: string | null }): boolean {
   return classifyFailure(reason) === "too many clients";
 }
 
-/** Whether a server would end on its data again, until somebody has helped. */
+/**
+ * Returns true if the cause is that the server cannot load its data, so every restart fails until an operator
+ * intervenes.
+ */
 export function isDataLoadFailure(cause: FailureCause | null): boolean {
   return cause !== null && DATA_LOAD_FAILURES.has(cause);
 }
 
+/**
+ * Classifies an error message from a node. Returns null if there is no message or it matches no known cause.
+ */
 export function classifyFailure(message: string | null | undefined): FailureCause | null {
   if (message == null) return null;
   return CAUSE_PATTERNS.find(([, pattern]) => pattern.test(message))?.[0] ?? null;

@@ -1,185 +1,211 @@
 import type { NodeId } from "../topology/model.ts";
 import type { TlsSettings } from "../topology/security.ts";
 
-/** The outcome of the last work by a schedule, and how far the schedule is. Times are wall clock ms. */
+/** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
 export interface ScheduledTaskStatus {
-  /** The last due time that was taken up. */
+  /** The most recent due time that has been handled. */
   handled: number;
-  /** When it was begun last. */
+  /** When the last run started. */
   at: number;
-  /** It was begun, and nobody has told yet how it ended. */
+  /** True if the last run has started and no result has been recorded yet. */
   running: boolean;
-  /** How often it was begun for that due time. */
+  /** The number of attempts for the most recent due time. */
   tries: number;
-  /** Why it could not be done; null when it could. */
+  /** The error of the last run, or null if it did not fail. */
   failed: string | null;
 }
 
-/** How far the archive of append-only files is. Times are wall clock ms. */
+/** The state of AOF archiving for point-in-time recovery. Times are wall clock ms. */
 export interface AofArchiveStatus {
   node: NodeId | null;
-  /** When somebody last looked for what is new. */
+  /** When the archiver last checked for new data. */
   at: number;
-  /** The last moment that it can bring back; null while there is none. */
+  /** The latest point in time that can be restored, or null if there is none yet. */
   until: number | null;
-  /** Why nothing could be archived then; null when it was. */
+  /** The error of the last archiving attempt, or null if it succeeded. */
   failed: string | null;
 }
 
-/** A backup's record of the keys that should be there after it. */
+/** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
 export interface KeyCountBaseline {
-  /** Of the backup; null where somebody has emptied or replaced everything by name: then nothing is expected. */
+  /** The backup ID. Null if the user emptied or replaced all data on purpose; no keys are expected then. */
   id: string | null;
-  /** The store that it is in. */
+  /** The backup store that holds the backup. */
   place: string;
-  /** Wall clock ms. */
+  /** When the baseline was taken (wall clock ms). */
   time: number;
-  /** Per database, `db0` → n; and of them, those with a lifetime. */
+  /**
+   * Counts per database, keyed by name such as `db0`: all keys in `keys`, and those with a TTL in `expires`.
+   */
   keys: Record<string, number>;
   expires: Record<string, number>;
-  /** When some of those with a lifetime end: wall clock ms. */
+  /** The expiry times of a sample of the keys with a TTL (wall clock ms). */
   ends: number[];
-  /** Most of them were seen to be gone, and since when (wall clock ms) how few there were; null: they were not. */
+  /**
+   * When a key-count drop was detected (wall clock ms) and how many keys were left, or null if there was no
+   * drop.
+   */
   fell: { time: number; keys: number } | null;
 }
 
-/** Data of a backup has taken, or is taking, the place of what the cluster held, which is kept. */
+/** A restore that has not been committed yet. The cluster's previous data is kept for a rollback. */
 export interface RestoreStatus {
-  /** Id of the backup, or the path of a file. */
+  /** The backup ID or file path that is being restored. */
   what: string;
-  /** False while nodes may hold old data, new data, or half of it. */
+  /** False while nodes may still hold old, new or partial data. */
   whole: boolean;
 }
 
-/** Writes that a failover dropped, and that were neither put back nor deleted since. */
+/** Writes that were lost in a failover and have been neither replayed nor discarded. */
 export interface LostWritesStatus {
   id: string;
-  /** The old master, who had them alone, and its successor. */
+  /** `node` is the old master, which had the only copy of the writes; `to` is the new master. */
   node: NodeId;
   to: NodeId;
-  /** Null when nobody can tell how many there were. */
+  /** The number of lost commands, or null if it cannot be determined. */
   commands: number | null;
-  /** At least so many that cannot be read any more. */
+  /** A lower bound for the number of lost commands that can no longer be recovered. */
   gone: number;
   bytes: number;
   cause: string;
   advice: string;
 }
 
-/** Such writes whose record is damaged or cannot be read, and why. */
+/** A lost-writes record that is corrupt or unreadable, with the reason. */
 export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { why: string };
 
-/** The application may run no scripts, since too many of them did not end. */
+/** Records that the application is blocked from running scripts because too many of them had to be killed. */
 export interface ScriptBlockStatus {
-  /** Wall clock ms. */
+  /** When the block started (wall clock ms). */
   since: number;
-  /** How many had to be ended within minutes. */
+  /** The number of scripts that had to be killed within a few minutes. */
   ended: number;
 }
 
 /** The most recent time that the supervisor detected one kind of overload and did not restrict the application. */
 export interface OverloadEvent {
   cause: "endless-scripts" | "blocked-nodes" | "sentinel-memory";
-  /** Null when it concerns several nodes. */
+  /** Null if the overload concerns several nodes. */
   node: NodeId | null;
-  /** Wall clock ms. */
+  /** When the overload was detected (wall clock ms). */
   at: number;
 }
 
-/** Old and new passwords are both valid: somebody began to rotate them. */
+/** A password rotation in progress, during which both the old and the new passwords are valid. */
 export interface PasswordRotationStatus {
   users: string[];
-  /** Since when Vedette uses the new ones: wall clock ms; null before. */
+  /** When Vedette switched to the new passwords (wall clock ms), or null if it has not switched yet. */
   since: number | null;
 }
 
-/** Messages about alerts that were handed over on none of these ways, when it was last tried. */
+/** The alert receivers for which the most recent delivery attempt failed. */
 export interface AlertDeliveryFailures {
-  /** `id` as of `waysOf`; null why: Alertmanager's log does not tell. */
+  /**
+   * `id` is the receiver ID from `listAlertChannels`. The reason is null if Alertmanager's log does not give
+   * one.
+   */
   ways: { id: string; why: string | null }[];
 }
 
-/** Of a note that nobody wants to be told of any more. */
+/** Records who dismissed an informational finding, when and why. */
 export interface FindingDismissal {
   reason: string;
   by: string;
-  /** Wall clock ms. */
+  /** When the finding was dismissed (wall clock ms). */
   at: number;
 }
 
-/** A server that `vedette adopt` has brought in: the nodes copy it, or it copies them since the master has moved. */
+/**
+ * The external server adopted with `vedette adopt`. The nodes replicate from it until the switchover;
+ * afterwards it replicates from the new master.
+ */
 export interface ExternalMasterStatus {
   host: string;
   port: number;
-  /** All nodes have copied it. */
+  /** True once all nodes have completed their initial sync from the external server. */
   copied: boolean;
-  /** `adopt --back` has begun to leave it as it was. */
+  /** True once `adopt --back` has started to restore the server's original state. */
   leaving?: boolean | undefined;
-  /** Those that watched it before: they are meant to be there as long as it is. */
+  /**
+   * The Sentinels that monitored the server before the adoption. They are expected to be present as long as
+   * the server is.
+   */
   sentinels?: { host: string; port: number }[];
 }
 
-/** Where a node listened: the steward leads on from there. */
+/** A node's previous address, from which the supervisor forwards connections to the node. */
 export interface LegacyEndpoint {
   node: NodeId;
   host: string;
   port: number;
-  /** Its clients speak plain text, though the nodes speak TLS. */
+  /** True if clients of this address use plaintext although the nodes use TLS. */
   plain: boolean;
-  /** Its clients speak TLS with these settings, though the nodes speak plain text. */
+  /** The TLS settings for clients of this address, if they use TLS although the nodes use plaintext. */
   tls?: TlsSettings | undefined;
 }
 
-/** How clients came in before the addresses, users or TLS of a running cluster were changed: they still can. */
+/**
+ * The legacy access that still works after the addresses, users or TLS settings of a running cluster were
+ * changed.
+ */
 export interface LegacyAccessStatus {
-  /** Wall clock ms. */
+  /** When the access migration started (wall clock ms). */
   since: number;
   doors: LegacyEndpoint[];
   /** Previous users or passwords are still valid. */
   hasUsers: boolean;
-  /** One of those users needs no password. */
+  /** True if one of the previous users needs no password. */
   hasAnonymousUser: boolean;
   /** `vedette up` has started to disable the legacy access, and some nodes may still allow it. */
   isClosing: boolean;
-  /** The clients that come in the old way now: `HOST at NODE`. */
+  /** The clients that currently use legacy access, each as `HOST at NODE`. */
   clients: string[];
-  /** When somebody was last seen to, or when it began: wall clock ms. */
+  /** When a client last used legacy access, or when the migration started if none has (wall clock ms). */
   last: number;
 }
 
-/** The records of works on the cluster, beside its nodes. */
+/** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
 export interface MaintenanceStatus {
-  /** How the running nodes' addresses differ from the topology's; null or absent when they do not. */
+  /**
+   * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
+   * match.
+   */
   elsewhere?: string | null;
-  /** The same where the cluster was looked at where it runs, and all else is as it is there. */
+  /**
+   * Describes configuration changes that are not applied yet. Set instead of `MaintenanceStatus.elsewhere`
+   * when the cluster was observed with its running settings, so the rest of the snapshot is valid.
+   */
   unapplied?: string | null;
-  /** Null or absent where clients come in as the topology says, and in no other way. */
+  /** Null or absent if clients can connect only with the configured access settings. */
   oldWay?: LegacyAccessStatus | null;
-  /** Null or absent when there is none that was not committed. */
+  /** Null or absent if there is no uncommitted restore. */
   restore?: RestoreStatus | null;
-  /** Null or absent when no passwords are rotated. */
+  /** Null or absent if no password rotation is in progress. */
   rotation?: PasswordRotationStatus | null;
-  /** Null or absent while the application may do what the topology says. */
+  /** Null or absent unless the application is blocked from running scripts. */
   scriptsRefused?: ScriptBlockStatus | null;
-  /** Includes old events. Null or absent when none was ever recorded. */
+  /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
-  /** Null or absent when none is adopted. */
+  /** Null or absent if no adoption is in progress. */
   guest?: ExternalMasterStatus | null;
-  /** Absent: none. */
+  /** Absent if there are no unresolved lost writes. */
   lostWrites?: LostWritesStatus[];
   lostWritesUnread?: UnreadableLostWrites[];
-  /** The backup that the schedule wanted last; null or absent before the first. */
+  /** The state of scheduled backups. Null or absent before the first one. */
   backup?: ScheduledTaskStatus | null;
-  /** The same of letting old backups go, which follows a backup that was made. */
+  /** The state of backup pruning, which runs after each successful backup. */
   prune?: ScheduledTaskStatus | null;
-  /** The same of drills. */
+  /** The state of scheduled restore drills. */
   drill?: ScheduledTaskStatus | null;
-  /** Null or absent before the first archive. */
+  /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
-  /** Null or absent when alerts reach all who are to get them, as far as anybody knows. */
+  /** Null or absent if no alert delivery is known to have failed. */
   undelivered?: AlertDeliveryFailures | null;
-  /** The newest backup from before keys went, or else the newest; null or absent before the first. */
+  /**
+   * The key counts of the newest backup or, after a key-count drop, of the last backup before it. Null or
+   * absent before the first backup.
+   */
   keysKept?: KeyCountBaseline | null;
-  /** By the code of each note; null or absent: none. */
+  /** Dismissed informational findings, keyed by finding code. Null or absent if there are none. */
   dismissed?: Record<string, FindingDismissal> | null;
 }

@@ -2,18 +2,22 @@ import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from ".
 import { listDisplacedNodes, describeForeignListeners } from "./foreign.ts";
 import type { Address, RedisStatus, SentinelStatus, Snapshot, OperationStatus } from "./snapshot.ts";
 
-/** A snapshot with the few facts that many judgements start from. */
+/** A snapshot together with its topology and the derived facts that many checks need. */
 export interface ClusterView {
   topology: Topology;
   snapshot: Snapshot;
-  /** The node that a majority of the Sentinels names, as it was seen; null when none of ours is named. */
+  /**
+   * The status of the master that a majority of Sentinels reports, or null if that is not a managed node or
+   * there is no majority.
+   */
   master: RedisStatus | null;
   masterUp: boolean;
-  /** Some Sentinel says that a failover is under way. */
+  /** True if any Sentinel reports a failover in progress. */
   isFailingOver: boolean;
   reachableSentinels: SentinelStatus[];
 }
 
+/** Creates the view of a snapshot that checks and preconditions take as input. */
 export function createClusterView(topology: Topology, snapshot: Snapshot): ClusterView {
   const master = snapshot.nodes.find((node) => node.node === snapshot.master?.node) ?? null;
   const reachableSentinels = snapshot.sentinels.filter((sentinel) => sentinel.up);
@@ -27,17 +31,28 @@ export function createClusterView(topology: Topology, snapshot: Snapshot): Clust
   };
 }
 
-/** A node that ended, waits or loads goes through safe start, which asks the Sentinels before it takes a write. */
+/**
+ * Returns true if the node is an unfenced master that is up.
+ *
+ * A node that has exited, is waiting or is loading does not count: safe start queries the Sentinels before
+ * that node accepts a write.
+ */
 export function isWritableMaster({ state, role, fenced }: RedisStatus): boolean {
   return state === "up" && role === "master" && !fenced;
 }
 
-/** Whether a node acts as master. One that is cut off from the Sentinels does, too: clients have it. */
+/**
+ * Returns true if any node is up with the master role. This includes a master that is cut off from the
+ * Sentinels, because clients may still use it.
+ */
 export function hasMaster({ nodes }: Pick<Snapshot, "nodes">): boolean {
   return nodes.some(({ state, role }) => state === "up" && role === "master");
 }
 
-/** Why no node of ours is the named master: for a snapshot in which none is. */
+/**
+ * Explains why the Sentinels report no managed node as master. Call it only for a snapshot in which that is
+ * the case.
+ */
 export function describeMissingMaster(snapshot: Snapshot): string {
   const { master } = snapshot;
   const displaced = listDisplacedNodes(snapshot);
@@ -46,32 +61,45 @@ export function describeMissingMaster(snapshot: Snapshot): string {
   return `the Sentinels name ${master.host}:${master.port}, which is no node of this cluster`;
 }
 
-/** The master that the Sentinels name: a node of ours, or `HOST:PORT` of another server; null for nobody. */
+/**
+ * Returns the node ID of the master that the Sentinels report, `HOST:PORT` for an unmanaged server, or null
+ * if they report none.
+ */
 export function getMasterName({ master }: Snapshot): string | null {
   return master === null ? null : (master.node ?? `${master.host}:${master.port}`);
 }
 
-/** The node that the Sentinels name, where it answers. */
+/**
+ * Returns the status of the master that the Sentinels report, or undefined if it is not a managed node that
+ * is up.
+ */
 export function findReachableMaster({ nodes, master }: Snapshot): RedisStatus | undefined {
   return nodes.find(({ node, state }) => node === master?.node && state === "up");
 }
 
-/** Data nodes and Sentinels that do not answer. */
+/** Returns the IDs of the data nodes and Sentinels that are not up. */
 export function listUnavailableNodes({ nodes, sentinels }: Snapshot): NodeId[] {
   const unavailable = [...nodes.filter(({ state }) => state !== "up"), ...sentinels.filter(({ up }) => !up)];
   return unavailable.map(({ node }) => node);
 }
 
+/** Returns the configuration of the data node with this ID, or null if the topology has none. */
 export function findRedisNodeConfig(view: ClusterView, id: NodeId): RedisNode | null {
   return view.topology.redis.nodes.find((node) => node.id === id) ?? null;
 }
 
-/** `redis-slave-1`, or `10.0.0.9:6379` when no node of ours has that address. */
+/**
+ * Returns the ID of the node at an address, such as `redis-slave-1`, or `HOST:PORT` if no managed node has
+ * that address.
+ */
 export function formatNodeOrAddress(topology: Topology, { host, port }: Address): string {
   return findNodeByAddress(topology, host, port)?.id ?? `${host}:${port}`;
 }
 
-/** The data node of ours at an address; null for any other, and for one that is not told in full. */
+/**
+ * Returns the ID of the data node at an address, or null if the address is incomplete or belongs to no
+ * managed data node.
+ */
 export function findRedisNodeIdAt(
   topology: Topology,
   address: { host: string | null; port: number | null } | null,
@@ -81,31 +109,39 @@ export function findRedisNodeIdAt(
   return node?.kind === "redis" ? node.id : null;
 }
 
-/** True when both are the address of one of our nodes, or are simply equal: a node may have several. */
+/**
+ * Returns true if two addresses are equal or belong to the same managed node. A node can have several
+ * addresses.
+ */
 export function isSameNode(topology: Topology, one: Address, other: Address): boolean {
   return formatNodeOrAddress(topology, one) === formatNodeOrAddress(topology, other);
 }
 
-/** `a`, `a and b`, `a, b and c` */
+/** Joins names as an English list: `a`, `a and b`, or `a, b and c`. */
 export function formatList(names: readonly string[]): string {
   const last = names.at(-1) ?? "";
   return names.length < 2 ? last : `${names.slice(0, -1).join(", ")} and ${last}`;
 }
 
-/** The operation that changes the cluster now, if any: one that only waits leaves repairs to the steward. */
+/**
+ * Returns the operation if it is currently changing the cluster. Returns null for one that is only waiting,
+ * because the supervisor may make repairs meanwhile.
+ */
 export function getActiveOperation(operation: OperationStatus | null): OperationStatus | null {
   return operation?.waits === true ? null : operation;
 }
 
-/** Why an operation is not allowed now, and what to do first. */
+/** Why an operation is not allowed now (`reason`), and what the user should do first (`next`). */
 export interface OperationRefusal {
   reason: string;
   next: string;
 }
 
 /**
- * Whether each node is meant to be up, or was stopped on request. Null where nobody knows: a steward in a container of its own
- * reads no wishes, and a cluster that was stopped as a whole has no steward.
+ * Maps each node to whether it should be running, as opposed to stopped by the user.
+ *
+ * Returns null if no node should be running, which means that the desired state is unknown: a supervisor in
+ * its own container cannot read it, and a fully stopped cluster has no supervisor.
  */
 export function getDesiredRunStates({
   nodes,

@@ -14,7 +14,9 @@ import type { ConsoleView, ClusterWatcher } from "./watch.ts";
 const NOT_LOADED_MESSAGE = "it is being read: ask again\n";
 export const INVALID_MONTH_MESSAGE = "a month is written ?month=2026-12\n";
 
-/** For programs: what the pages show as JSON, and for load balancers and probes codes as Patroni has them. */
+/**
+ * Registers the console's JSON API, and Patroni-style health check endpoints for load balancers and probes.
+ */
 export function registerApiRoutes(
   app: Hono,
   topology: Topology,

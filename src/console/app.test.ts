@@ -98,7 +98,7 @@ async function logIn(app: App): Promise<string> {
   return getCookie(response);
 }
 
-it("lets everybody of this machine look, and nobody else without a login but those who ask for a code", async () => {
+it("allows anonymous reads on loopback, and otherwise requires a login except for health checks", async () => {
   expect((await createApp().request(`${ORIGIN}/`)).status).toBe(200);
   const exposed = createApp("0.0.0.0");
   const codes = await Promise.all(
@@ -111,7 +111,7 @@ it("lets everybody of this machine look, and nobody else without a login but tho
   const linkResponse = await exposed.request(`${ORIGIN}/look/link-${password}`);
   const cookie = getCookie(linkResponse);
   expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(200);
-  // It is for looking alone, and ends with the password.
+  // The share link is read-only and expires when the password changes.
   expect(
     (await exposed.request(`${ORIGIN}/order/stop`, { headers: { cookie } })).headers.get("location"),
   ).toBe("/login?to=%2Forder%2Fstop");
@@ -119,7 +119,7 @@ it("lets everybody of this machine look, and nobody else without a login but tho
   expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(302);
 });
 
-it("tells people in a sentence what to do about a link that is wrong, over, or from elsewhere", async () => {
+it("explains the error for an unknown page, an expired link and a cross-site request", async () => {
   const app = createApp();
   const headers = { accept: "text/html" };
   const fetchText = async (path: string, init: RequestInit = {}) => {
@@ -149,7 +149,7 @@ it("tells people in a sentence what to do about a link that is wrong, over, or f
   ).toMatch(/^403 .*Nothing was done.*log in.*again/);
 });
 
-it("shows the ways to orders to all but those who were let in to look", async () => {
+it("hides job links from share-link sessions only", async () => {
   const app = createApp();
   const hasJobLinks = async (headers: Record<string, string>) =>
     /href="\/order\//.test(await (await app.request(`${ORIGIN}/`, { headers })).text());
@@ -158,7 +158,7 @@ it("shows the ways to orders to all but those who were let in to look", async ()
   expect(await hasJobLinks({ cookie })).toBe(false);
 });
 
-it("answers wrong passwords later and later, and the right one at once", async () => {
+it("delays failed logins exponentially and accepts the correct password immediately", async () => {
   const app = createApp();
   for (let i = 0; i < 8; i++) expect((await post(app, "/login", { password: "guess" })).status).toBe(401);
   expect(sleepsMs).toEqual([250, 500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
@@ -166,14 +166,14 @@ it("answers wrong passwords later and later, and the right one at once", async (
   expect(sleepsMs).toHaveLength(8);
 });
 
-it("leads nobody to another site", async () => {
+it("does not redirect to another site after login", async () => {
   for (const to of ["//evil.example", "https://evil.example", "/\\evil.example"]) {
     const response = await post(createApp(), "/login", { name: "Anna", password, to });
     expect(response.headers.get("location")).toBe("/");
   }
 });
 
-it("takes an order from who was shown what it does, and has given the name that it asks for", async () => {
+it("starts a job only after its preview was shown and the cluster name was confirmed", async () => {
   const app = createApp();
   const headers = { cookie: await logIn(app) };
   const token = getFormField(
@@ -197,7 +197,7 @@ it("takes an order from who was shown what it does, and has given the name that 
   ]);
 });
 
-it("takes none from another site, without the token of the form, or after the session's end", async () => {
+it("rejects a job request that is cross-site, lacks the form token or has no valid session", async () => {
   const app = createApp();
   const cookie = await logIn(app);
   const token = getFormField(
@@ -217,7 +217,7 @@ it("takes none from another site, without the token of the form, or after the se
   expect(startedJobs).toEqual([]);
 });
 
-it("answers programs as its description says, and describes all that it answers them", async () => {
+it("keeps the API routes and the OpenAPI description consistent", async () => {
   const app = createApp();
   const spec = (await (await app.request(`${ORIGIN}/openapi.json`)).json()) as { paths: object };
   const status = await app.request(`${ORIGIN}/api/status`);

@@ -24,24 +24,29 @@ import type { ClusterWatcher } from "./watch.ts";
 import type { CliRunner } from "./beside.ts";
 import type { JobRunner } from "./orders.ts";
 
-/** The console's surroundings, which only those who choose a runtime know. */
+/** The dependencies of the console. The caller supplies them because they depend on the runtime. */
 export interface ConsoleDependencies {
   settings: ConsoleSettings;
-  /** PEM; null for plain HTTP, which stays on this machine. Asked again: certificates are renewed. */
+  /**
+   * Returns the PEM certificate and key, and is called repeatedly to pick up renewals. Null for plain HTTP,
+   * which is served only on this host.
+   */
   tls: (() => { cert: string; key: string }) | null;
-  /** With which one may give orders. Asked each time: it may be renewed meanwhile. */
+  /**
+   * Returns the password that allows running jobs. Called for each use, because the password can be changed.
+   */
   password: () => string;
   /** The token of the read-only share link. It changes with the password and with the process. */
   linkToken: () => string;
   jobRunner: JobRunner;
   runCli: CliRunner;
-  /** docs/findings.md */
+  /** Returns the contents of `docs/findings.md`. */
   readFindingsDoc: () => string;
 }
 
 type ConsoleAppContext = Pick<Context, "topology" | "clock">;
 
-/** Of a form: bytes. */
+/** The maximum size of a form submission, in bytes. */
 const MAX_FORM_BYTES = 16_384;
 
 const REQUEST_REJECTED_MESSAGE =
@@ -49,7 +54,7 @@ const REQUEST_REJECTED_MESSAGE =
 const LOCALHOST_ONLY_MESSAGE =
   "this console answers at localhost alone: open it there, or set console.bind in vedette.yaml\n";
 
-/** Pages for people and answers for programs. */
+/** Creates the console's HTTP application: HTML pages, the JSON API, and the security middleware for both. */
 export function createConsoleApp(
   ctx: ConsoleAppContext,
   deps: ConsoleDependencies,
@@ -63,7 +68,8 @@ export function createConsoleApp(
   const isAuthorized = (request: Request) => !needsLogin || sessions.find(request) !== null;
   const streams = new SseStreamServer(isAuthorized);
   const app = new Hono();
-  // Another site's page could have its name lead here, and read what a browser of this machine may read.
+  // Prevent DNS rebinding: another site could point its host name at the loopback address and read the
+  // console through a local browser.
   app.use(async (request, next) => {
     const host = new URL(request.req.url).hostname.replace(/^\[|\]$/g, "");
     if (isConsoleOnLoopback(deps.settings) && !isLoopback(host))
@@ -79,9 +85,9 @@ export function createConsoleApp(
         baseUri: ["'none'"],
         frameAncestors: ["'none'"],
       },
-      // With none at all browsers say of our own forms, too, that they come from nowhere.
+      // With `no-referrer`, browsers would send `Origin: null` even for the console's own forms.
       referrerPolicy: "same-origin",
-      // It would hold for every port of this machine, and Grafana's speaks plain HTTP.
+      // HSTS would apply to every port on this host, and Grafana uses plain HTTP.
       strictTransportSecurity: false,
     }),
   );
@@ -116,7 +122,7 @@ export function createConsoleApp(
   app.get("/live.js", (request) =>
     request.body(LIVE_UPDATE_SCRIPT, 200, { "content-type": "text/javascript" }),
   );
-  app.get("/favicon.ico", (request) => request.body(null, 204)); // browsers ask, and would tell that there is none
+  app.get("/favicon.ico", (request) => request.body(null, 204)); // browsers request it and would log a 404
   app.get("/live/:page", (request) =>
     streams.serve(request, async function* (signal) {
       const render = getPageRenderer(request.req.param("page"));
@@ -158,7 +164,7 @@ function limitReads(app: Hono): void {
   app.on("GET", ["/report", "/api/report"], limitConcurrency(CONSOLE_LIMITS.reports, "reports"));
 }
 
-/** People get a page with a way back, programs the sentence. */
+/** Responds with an error: an HTML page with a link back for browsers, or plain text for other clients. */
 function respondWithError(
   request: Request,
   code: ContentfulStatusCode,

@@ -1,6 +1,9 @@
 import { createHash } from "node:crypto";
 
-/** Of every page and every report: it must work offline, by day, by night, on a phone, on a wall and on paper. Colours say nothing alone. */
+/**
+ * The base stylesheet of all pages and reports. It must work offline, in light and dark mode, on a phone, on
+ * a wall display and in print. Color is never the only indicator of a state.
+ */
 export const BASE_CSS = `
 :root {
   color-scheme: light dark;
@@ -105,10 +108,16 @@ footer { margin-top: 32px; color: var(--soft); font-size: 13px; }
 }
 `;
 
-/** Lets browsers use it where it stands in the page itself, as in one that is to be sent. */
+/**
+ * The Content-Security-Policy hash that allows `BASE_CSS` as an inline stylesheet, as used in standalone
+ * reports.
+ */
 export const BASE_CSS_CSP_HASH = `'sha256-${createHash("sha256").update(BASE_CSS).digest("base64")}'`;
 
-/** Puts what the server has drawn in the place of what it drew before, and touches nothing else: somebody may be reading or typing there. */
+/**
+ * The browser script that applies server-rendered updates to a page. It patches only the DOM nodes that
+ * changed, because the user may be reading or typing.
+ */
 export const LIVE_UPDATE_SCRIPT = `
 const now = document.getElementById("now");
 const lost = document.getElementById("lost");

@@ -2,25 +2,28 @@ import { html } from "hono/html";
 import type { Html } from "./html.ts";
 import { formatHourMinute, formatDayMonth } from "./times.ts";
 
-/** The time axis that all charts of one story share. Lengths are SVG units. */
+/** The time axis shared by all charts of one timeline. Lengths are in SVG units. */
 export interface TimeAxis {
   fromMs: number;
   toMs: number;
   left: number;
   width: number;
-  /** Of the whole chart. */
+  /** The width of the entire chart, including its margins. */
   totalWidth: number;
-  /** Round moments, and what is written below them. */
+  /** Tick positions at round times, with their labels. */
   ticks: { ms: number; label: string }[];
-  /** A moment in words. */
+  /** Formats a time on this axis for display. */
   formatTime: (ms: number) => string;
 }
 
-/** Of a chart; where less is there it is scrolled sideways, so that its text stays readable. */
+/**
+ * The default chart width in SVG units. On a narrower screen the chart scrolls horizontally, so that its text
+ * stays readable.
+ */
 export const CHART_WIDTH = 920;
 const RIGHT_MARGIN = 16;
 
-/** Of a chart; `left` is for the names of the nodes. */
+/** The dimensions of a chart. `left` is the margin reserved for node names. */
 interface ChartSize {
   totalWidth: number;
   left: number;
@@ -51,7 +54,7 @@ const CLOCK_TICK_STEPS_MS = [
   7 * DAY,
 ];
 
-/** Counted from a drill's first fault. */
+/** Creates a time axis whose times are relative to a drill's first fault. */
 export function createFaultRelativeAxis(fromMs: number, toMs: number): TimeAxis {
   const step = chooseTickStep(RELATIVE_TICK_STEPS_MS, toMs - fromMs, DESKTOP_CHART_SIZE);
   const first = Math.ceil(fromMs / step);
@@ -64,7 +67,7 @@ export function createFaultRelativeAxis(fromMs: number, toMs: number): TimeAxis 
   };
 }
 
-/** By the wall clock, in the local time that people and Redis's own logs use. */
+/** Creates a wall-clock time axis. It uses local time, as the Redis logs do. */
 export function createWallClockAxis(fromMs: number, toMs: number, size = DESKTOP_CHART_SIZE): TimeAxis {
   const step = chooseTickStep(CLOCK_TICK_STEPS_MS, toMs - fromMs, size);
   const ticks = [];
@@ -73,7 +76,7 @@ export function createWallClockAxis(fromMs: number, toMs: number, size = DESKTOP
   while (next.getTime() <= toMs) {
     const ms = next.getTime();
     if (ms >= fromMs) ticks.push({ ms, label: step < DAY ? formatHourMinute(ms) : formatDayMonth(ms) });
-    // Days are not all of one length.
+    // Step by calendar days, because daylight saving time changes the length of a day.
     if (step >= DAY) next.setDate(next.getDate() + step / DAY);
     else next.setTime(ms + step);
   }
@@ -103,13 +106,13 @@ function chooseTickStep(steps: readonly number[], length: number, { maxTicks }: 
   return steps.find((step) => length / step <= maxTicks) ?? Math.max(...steps);
 }
 
-/** Where a moment is, kept within the chart. */
+/** Returns the x coordinate of a time, clamped to the range of the axis. */
 export function timeToX({ fromMs, toMs, left, width }: TimeAxis, ms: number): number {
   const fraction = (Math.min(toMs, Math.max(fromMs, ms)) - fromMs) / (toMs - fromMs);
   return roundToTenth(left + fraction * width);
 }
 
-/** Grid lines from `top` to `bottom`, with the times below. */
+/** Renders vertical grid lines from `top` to `bottom`, with the tick labels below them. */
 export function renderTimeGrid(axis: TimeAxis, top: number, bottom: number): Html {
   const lines = axis.ticks.map(({ ms, label }) => {
     const at = timeToX(axis, ms);
@@ -125,17 +128,21 @@ function formatFaultOffset(ms: number): string {
   return `${ms > 0 ? "+" : "−"}${text} s`;
 }
 
+/** Rounds a number to one decimal place, which keeps SVG coordinates short. */
 export function roundToTenth(value: number): number {
   return Math.round(value * 10) / 10;
 }
 
-/** The next round number: 1, 2 or 5 times a power of ten. */
+/** Rounds a value up to 1, 2 or 5 times a power of ten. */
 export function roundUpToNiceNumber(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return [1, 2, 5, 10].map((each) => each * power).find((each) => each >= value) ?? value;
 }
 
-/** A name that fits beside a chart: what tells long ones apart is mostly at their ends. */
+/**
+ * Shortens a chart label to the given length by replacing its middle with an ellipsis. Long names mostly
+ * differ at their ends.
+ */
 export function truncateMiddle(name: string, maxLength: number): string {
   if (name.length <= maxLength) return name;
   const prefixLength = Math.floor((maxLength - 1) / 3);

@@ -14,33 +14,42 @@ import { fetchPrometheusGraphs, InMemoryMetrics, type MetricGraph } from "../ope
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { Clock } from "../clock.ts";
 
-/** The data that the pages show beside the cluster itself. */
+/** The data that console pages show in addition to the cluster status. It is loaded in the background. */
 export interface BackgroundData {
-  /** Of the last month. */
+  /** The failovers of the last 31 days. */
   failovers: LoadResult<FailoverRecord[]>;
   clients: LoadResult<ClientsStatus>;
   backups: LoadResult<BackupCoverage>;
-  /** Read only while somebody asks for them: it costs more than all the rest. */
+  /**
+   * Returns the latest metrics. They are loaded only on demand, because they cost more than all other data
+   * together.
+   */
   figures: () => LoadResult<RecentMetrics>;
-  /** Readings so far: another one may have brought something new. */
+  /** The number of completed loads. When it changes, the data may have changed. */
   readings: number;
 }
 
-/** Of the last hour. */
+/** The metric graphs and slow commands of the last hour. */
 export interface RecentMetrics {
   graphs: MetricGraph[];
-  /** Why they are not from Prometheus; null when they are, or when there is none. */
+  /** The reason why the Prometheus query failed. Null if it succeeded or Prometheus is not configured. */
   prometheusError: string | null;
   slowCommands: SlowCommandSummary[];
 }
 
-/** The output of a `vedette` with these words, in a process of its own: the code that speaks to a bucket is larger than the whole console. */
+/**
+ * Runs `vedette` with the given arguments in a child process and returns its output. This keeps the object
+ * storage client, which is larger than the entire console, out of the console's process.
+ */
 export type CliRunner = (...args: string[]) => Promise<string>;
 
 const MINUTE_MS = 60_000;
 const MONTH_MS = 31 * 24 * 60 * MINUTE_MS;
 
-/** Reads it, each at its own pace, while somebody watches. */
+/**
+ * Loads failovers, client problems, backups and metrics for the console pages. Each is refreshed at its own
+ * interval, and only while a page is open.
+ */
 export class BackgroundDataLoader {
   private readonly failovers: BackgroundCache<FailoverRecord[]>;
   private readonly clients: BackgroundCache<ClientsStatus>;
@@ -85,7 +94,8 @@ export class BackgroundDataLoader {
     const isBackupEvent = ({ kind }: HistoryEvent) => kind === "backup" || kind === "restore";
     const linkedReplicaCount = snapshot.nodes.filter(({ link }) => link === "up").length;
     return {
-      // The logs of all nodes are read for them: only when something has happened, or another node follows.
+      // Loading failovers reads the logs of all nodes, so reload only when the history grows or the number of
+      // connected replicas changes.
       failovers: this.failovers.getLatest(`${history.length} ${linkedReplicaCount}`),
       clients: this.clients.getLatest(),
       figures: this.getLatestMetrics,
@@ -105,21 +115,28 @@ async function loadPrometheusGraphs(
   }
 }
 
-/** The latest reading: null before anything was read, and why where it could not be. */
+/**
+ * The result of the latest background load: a value, an error message, or null before the first load
+ * completes.
+ */
 type LoadResult<T> = { value: T } | { failed: string } | null;
 
+/** Returns the value of a background load, or null if the load failed or has not completed yet. */
 export function getLoadedValue<T>(latest: LoadResult<T>): T | null {
   return latest !== null && "value" in latest ? latest.value : null;
 }
 
-/** Something that takes longer to read than a look may: it has a pace of its own, and nobody waits for it. */
+/**
+ * Caches a value that is too slow to load during a cluster observation. It reloads in the background at its
+ * own interval, so callers never wait.
+ */
 class BackgroundCache<T> {
   private last: LoadResult<T> = null;
   private reloadAt = -Infinity;
   private key: unknown;
   private isReading = false;
 
-  /** @param everyMs from the end of one reading to the next one */
+  /** @param intervalMs the time from the end of one load to the start of the next */
   constructor(
     private readonly clock: Clock,
     private readonly intervalMs: number,
@@ -127,7 +144,10 @@ class BackgroundCache<T> {
     private readonly onRead: () => void,
   ) {}
 
-  /** @param key when it is another one than last time, something has happened: it is read again at once */
+  /**
+   * Returns the cached result, and starts a reload if the interval has elapsed.
+   * @param key a value that differs from the key of the previous load triggers a reload immediately
+   */
   getLatest(key: unknown = null): LoadResult<T> {
     if (!this.isReading && (this.clock.monotonic() >= this.reloadAt || key !== this.key))
       void this.reload(key);

@@ -11,10 +11,13 @@ import { getRolesAndOutages } from "./story.ts";
 import { formatTimeWithDay } from "./times.ts";
 import type { ConsoleView } from "./watch.ts";
 
-/** Of clients that do what they should not: so many are named. */
+/** The maximum number of clients that are listed for writing to a replica. */
 const MAX_LISTED_CLIENTS = 5;
 
-/** The card on the service that clients get. */
+/**
+ * Renders the dashboard card on client service: write latency, today's longest write outage, rejected
+ * commands and connections.
+ */
 export function renderClientsCard(view: ConsoleView): Html {
   const { snapshot, answerMs } = view;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
@@ -44,12 +47,18 @@ export function renderClientsCard(view: ConsoleView): Html {
   </section>`;
 }
 
-/** More exactly it would be another one each second, and say no more. */
+/**
+ * Formats write latency as a round upper bound. A more precise value would change every second and add no
+ * information.
+ */
 function formatWriteLatency(ms: number | null): string {
   return ms === null ? "none" : `under ${roundUpToNiceNumber(Math.max(5, ms))} ms`;
 }
 
-/** The card on the data that is left when all machines are gone, and on the writes that are lost already. */
+/**
+ * Renders the dashboard card on data safety: backups, the last restore drill, and writes that a failover has
+ * lost.
+ */
 export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView): Html {
   const { observedAt: now, lostWrites = [], lostWritesUnread = [] } = snapshot;
   const lostWriteRecordCount = lostWrites.length + lostWritesUnread.length;

@@ -7,21 +7,23 @@ import { usesBridgeNetwork, type NodeId, type Topology } from "../topology/model
 import { describeUnresponsiveNode, type UnresponsiveNode } from "./looks.ts";
 import type { Html } from "./html.ts";
 
-/** Beyond so many beside each other names would be too small to be read. */
+/** The maximum number of boxes in one row. With more, the node names would be too small to read. */
 const MAX_BOXES_PER_ROW = 5;
 
-/** The facts shown of a node in its box. */
+/** The content of a node's box in the cluster diagram. */
 interface NodeBox {
   node: string;
   tone: "good" | "poor" | "bad" | "sentinel";
   statusText: string;
-  /** Where there are several. */
+  /** The node's host. Null unless the cluster spans several hosts. */
   hostLabel: string | null;
 }
 
 /**
- * The replication tree, with how far each node is behind; beside it the Sentinels and the master each names. The stylesheet draws the links: a row below
- * the master where there is room for one, otherwise a tree.
+ * Renders the replication tree with each replica's lag, next to the Sentinels and the master that each one
+ * reports.
+ *
+ * The stylesheet draws the links: as a row below the master if there is enough space, otherwise as a tree.
  */
 export function renderClusterDiagram(
   topology: Topology,

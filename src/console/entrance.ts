@@ -6,14 +6,17 @@ import { renderPlainPage } from "./html.ts";
 import type { ConsoleSession, SessionStore } from "./visitors.ts";
 import { sanitizeInputLine } from "./orders.ts";
 
-/** Load balancers and probes have no password; the rest is what the login page is made of. */
+/**
+ * Paths that need no session: health checks, because load balancers and probes have no password, and the
+ * login routes with their assets.
+ */
 const PUBLIC_PATH_PATTERN =
   /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
 const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
 
-/** Whether a path is served without a session in every configuration. */
+/** Returns true if the path is served without a session in every configuration. */
 export function isPublicPath(path: string): boolean {
   return PUBLIC_PATH_PATTERN.test(path);
 }
@@ -36,12 +39,12 @@ export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessi
   });
 }
 
-/** Where to log in, and be led back from. */
+/** Returns the URL of the login page that redirects back to `path` after a successful login. */
 export function getLoginUrl(path: string): string {
   return `/login?to=${encodeURIComponent(path)}`;
 }
 
-/** The way in and out. */
+/** Registers the routes for login, logout and the read-only share link. */
 export function registerAuthRoutes(
   app: Hono,
   { topology, clock }: Pick<Context, "topology" | "clock">,
@@ -94,7 +97,8 @@ export function registerAuthRoutes(
       );
     const session = sessions.find(request);
     if (session === null || session.role === "look") sessions.start(request, "look", "");
-    // A browser that comes from elsewhere, as from a chat, shows the cookie only to a page that ours has led to.
+    // A browser that arrives from another site, such as a chat, sends the cookie only after a same-site
+    // navigation. So serve a page that refreshes instead of an HTTP redirect.
     return request.html(
       renderPlainPage(
         topology.name,
@@ -105,13 +109,19 @@ export function registerAuthRoutes(
   });
 }
 
-/** The visitor, if allowed to give orders; null for all others, who are to be led to the login. */
+/**
+ * Returns the request's session if it may run jobs. Returns null otherwise, and the caller should then
+ * require a login.
+ */
 export function getOperatorSession(request: Request, sessions: SessionStore): ConsoleSession | null {
   const session = sessions.find(request);
   return session?.role === "act" ? session : null;
 }
 
-/** A place here, whatever a link says: `//elsewhere` would be another site. */
+/**
+ * Returns the redirect target if it is a local path, and `/` otherwise. This prevents open redirects such as
+ * `//example.com`.
+ */
 function sanitizeReturnPath(returnPath: unknown): string {
   return typeof returnPath === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(returnPath) ? returnPath : "/";
 }
@@ -153,14 +163,19 @@ function renderLoginPage(cluster: string, returnPath: string, name: string, isWr
 
 const INITIAL_LOGIN_DELAY_MS = 250;
 const MAX_LOGIN_DELAY_MS = 10_000;
-/** After so long without a wrong password all is forgotten: ms. */
+/** The login delay is reset after this long without a wrong password. */
 const LOGIN_DELAY_RESET_MS = 600_000;
-/** Beyond these nobody is kept waiting: each holds a connection. */
+/**
+ * The maximum number of failed logins that are delayed at once, because each holds a connection. Further ones
+ * are rejected without delay.
+ */
 const MAX_DELAYED_LOGINS = 50;
 
 /**
- * Wrong passwords are answered later and later. The right one is looked at at once whatever others do: whoever has it cannot be locked
- * out. That many guesses may be made beside each other is no harm, for the password is made of 144 random bits.
+ * Delays the response to wrong passwords with exponential backoff.
+ *
+ * The correct password is always accepted immediately, so an attacker cannot lock users out. Parallel
+ * guessing remains possible, but is harmless because the password has 144 random bits.
  */
 class LoginThrottle {
   private failureCount = 0;
@@ -169,7 +184,7 @@ class LoginThrottle {
 
   constructor(private readonly clock: Clock) {}
 
-  /** Returns when a wrong password may be answered. */
+  /** Records a failed login and waits until its response may be sent. */
   async delayFailure(signal: AbortSignal): Promise<void> {
     const now = this.clock.monotonic();
     if (now - this.lastFailureAt > LOGIN_DELAY_RESET_MS) this.failureCount = 0;
@@ -184,7 +199,7 @@ class LoginThrottle {
     }
   }
 
-  /** Somebody had the right one. */
+  /** Resets the backoff after a successful login. */
   reset(): void {
     this.failureCount = 0;
   }

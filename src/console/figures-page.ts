@@ -8,10 +8,12 @@ import type { ConsoleView } from "./watch.ts";
 import { HOUR_MS } from "../topology/units.ts";
 import type { SlowCommandSummary } from "../operations/examine/clients.ts";
 
-/** Of slow commands. */
 const MAX_SLOW_COMMAND_ROWS = 10;
 
-/** The panels that one looks at first, and what fills the memory. */
+/**
+ * Renders the metrics page: the main graphs of the last hour, a forecast of when memory will be full, and
+ * slow commands.
+ */
 export function renderMetricsPage(
   { redis }: Topology,
   { snapshot, figures: loadMetrics }: ConsoleView,
@@ -26,7 +28,7 @@ export function renderMetricsPage(
       <p class="note">The figures cannot be read: ${latest.failed}.</p>`;
   const { graphs, prometheusError, slowCommands } = latest.value;
   const nodes = redis.nodes.map(({ id }) => id);
-  // Drawn up to the last figure, so that nothing moves between two of them.
+  // End the axis at the latest sample, so that the graphs do not shift between samples.
   const lastSampleTimes = graphs.flatMap(({ series }) => series.map(({ points }) => points.at(-1)?.[0] ?? 0));
   const toMs = Math.max(...lastSampleTimes) || snapshot.observedAt;
   const memoryUsageSeries = graphs.find(({ title }) => title === "Memory of maxmemory")?.series ?? [];

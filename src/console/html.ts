@@ -1,10 +1,14 @@
 import { html, raw } from "hono/html";
 import { BASE_CSS } from "./assets.ts";
 
-/** A piece of HTML that is safe to put into a page: only `html` templates make one. */
+/** An HTML fragment that is safe to insert into a page. Only `html` templates create one. */
 export type Html = ReturnType<typeof html>;
 
-/** A figure, and below it what it is. @param style " bad" where it is; `isName`: a long word */
+/**
+ * Renders a tile with a value and a label below it.
+ * @param style extra CSS classes with a leading space; " bad" marks a problem
+ * @param isName uses a smaller font, for a long text value
+ */
 export function renderTile(value: string, label: string, style = "", isName = false): Html {
   return html`<div class="tile${style}">
     <b class="${isName ? "name" : ""}">${value}</b><span>${label}</span>
@@ -14,7 +18,7 @@ export function renderTile(value: string, label: string, style = "", isName = fa
 /** The content of a table cell. */
 type CellContent = string | number | Html;
 
-/** Content with the class of its cell. */
+/** The content of a table cell together with the cell's CSS class. */
 class StyledCell {
   constructor(
     readonly style: string,
@@ -22,9 +26,12 @@ class StyledCell {
   ) {}
 }
 
+/** Creates a table cell with the given CSS class. */
 export const createStyledCell = (style: string, content: CellContent) => new StyledCell(style, content);
+/** Creates a right-aligned table cell for a number. */
 export const createNumberCell = (content: CellContent) => createStyledCell("number", content);
 
+/** Renders a table row of data cells. */
 export function renderTableRow(...cells: readonly (CellContent | StyledCell)[]): Html {
   const renderCell = (cell: CellContent | StyledCell) =>
     cell instanceof StyledCell
@@ -35,6 +42,7 @@ export function renderTableRow(...cells: readonly (CellContent | StyledCell)[]):
   </tr>`;
 }
 
+/** Renders a table row of header cells. */
 export function renderHeaderRow(...cells: readonly (CellContent | StyledCell)[]): Html {
   const renderCell = (cell: CellContent | StyledCell) =>
     cell instanceof StyledCell
@@ -45,7 +53,7 @@ export function renderHeaderRow(...cells: readonly (CellContent | StyledCell)[])
   </tr>`;
 }
 
-/** Where it is too wide it is scrolled sideways. */
+/** Renders an HTML table that scrolls horizontally if it is too wide. */
 export function renderHtmlTable(...rows: readonly (Html | Html[])[]): Html {
   return html`<div class="scroll">
     <table>
@@ -54,7 +62,9 @@ export function renderHtmlTable(...rows: readonly (Html | Html[])[]): Html {
   </div>`;
 }
 
-/** One whose rows begin with a time. On a phone their cells are below each other. */
+/**
+ * Renders a table of events whose rows start with a timestamp. On a phone, the cells of a row are stacked.
+ */
 export function renderEventTable(rows: readonly Html[]): Html {
   return html`<div class="scroll">
     <table class="events">
@@ -63,7 +73,10 @@ export function renderEventTable(rows: readonly Html[]): Html {
   </div>`;
 }
 
-/** A page as one file that needs nothing else, to keep, print or send: no script, no font, no picture from elsewhere. */
+/**
+ * Renders a self-contained HTML document to save, print or send. It has no scripts and loads no external
+ * fonts or images.
+ */
 export async function renderStandalonePage(title: string, body: Html, footer: string): Promise<string> {
   const page = html`<!doctype html>
     <html lang="en">
@@ -84,7 +97,11 @@ export async function renderStandalonePage(title: string, body: Html, footer: st
   return String(await page);
 }
 
-/** A page of the console. @param body with its element; `head`: what this page alone has there */
+/**
+ * Renders the HTML document of a console page.
+ * @param body the content, including the `<body>` element
+ * @param head additional `<head>` content for this page
+ */
 export function renderHtmlDocument(title: string, body: Html, head: Html | null = null): Html {
   return html`<!doctype html>
     <html lang="en">
@@ -99,10 +116,12 @@ export function renderHtmlDocument(title: string, body: Html, head: Html | null 
     </html>`;
 }
 
-/** Has a page follow what it shows: live.js puts news in the place of `now`. */
+/**
+ * The script tag that enables live updates on a page: `live.js` replaces the content of the `#now` element.
+ */
 export const LIVE_UPDATE_SCRIPT_TAG: Html = html`<script src="/live.js" defer></script>`;
 
-/** A page that asks or tells something, and does not follow the cluster. */
+/** Renders a console page for a form or a message, without live updates. */
 export function renderPlainPage(title: string, content: Html, head: Html | null = null): Html {
   return renderHtmlDocument(
     title,

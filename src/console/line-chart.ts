@@ -16,17 +16,19 @@ const WIDTH = 440;
 const LEFT = 58;
 const TOP = 10;
 const BOTTOM = 130;
-/** Looks that the stylesheet has: a colour with a pattern of its own, for those to whom colours say little. */
+/**
+ * The number of line styles in the stylesheet. Each has its own color and dash pattern, for color-blind
+ * users.
+ */
 const LINE_STYLE_COUNT = 9;
-/** Of so many lines those are left out that are 0 all the time. */
+/** A chart with more lines than this omits the lines that are always 0. */
 const HIDE_ZERO_LINES_ABOVE = 4;
-/** Of a line's name: characters. */
+/** The maximum length of a line's name in the legend, in characters. */
 const MAX_LEGEND_LABEL_LENGTH = 26;
 
 /**
- * A panel as lines over time.
- *
- * @param nodes in one order for all charts: a node looks the same in each
+ * Renders a metric graph as an SVG line chart with a legend.
+ * @param nodes the node IDs, in the same order for all charts, so that a node has the same line style in each
  */
 export function renderLineChart(
   graph: MetricGraph,
@@ -88,7 +90,9 @@ export function renderLineChart(
   </figure>`;
 }
 
-/** With a hole where there was no value; what stays the same needs no points. */
+/**
+ * Builds the SVG path of a line. Missing values leave a gap, and points inside a flat segment are omitted.
+ */
 function buildSvgPath({ points }: GraphSeries, axis: TimeAxis, valueToY: (value: number) => number): string {
   const coordinates = points.map(([ms, value]) =>
     Number.isFinite(value) ? { at: timeToX(axis, ms), y: valueToY(value) } : null,
@@ -102,7 +106,7 @@ function buildSvgPath({ points }: GraphSeries, axis: TimeAxis, valueToY: (value:
     .join("");
 }
 
-/** A value as Grafana's unit has it. */
+/** Formats a value according to its Grafana unit. */
 function formatMetricValue(value: number, unit: string): string {
   if (!Number.isFinite(value)) return "–";
   if (unit === "bytes") return prettyBytes(Math.round(value));

@@ -8,35 +8,47 @@ import { observeCluster } from "../operations/look.ts";
 import { probeWriteAvailability, type WriteAvailability } from "../operations/inspect/writes.ts";
 import { listAllNodes, type ClusterNode, type NodeId } from "../topology/model.ts";
 
-/** The cluster itself, of one moment. */
+/** One observation of the cluster: its snapshot, its findings and the result of a write probe. */
 export interface ClusterObservation {
   snapshot: Snapshot;
   findings: Finding[];
   writes: WriteAvailability;
-  /** How long the master mostly takes to answer a write: ms; null where it did not. */
+  /** The median latency of recent write probes, in ms. Null if the latest probe measured no latency. */
   answerMs: number | null;
 }
 
-/** A node that was up and owes an answer since so many ms. It may hang, or be busy for a moment: nobody knows yet. */
+/**
+ * A node that was up and has not replied for `ms` milliseconds. It is not known yet whether it hangs or is
+ * only busy.
+ */
 export interface UnresponsiveNode {
   node: NodeId;
   ms: number;
 }
 
+/** Describes how long an unresponsive node has not replied. */
 export const describeUnresponsiveNode = ({ ms }: UnresponsiveNode): string =>
   `has not answered for ${(ms / 1_000).toFixed(1)} s`;
 
-/** A node on a busy machine mostly answers sooner: ms. */
+/**
+ * A node counts as unresponsive after this long without a reply. Even on a busy host, most replies are
+ * faster.
+ */
 const UNRESPONSIVE_AFTER_MS = 350;
 const REPLY_READ_GRACE_MS = 10;
-/** How long a look holds while a glance shows nothing new: ms. Only figures are older then. */
+/**
+ * How long an observation is reused while the cluster's fingerprint is unchanged. Only its metrics can be
+ * stale during that time.
+ */
 const OBSERVATION_MAX_AGE_MS = 15_000;
-/** Answers of the master that are remembered. */
+/** The number of recent write latencies from which the median is computed. */
 const LATENCY_SAMPLE_COUNT = 60;
 
 /**
- * Looks at the cluster again and again. A whole look costs some 15 ms of a processor, a glance one: who watches a cluster in which nothing
- * happens is to cost nothing.
+ * Polls the cluster for the console.
+ *
+ * A full observation costs about 15 ms of CPU time and a fingerprint about 1 ms. Observations are reused
+ * while the fingerprint is unchanged, so that watching an idle cluster costs almost nothing.
  */
 export class ClusterPoller {
   private last: {
@@ -50,7 +62,9 @@ export class ClusterPoller {
 
   constructor(private readonly ctx: Context) {}
 
-  /** The same object as last time where nothing has changed. */
+  /**
+   * Returns the current observation. If nothing has changed, it returns the same object as the previous call.
+   */
   async poll(): Promise<ClusterObservation> {
     const { ctx, last } = this;
     const at = ctx.clock.monotonic();
@@ -66,14 +80,14 @@ export class ClusterPoller {
     return this.observeFully(fingerprint);
   }
 
-  /** With figures that are some seconds old, at most. */
+  /** Returns a snapshot that is at most `OBSERVATION_MAX_AGE_MS` old. */
   async getRecentSnapshot(): Promise<Snapshot> {
     const { last } = this;
     const isRecent = last !== null && this.ctx.clock.monotonic() - last.at < OBSERVATION_MAX_AGE_MS;
     return (isRecent ? last.observation : await this.observeFully()).snapshot;
   }
 
-  /** With every figure as it is now. */
+  /** Performs a full observation, so that all metrics are current. */
   async observeFully(fingerprint = this.last?.fingerprint ?? ""): Promise<ClusterObservation> {
     const { ctx } = this;
     const at = ctx.clock.monotonic();
@@ -93,18 +107,21 @@ export class ClusterPoller {
     return observation;
   }
 
-  /** Asks each node that was up for a sign of life, and nothing else. */
+  /** Sends only a `PING` to each node that was up in the last observation. */
   async pingNodes(): Promise<void> {
     const up = this.getLastUpNodes();
     const targets = listAllNodes(this.ctx.topology).filter(({ id }) => up.has(id));
     await Promise.all(targets.map((node) => this.query(node, ["PING"])));
   }
 
-  /** After a moment: who was up and has not answered in it. */
+  /**
+   * Waits `UNRESPONSIVE_AFTER_MS`, then returns the nodes that were up and have had a query pending for at
+   * least that long.
+   */
   async findUnresponsiveNodes(): Promise<UnresponsiveNode[]> {
     const { clock } = this.ctx;
     await clock.sleep(UNRESPONSIVE_AFTER_MS);
-    // Should we have been the busy ones, the answers are here and only have to be read.
+    // If this process was the busy one, the replies have already arrived and only need to be read.
     if (this.pendingQueries.size > 0) await clock.sleep(REPLY_READ_GRACE_MS);
     if (this.pendingQueries.size === 0) return [];
     const up = this.getLastUpNodes();
@@ -121,8 +138,10 @@ export class ClusterPoller {
   }
 
   /**
-   * Each node's answer to one small question, as a text: who is master, who follows whom and about how closely, whom the Sentinels
-   * name; and what is done to the cluster, and by whom it is looked after.
+   * Returns a string that changes when the cluster's state changes, using one cheap query per node.
+   *
+   * It covers the roles, the replication links with their approximate lag, the master that each Sentinel
+   * reports, the running operation and the supervisor.
    */
   private async getFingerprint(): Promise<string> {
     const { topology, runtime } = this.ctx;
@@ -135,7 +154,10 @@ export class ClusterPoller {
     return JSON.stringify([await Promise.all(replies), await Promise.all(runtimeState)]);
   }
 
-  /** A node that owes an answer is asked nothing more before it has given that, or its time is over. */
+  /**
+   * Sends one command to a node. If a query to that node is pending, waits until it completes or times out,
+   * and returns its error if it failed.
+   */
   private async query(node: ClusterNode, command: BatchCommand): Promise<NodeReply> {
     const previous = await this.pendingQueries.get(node.id)?.reply;
     if (previous !== undefined && "error" in previous) return previous;
@@ -152,17 +174,25 @@ export class ClusterPoller {
     return writes;
   }
 
-  /** One answer alone tells more of this machine's other work. */
+  /**
+   * Returns the median of recent write latencies. A single sample mostly reflects other load on this host.
+   */
   private getMedianLatency({ tookMs }: WriteAvailability): number | null {
     const sorted = this.writeLatenciesMs.toSorted((a, b) => a - b);
     return tookMs === null ? null : (sorted[Math.floor(sorted.length / 2)] ?? null);
   }
 }
 
-/** More than is on its way to a replica at any moment: bytes. */
+/**
+ * The smallest replica lag that changes the fingerprint. It is larger than the data normally in transit to a
+ * replica.
+ */
 const LAG_THRESHOLD_BYTES = 100_000;
 
-/** A reply without offsets, which never stand still (roleCommand). */
+/**
+ * Removes the constantly changing offsets from a `ROLE` reply (see `roleCommand` in the Redis source). Each
+ * replica's lag is kept as a logarithmic bucket.
+ */
 function stripOffsets(reply: unknown): unknown {
   if (!Array.isArray(reply)) return reply;
   const [role, offset, replicas]: unknown[] = reply;

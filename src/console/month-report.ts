@@ -20,7 +20,7 @@ import {
 } from "./html.ts";
 import { formatDateAndMinute } from "./times.ts";
 
-/** A month on one page, to print or to send. */
+/** Renders the monthly availability report as a standalone HTML page to print or send. */
 export function renderMonthlyReport(month: MonthlyReport): Promise<string> {
   const { cluster, span, coveredSpan, availability, gaps, roles } = month;
   const monthName = new Date(span.fromMs).toLocaleDateString("en-GB", { month: "long", year: "numeric" });
@@ -76,7 +76,10 @@ function renderDrillRow({ time, what, ok }: MonthlyReport["drills"][number]): Ht
   return renderTableRow(createStyledCell("when", formatDateAndMinute(time)), badge, what);
 }
 
-/** All that clients waited, of which the move itself may be the last part: ms. */
+/**
+ * Returns the duration in ms of the entire write outage around a failover. The failover itself may be only
+ * its last part.
+ */
 function getOutageMs(failover: FailoverRecord, gaps: readonly WriteGap[]): number | null {
   const outage = gaps.find(({ fromMs, toMs }) => fromMs <= failover.time && toMs >= failover.time);
   return outage === undefined ? getFailoverGapMs(failover) : outage.toMs - outage.fromMs;

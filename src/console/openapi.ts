@@ -62,7 +62,10 @@ const auxServiceSchema = z.strictObject({
   url: stringSchema,
 });
 
-/** `/api/status`. The compiler compares it with what is sent, and a test what is sent with it. */
+/**
+ * The response schema of `/api/status`. The compiler checks it against the response type, and a test
+ * validates an actual response against it.
+ */
 export const statusResponseSchema = z.strictObject({
   schema: z.literal(1),
   cluster: stringSchema,
@@ -112,7 +115,10 @@ const lagParameter = {
   schema: { type: "string" },
 };
 
-/** As `schema: 1` or 2 with the fields that docs/json-output.md tells; more may come. */
+/**
+ * Summaries of the other JSON endpoints. Their responses have `schema: 1` or `schema: 2` and the fields in
+ * `docs/json-output.md`. Fields may be added later.
+ */
 const JSON_ENDPOINT_SUMMARIES = {
   "/api/history": "The last month: failovers, and what else happened, as `vedette history --json` has it",
   "/api/report": "A month in figures, as `vedette report --json` has it",
@@ -139,7 +145,7 @@ const JSON_ENDPOINT_RESPONSES = {
 const createJsonPath = (path: string, summary: string) =>
   createGetPath(summary, JSON_ENDPOINT_RESPONSES, path === "/api/report" ? [monthParameter] : []);
 
-/** The description of the requests that programs may send the console, for whoever makes a client of it. */
+/** Builds the OpenAPI 3.1 document that describes the console's HTTP API. */
 export function buildOpenApiDocument(cluster: string) {
   const stream = { "text/event-stream": { schema: { type: "string" } } };
   const status = z.toJSONSchema(statusResponseSchema, { target: "draft-2020-12" });

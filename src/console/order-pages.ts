@@ -12,7 +12,9 @@ import {
 import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderPlainPage, type Html } from "./html.ts";
 import { formatDateAndMinute } from "./times.ts";
 
-/** For the pages that show the cluster: what can be ordered. The browser itself opens and closes it. */
+/**
+ * The menu of jobs that can be started from the cluster pages. It is a native popover, so it needs no script.
+ */
 export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</button>
   <nav class="orders" id="orders" popover aria-label="Orders">
     ${Object.entries(JOB_DEFINITIONS).map(
@@ -22,20 +24,24 @@ export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</b
     <a href="/orders"><b>What was ordered</b> <small>And how it ended.</small></a>
   </nav>`;
 
-/** For a finding whose command can be ordered here: the way to it. */
+/**
+ * Renders a link to the job that runs a finding's suggested command. Returns null if the console cannot run
+ * that command.
+ */
 export function renderJobLink(action: string): Html | null {
   const link = getJobFormUrl(action);
   return link === null ? null : html`<a class="do" href="${link}">See what it does</a>`;
 }
 
-/** The data that every form has: who sees it, and what was given so far. */
+/** The state of a job form: the job type, the values entered so far and the CSRF token. */
 export interface JobFormState {
   name: JobName;
   input: JobInput;
-  /** Of this visitor's forms. */
+  /** The CSRF token of the current session. */
   token: string;
 }
 
+/** Renders the form for a job's parameters, with any validation errors. */
 export function renderJobForm(
   topology: Topology,
   form: JobFormState,
@@ -60,7 +66,10 @@ export function renderJobForm(
   );
 }
 
-/** The steps, what they cost, and the button that has it done. `shown` comes back with it. */
+/**
+ * Renders a job's preview: its steps, their impact and the confirmation button.
+ * @param previewId identifies the previewed plan; the form submits it with the confirmation
+ */
 export function renderJobPreview(
   topology: Topology,
   { name, input, token }: JobFormState,
@@ -97,7 +106,7 @@ const JOB_STATE_LABELS = {
   cut: ["bad", "Cut short"],
 } as const;
 
-/** The part of an order's page that changes while it is carried out. */
+/** Renders the part of a job's page that is updated while the job runs. */
 export function renderJobProgress({ state, words, by, reason, at, output }: JobStatus): Html {
   const [tone, title] = JOB_STATE_LABELS[state];
   return html`<h1 class="${tone}">${title}<small>${formatJobCommand(words)}</small></h1>
@@ -113,6 +122,7 @@ export function renderJobProgress({ state, words, by, reason, at, output }: JobS
     }`;
 }
 
+/** Renders the page that shows a job's state and output, with live updates. */
 export function renderJobPage(job: JobStatus): Html {
   return renderHtmlDocument(
     formatJobCommand(job.words),
@@ -129,6 +139,7 @@ export function renderJobPage(job: JobStatus): Html {
   );
 }
 
+/** Renders the page that lists jobs and their states. */
 export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
   const renderItem = ({ id, words, by, reason, at, state }: JobStatus) =>
     html`<li>
@@ -148,7 +159,7 @@ export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): H
   );
 }
 
-/** As one types it, but for the reason, which stands beside it. */
+/** Formats a job's command line as a user would type it. Omits `--reason`, which is shown separately. */
 const formatJobCommand = (args: readonly string[]) =>
   `vedette ${args.filter((arg) => !arg.startsWith("--reason=")).join(" ")}`;
 

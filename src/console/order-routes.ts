@@ -24,12 +24,15 @@ import {
 import type { SseStreamServer } from "./limits.ts";
 import type { SessionStore } from "./visitors.ts";
 
-/** Between two looks at what a command has said: ms. */
+/** The interval at which a running job's output is polled. */
 const JOB_POLL_INTERVAL_MS = 300;
 
 /**
- * Orders, by forms alone: what is asked, what it would do, and then what came of it. Whoever may only look sees the last. Nothing is done
- * here: a command of its own does it, and asks whatever it asks in a terminal.
+ * Registers the routes for console jobs: the input form, the preview and the result. They use plain HTML
+ * forms. Read-only sessions can see only the results.
+ *
+ * The routes do not change the cluster themselves. Each job runs as a separate `vedette` command, which
+ * requires the same confirmations as in a terminal.
  */
 export function registerJobRoutes(
   app: Hono,
@@ -86,7 +89,10 @@ export function registerJobRoutes(
   );
 }
 
-/** Until the command has ended, which is told, so that nobody asks again. */
+/**
+ * Yields a job's rendered progress whenever it changes. When the job has finished, sends an `end` event so
+ * that the browser does not reconnect.
+ */
 async function* streamJobProgress(
   { clock }: Pick<Context, "clock">,
   disconnected: AbortSignal,
@@ -104,7 +110,10 @@ async function* streamJobProgress(
   }
 }
 
-/** The refusal for a visitor who may only look, whose time is over, or whom another site's page has sent. */
+/**
+ * Responds with 403 to a job request from a read-only session, from an expired session, or without a valid
+ * CSRF token.
+ */
 function respondForbidden(request: Request, name: string): Response | Promise<Response> {
   const login = getLoginUrl(`/order/${name}`);
   const message = html`<p>
@@ -113,13 +122,19 @@ function respondForbidden(request: Request, name: string): Response | Promise<Re
   return request.html(renderPlainPage("Not ordered", message), 403);
 }
 
-/** Tells one proposal from another, whatever its figures are by now. */
+/**
+ * Returns a hash that identifies a job preview. Numbers are ignored, because they change between the preview
+ * and the confirmation.
+ */
 function hashJobPreview({ words, question }: JobPreview): string {
   const text = `${words}\n${question?.text ?? ""}`.replaceAll(/(?<![\w-])\d[\d.,]*/g, "0");
   return createHash("sha256").update(text).digest("base64url");
 }
 
-/** Why what was shown is not to be done yet. */
+/**
+ * Returns the reasons to reject a job's confirmation: the preview has changed, or the typed cluster name is
+ * wrong.
+ */
 function validateConfirmation(
   { shown, sure }: Record<string, unknown>,
   fingerprint: string,

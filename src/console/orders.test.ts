@@ -8,7 +8,7 @@ const toCommandLine = (name: JobName, input: JobInput) => {
   return Array.isArray(job) ? job : job.args.join(" ");
 };
 
-it("makes a command of what a form says", () => {
+it("builds the command line from the form fields", () => {
   expect(toCommandLine("switchover", {})).toBe("switchover");
   expect(toCommandLine("switchover", { to: "redis-slave-2", reason: " new\ndisk " })).toBe(
     "switchover --to redis-slave-2 --reason=new disk",
@@ -18,7 +18,7 @@ it("makes a command of what a form says", () => {
   expect(toCommandLine("stop", { node: "redis-sentinel-1" })).toBe("stop redis-sentinel-1");
 });
 
-it("says all that is wrong with it, and takes no word that is no node's name", () => {
+it("reports invalid fields and rejects values that are not node names", () => {
   expect(toCommandLine("stop", {})).toEqual(["Choose a node."]);
   expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual(["There is no node --all-at-once."]);
   expect(toCommandLine("switchover", { to: "redis-sentinel-1" })).toEqual([
@@ -27,7 +27,7 @@ it("says all that is wrong with it, and takes no word that is no node's name", (
   expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with the unit")]);
 });
 
-it("leads from a finding to its order, where it is one", () => {
+it("links a finding's command to a job form only if the console can run it", () => {
   expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/order/start?node=redis-slave-1");
   expect(getJobFormUrl("vedette switchover --to redis-slave-1; then vedette up")).toBe(
     "/order/switchover?to=redis-slave-1",

@@ -3,7 +3,7 @@ import { parseDuration } from "../topology/units.ts";
 import type { JobStatus } from "../runtimes/order-files.ts";
 import type { ConfirmationPrompt } from "../operations/verb.ts";
 
-/** The fields that a page asks for an order. */
+/** The names of the fields that a job form can contain. */
 export const JOB_FIELDS = ["to", "node", "for", "reason"] as const;
 type JobField = (typeof JOB_FIELDS)[number];
 
@@ -11,13 +11,19 @@ interface JobDefinition {
   title: string;
   about: string;
   asks: readonly JobField[];
-  /** The command takes `--reason` itself; the history has it of the others, too. */
+  /**
+   * True if the command has its own `--reason` option. The history records the reason for the other commands
+   * too.
+   */
   takesReason?: true;
-  /** A description of what the order does, where the command has no `--dry-run` that tells it. */
+  /** A fixed preview text, for a command that has no `--dry-run`. */
   words?: string;
 }
 
-/** All that can be ordered from a page. Each is a command of `vedette`, which decides what it costs and whether it may. */
+/**
+ * The jobs that can be started from the console. Each is a `vedette` command, which determines its own impact
+ * and checks its own preconditions.
+ */
 export const JOB_DEFINITIONS = {
   switchover: {
     title: "Move the master",
@@ -58,23 +64,28 @@ export const JOB_DEFINITIONS = {
 
 export type JobName = keyof typeof JOB_DEFINITIONS;
 
+/** Returns the definition of the console job with the given name. */
 export const getJobDefinition = (name: JobName): JobDefinition => JOB_DEFINITIONS[name];
 
+/** Returns true if the string is the name of a console job. */
 export function isJobName(name: string): name is JobName {
   return Object.hasOwn(JOB_DEFINITIONS, name);
 }
 
-/** The values in a form, or in the query of a link: by field. */
+/** The values of a job's fields, from a submitted form or a link's query string. */
 export type JobInput = Partial<Record<JobField, string>>;
 
 export interface JobRequest {
-  /** The arguments to type for it behind `vedette`. */
+  /** The command-line arguments after `vedette`. */
   args: string[];
-  /** Empty where none was given. It may stand in the words, too. */
+  /** The user's reason for the job, or an empty string. It may also appear in the arguments as `--reason`. */
   reason: string;
 }
 
-/** The order that a form has, or all that is wrong with it, a sentence each. */
+/**
+ * Validates a job form and converts it to command-line arguments.
+ * @returns the job request, or one error message for each invalid field
+ */
 export function parseJobRequest(topology: Topology, name: JobName, input: JobInput): JobRequest | string[] {
   const { asks, takesReason } = getJobDefinition(name);
   const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
@@ -102,13 +113,19 @@ export function parseJobRequest(topology: Topology, name: JobName, input: JobInp
   return { args, reason };
 }
 
-/** Typed text as the history takes it: one line of so many characters at most. */
+/**
+ * Normalizes user input for the history: collapses whitespace and control characters to single spaces, and
+ * truncates to the given length.
+ */
 export function sanitizeInputLine(text: string, maxLength: number): string {
   const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
   return line.slice(0, maxLength);
 }
 
-/** The page where the command of a finding can be ordered; null where it is none of these. */
+/**
+ * Returns the URL of the job form for a finding's suggested command, or null if the console cannot run that
+ * command.
+ */
 export function getJobFormUrl(action: string): string | null {
   const match = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
   const [, name = "", to, node] = match ?? [];
@@ -118,25 +135,28 @@ export function getJobFormUrl(action: string): string | null {
   return getJobDefinition(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
 }
 
-/** A preview of what an order would do now. */
+/** A preview of what a job would do if it ran now. */
 export interface JobPreview {
-  /** As a terminal has it. */
+  /** The preview text, as printed in a terminal. */
   words: string;
-  /** Null where nobody loses anything by it. */
+  /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
   question: ConfirmationPrompt | null;
 }
 
-/** Has orders carried out by commands of their own, which go on whatever becomes of the console. */
+/** Runs console jobs as separate processes, which keep running if the console exits. */
 export interface JobRunner {
-  /** Reads only. Throws with the command's own words where it is not allowed now. */
+  /**
+   * Previews a job without changing anything. Throws with the command's own error message if the job is
+   * currently not allowed.
+   */
   preview(job: JobRequest): Promise<JobPreview>;
   /**
-   * Returns the id of the order once its command runs.
-   *
-   * @param isSure what the command asks was answered; otherwise it refuses should it have to ask by now
+   * Starts a job's command and returns the job ID.
+   * @param isConfirmed true if the user confirmed the command's prompt; if false, the command fails when it
+   *   turns out to need a confirmation
    */
   start(job: JobRequest, userName: string, isConfirmed: boolean): string;
   find(id: string): JobStatus | null;
-  /** The newest first. */
+  /** Returns the recent jobs, newest first. */
   listRecent(): JobStatus[];
 }

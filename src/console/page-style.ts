@@ -1,4 +1,4 @@
-/** Of the console's pages alone, behind STYLE. Reports are sent, and do without. */
+/** Additional CSS for console pages, served after `BASE_CSS`. Standalone reports do not include it. */
 export const CONSOLE_PAGE_CSS = `
 :root { --poor: light-dark(#8a5300, #f0b95c); --poor-bg: light-dark(#fdf0d8, #3f3015); }
 .console main { max-width: 1240px; padding-top: 0; }

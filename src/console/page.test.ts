@@ -68,7 +68,7 @@ function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleV
 const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}) =>
   String(await getPageRenderer("all")(fixture.topology, createView(fixture, overrides)));
 
-it("begins with whether clients can write, and who is master since when", async () => {
+it("shows in the headline whether clients can write and since when the master has its role", async () => {
   const failoverEvent = {
     time: FIXTURE_NOW - 60_000,
     kind: "failover",
@@ -91,7 +91,7 @@ it("begins with whether clients can write, and who is master since when", async 
   );
 });
 
-it("tells what happened, when nobody took writes, why that replica, and who did what", async () => {
+it("shows write outages, the reason for the replica choice, and user actions in the timeline", async () => {
   const createEvent = (minutesAgo: number, fields: Partial<HistoryEvent>): HistoryEvent => ({
     time: FIXTURE_NOW - minutesAgo * 60_000,
     kind: "node-down",
@@ -114,7 +114,7 @@ it("tells what happened, when nobody took writes, why that replica, and who did 
   expect(text).toContain("maxmemory 1gb; by vedette up");
 });
 
-it("says so when the clock was set back, and tells nothing of what lies ahead of it", async () => {
+it("warns when the clock was set back and hides history entries from the future", async () => {
   const createEventAt = (minutes: number) =>
     ({ time: FIXTURE_NOW + minutes * 60_000, kind: "config", cause: `change ${minutes}`, by: "x" }) as const;
   const text = await renderOverview(buildDefaultCluster(), {
@@ -130,7 +130,7 @@ it("says so when the clock was set back, and tells nothing of what lies ahead of
   );
 });
 
-it("says of a cluster that is gone what brings it back", async () => {
+it("suggests vedette up when the entire cluster is down", async () => {
   const stopped = createClusterBuilder()
     .down("redis-master")
     .down("redis-slave-1")
@@ -141,7 +141,7 @@ it("says of a cluster that is gone what brings it back", async () => {
   );
 });
 
-it("shows what clients meet, and who writes to a replica", async () => {
+it("shows rejected commands and clients that write to a replica", async () => {
   const text = await renderOverview(buildDefaultCluster(), {
     clients: {
       value: {
@@ -156,7 +156,7 @@ it("shows what clients meet, and who writes to a replica", async () => {
   expect(await renderOverview()).toMatch(/<b class="">0<.*commands refused in the last hour/s);
 });
 
-it("says how safe the data is, and in a sentence why nobody can tell", async () => {
+it("shows the backup status, or the error if backups cannot be listed", async () => {
   const backupSummary = {
     count: 2,
     newestVerified: FIXTURE_NOW - 3_600_000,
@@ -178,7 +178,7 @@ it("says how safe the data is, and in a sentence why nobody can tell", async () 
   expect(await renderOverview()).toContain("is being read");
 });
 
-it("counts dropped writes whose record cannot be read, and names the command for them", async () => {
+it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
   const { snapshot } = buildDefaultCluster();
   const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", why: "damaged" }];
   const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, lostWritesUnread } });
@@ -186,7 +186,7 @@ it("counts dropped writes whose record cannot be read, and names the command for
   expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
 });
 
-it("draws the panels of the dashboards, and says when memory will be full", async () => {
+it("renders the metric graphs and forecasts when memory will be full", async () => {
   const { topology } = buildDefaultCluster();
   const createLine = (name: string, valueAt: (minute: number) => number) => ({
     name,
@@ -210,13 +210,13 @@ it("draws the panels of the dashboards, and says when memory will be full", asyn
   });
   const text = String(await rendered);
   expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);
-  expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // with a hole in it
+  expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // the path has a gap
   expect(text).toMatch(/memory of redis-slave-2 is full in\s+9 hours/);
   expect(text).toContain("asking Prometheus: refused");
   expect(text).toMatch(/KEYS<.*3 times/s);
 });
 
-it("makes a month a page to send, with nothing from elsewhere, and says when nothing is known", async () => {
+it("renders a self-contained monthly report and states when a month has no data", async () => {
   const { snapshot } = buildDefaultCluster();
   const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
   const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
@@ -231,7 +231,7 @@ it("makes a month a page to send, with nothing from elsewhere, and says when not
   );
 });
 
-it("says who takes over next, and why nobody does", () => {
+it("names the next failover candidate, or the reason why there is none", () => {
   const { topology, snapshot } = buildDefaultCluster();
   expect(describeFailoverForecast(topology, snapshot)).toMatch(
     /^If redis-master dies now, redis-slave-\d takes over at once; it is 0 B behind/,
@@ -244,7 +244,7 @@ it("says who takes over next, and why nobody does", () => {
   expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain("nobody takes over: no replica");
 });
 
-it("shows what others have put into names and messages as text", async () => {
+it("escapes HTML in finding messages", async () => {
   const finding = {
     code: "NODE_DOWN",
     severity: "error",
@@ -255,13 +255,14 @@ it("shows what others have put into names and messages as text", async () => {
   const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
   expect(text).toContain("&lt;script&gt;");
   expect(text).not.toContain("<script>");
-  // The policy of the page forbids both; the drawings would lose their looks.
+  // The Content Security Policy blocks inline styles and event handlers, so diagrams that used them would be
+  // unstyled.
   expect(String(await renderConsolePage("t", "all", raw(await renderOverview())))).not.toMatch(
     / style=| on[a-z]+=/,
   );
 });
 
-it("names the machines where there are several", async () => {
+it("shows hosts only when the cluster spans several hosts", async () => {
   const fixture = buildDefaultCluster();
   expect(await renderOverview(fixture)).not.toContain("<span>127.0.0.1</span>");
   const [first, ...others] = fixture.snapshot.nodes;
@@ -271,7 +272,7 @@ it("names the machines where there are several", async () => {
   );
 });
 
-it("has for each finding what it means and what to do", async () => {
+it("has a help page with a remediation for every finding code", async () => {
   const markdown = readFileSync("docs/findings.md", "utf8");
   const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(markdown, code)));
   for (const page of pages) expect(String(page)).toContain("What to do: ");

@@ -18,7 +18,10 @@ const SEVERITY_CLASSES = { error: "bad", warning: "poor", info: "plain" } as con
 
 type PageRenderer = (topology: Topology, view: ConsoleView) => Html;
 
-/** Every page that follows the cluster. Its address is `/` and its name, but for `all`, which is `/`. */
+/**
+ * The renderers of the pages with live updates, by name. A page's path is `/<name>`, except for `all`, which
+ * is served at `/`.
+ */
 export const LIVE_PAGES = new Map<string, PageRenderer>([
   ["all", renderOverviewPage],
   ["figures", (topology, view) => html`${renderMetricsPage(topology, view)} ${renderFooter(view)}`],
@@ -36,13 +39,16 @@ const NAV_LINKS = {
   wall: "Wall",
 };
 
+/**
+ * Returns the renderer of the live page with the given name, or of the overview page if the name is unknown.
+ */
 export const getPageRenderer = (name: string): PageRenderer => LIVE_PAGES.get(name) ?? renderOverviewPage;
 
 /**
- * The whole page. What changes is in `now`, which live.js replaces; without it the page is as good, and stands still.
- *
- * @param name one of PAGES follows the cluster, others stand still
- * @param mayAct false for somebody who was let in to look and no more
+ * Renders a complete console page. The changing content is in the `#now` element, which `live.js` updates.
+ * Without JavaScript the page still works but does not update.
+ * @param name the page name; only pages in `LIVE_PAGES` receive live updates
+ * @param canRunJobs false for a read-only session
  */
 export function renderConsolePage(title: string, name: string, content: Html, canRunJobs = true): Html {
   return renderHtmlDocument(
@@ -59,7 +65,7 @@ export function renderConsolePage(title: string, name: string, content: Html, ca
   );
 }
 
-/** Of which cluster it is, where else to look, and what can be done. */
+/** Renders the top bar: the cluster name, the page links and the job menu. */
 function renderNavBar(cluster: string, currentPage: string, canRunJobs: boolean): Html {
   const links = Object.entries(NAV_LINKS).map(
     ([name, label]) =>
@@ -74,7 +80,10 @@ function renderNavBar(cluster: string, currentPage: string, canRunJobs: boolean)
   </header>`;
 }
 
-/** Whether clients can write, and who is master since when, or why not. */
+/**
+ * Renders the headline: whether clients can write, followed by the master and when it was promoted, or by the
+ * reason why writes fail.
+ */
 function renderHeadline({ snapshot, writes, history, findings }: ConsoleView): Html {
   const { ok, reason } = writes;
   const stoppedFinding = findings.find(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
@@ -93,7 +102,7 @@ function renderHeadline({ snapshot, writes, history, findings }: ConsoleView): H
   </h1>`;
 }
 
-/** The picture of which node copies which, and of what would happen next. */
+/** Renders the cluster diagram and the forecast of what happens if the master fails. */
 function renderDiagramSection(topology: Topology, { snapshot, late }: ConsoleView): Html {
   return html`<section class="picture">
     <p class="outlook">${describeFailoverForecast(topology, snapshot)}</p>
@@ -101,7 +110,7 @@ function renderDiagramSection(topology: Topology, { snapshot, late }: ConsoleVie
   </section>`;
 }
 
-/** The view that can be read across the room. */
+/** Renders the page for a wall display, which is readable from a distance. */
 function renderWallPage(topology: Topology, view: ConsoleView): Html {
   return html`${renderHeadline(view)} ${renderDiagramSection(topology, view)}`;
 }
@@ -110,7 +119,7 @@ function renderOverviewPage(topology: Topology, view: ConsoleView): Html {
   const { snapshot, findings } = view;
   const problems = findings.filter(({ severity }) => severity !== "info");
   const infos = findings.filter(({ severity }) => severity === "info");
-  // On a phone one is below the other, and what is to be done comes first.
+  // On a phone the sections are stacked, so findings that need action come first.
   const parts = [renderFindingsCard(problems, infos), renderDiagramSection(topology, view)];
   return html`${renderHeadline(view)}
     <div class="${findings.length === 0 ? "" : "board"}">
@@ -149,7 +158,9 @@ function renderFindingItem({ code, severity, message, action }: Finding): Html {
   </li>`;
 }
 
-/** A command, up to where the sentence about it goes on. One click selects it. */
+/**
+ * Matches a `vedette` command within a sentence, so that it can be rendered as code that one click selects.
+ */
 const COMMAND_PATTERN =
   /(vedette (?:backup (?:archive|release)|certs renew|rotate finish|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
 
@@ -166,6 +177,6 @@ function createTimelinePage(title: string, durationMs: number): PageRenderer {
       ${renderFooter(view)}`;
 }
 
-/** Of when it is. */
+/** Renders the footer with the time of the observation. */
 const renderFooter = ({ snapshot }: ConsoleView): Html =>
   html`<footer>As of ${formatHourMinute(snapshot.observedAt)}</footer>`;

@@ -8,10 +8,13 @@ import type { WriteGap } from "../operations/history/gaps.ts";
 const TOP = 8;
 const ROW_HEIGHT = 26;
 const BAR_HEIGHT = 16;
-/** Of a lane's name. */
+/** The approximate width of one character of a row label, in SVG units. */
 const LABEL_CHAR_WIDTH = 7.5;
 
-/** The states that a bar may stand for: a node's role, or what the whole cluster went through. */
+/**
+ * The state that a bar represents: a node's role, a write outage (`gap`) or an action on the cluster
+ * (`event`).
+ */
 type BarState = ObservedRole | "gap" | "event";
 
 const STATE_LABELS: Record<BarState, string> = {
@@ -30,19 +33,18 @@ const STATE_LABELS: Record<BarState, string> = {
 
 export interface RoleSeries {
   node: string;
-  /** `told`: what it was, where the state alone does not say it. */
+  /** The bars of the row. `tooltip` overrides the state's default tooltip text. */
   stretches: readonly (StatePeriod<BarState> & { tooltip?: string })[];
 }
 
-/** When clients could not write, and why. */
+/** Creates the chart series that shows when and why clients could not write. */
 export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleSeries {
   return { node: "clients", stretches: gaps.map((gap) => ({ ...gap, state: "gap", tooltip: gap.reason })) };
 }
 
 /**
- * The role of every node from moment to moment: one lane each, one colour a role.
- *
- * @param moves moments at which a line goes through all lanes
+ * Renders each node's role over time as an SVG chart, with one row per node and one color per role.
+ * @param markerTimes the times at which a vertical marker crosses all rows
  */
 export function renderRoleChart(
   seriesList: readonly RoleSeries[],
@@ -98,7 +100,7 @@ function renderRoleLegend(seriesList: readonly RoleSeries[]): Html {
   return renderChartLegend(entries.map(([state, name]) => [`lane ${state}`, name]));
 }
 
-/** The legend of a chart's colours, each by its class. */
+/** Renders a chart legend from pairs of a CSS class and a label. */
 export function renderChartLegend(entries: readonly (readonly [style: string, name: string])[]): Html {
   const items = entries.map(
     ([style, name]) =>

@@ -11,14 +11,16 @@ import { createConsoleApp, type ConsoleDependencies } from "./app.ts";
 import { CONSOLE_LIMITS } from "./limits.ts";
 import { ClusterWatcher } from "./watch.ts";
 
-/** A certificate is renewed weeks before its end: ms. */
+/**
+ * The interval at which the TLS certificate is reloaded. Hourly is enough, because certificates are renewed
+ * weeks before they expire.
+ */
 const CERT_RELOAD_INTERVAL_MS = 3_600_000;
 
 /**
  * Serves the console until `signal` aborts.
- *
- * @param ready told the address once it listens
- * @throws VedetteError when it cannot have the port
+ * @param onListening called with the console's URL once the server is listening
+ * @throws {VedetteError} if the server cannot listen on the port
  */
 export async function serveConsole(
   ctx: Context,
@@ -28,7 +30,8 @@ export async function serveConsole(
 ): Promise<void> {
   const { settings: listenAddress, tls } = deps;
   const watcher = new ClusterWatcher(ctx, deps.runCli);
-  // Without one Node.js listens on all addresses of IPv6 as well, which a firewall may not know of.
+  // Always pass a hostname. Otherwise Node.js also listens on all IPv6 addresses, which the firewall may not
+  // cover.
   const hostname = isWildcardAddress(listenAddress.bind)
     ? listenAddress.bind.includes(":")
       ? "::"
@@ -70,6 +73,6 @@ function reloadCertificate(server: Server, tls: ConsoleDependencies["tls"]): voi
   try {
     server.setSecureContext(tls());
   } catch {
-    // The certificate is being written, or was taken away: the old one is served until there is another.
+    // The certificate is being written or was removed. Keep serving the old one until a new one is available.
   }
 }

@@ -3,9 +3,9 @@ import prettyBytes from "pretty-bytes";
 import type { KeyPrefixReport } from "../operations/examine/key-sample.ts";
 import { createNumberCell, renderPlainPage, renderTableRow, renderHtmlTable, type Html } from "./html.ts";
 
-/** The pages that do not follow the cluster. */
+/** Console pages without live updates. */
 
-/** Which keys take the memory, as a sample tells. */
+/** Renders the page that shows memory usage by key prefix, estimated from a sample of keys. */
 export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): Html {
   const totalBytes = prefixes.reduce((sum, { bytes }) => sum + bytes, 0);
   const rows = prefixes.map(({ prefix, keys, bytes }) => {
@@ -30,7 +30,10 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
   </section>`;
 }
 
-/** The page on what a finding means, and what to do; null for a code that is no finding. @param all docs/findings.md */
+/**
+ * Renders the help page that explains a finding and its remediation. Returns null for an unknown code.
+ * @param markdown the content of `docs/findings.md`
+ */
 export function renderFindingHelpPage(markdown: string, code: string): Html | null {
   if (!/^[A-Z_]+$/.test(code)) return null;
   const [, section] = markdown.split(`\n### ${code}\n`);

@@ -22,20 +22,24 @@ import { renderEventTable, renderTableRow, createStyledCell, type Html } from ".
 import { formatHourMinute, formatDayMonth } from "./times.ts";
 import type { ConsoleView } from "./watch.ts";
 
-/** Of the drawing, from left to right. */
+/** The horizontal resolution of the timeline chart: the number of time steps across its width. */
 const TIME_STEP_COUNT = 360;
-/** Clocks are put right by less all the time: ms. */
+/**
+ * A history entry must be this far in the future to trigger a clock warning. Smaller clock corrections are
+ * routine.
+ */
 const CLOCK_SKEW_TOLERANCE_MS = 60_000;
 
 /**
- * The cluster's story since a moment (wall clock ms): what each node was, when nobody took writes, and who did what.
- *
- * @param most so many lines, the newest ones
+ * Renders the cluster's timeline: each node's role, write outages and history entries.
+ * @param since the start of the timeline (Unix time in ms)
+ * @param maxRows the maximum number of history entries to list, newest first
  */
 export function renderTimeline(topology: Topology, view: ConsoleView, since: number, maxRows: number): Html {
   const { snapshot, history } = view;
   const now = snapshot.observedAt;
-  // Drawn to the end of a step that nobody sees: otherwise all would move each second, and be sent to all who watch.
+  // Round the range up to an imperceptibly small step. Otherwise the chart would shift every second and be
+  // resent to every open page.
   const step = (now - since) / TIME_STEP_COUNT;
   const [from, to] = [since, now].map((time) => Math.ceil(time / step) * step) as [number, number];
   const historyStart = Math.min(...history.map(({ time }) => time));
@@ -70,7 +74,10 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
     ${renderHistoryTable(entries.toReversed(), maxRows, now)}`;
 }
 
-/** @param count entries that lie ahead of the clock */
+/**
+ * Renders a warning that the host's clock was set back, or returns null if `count` is 0.
+ * @param count the number of history entries with a timestamp in the future
+ */
 function renderClockWarning(count: number): Html | null {
   if (count === 0) return null;
   return html`<p class="note">
@@ -80,7 +87,7 @@ function renderClockWarning(count: number): Html | null {
   </p>`;
 }
 
-/** The role of each node since a moment (wall clock ms), and when clients could not write. */
+/** Returns each node's roles and the write outages since the given time (Unix time in ms). */
 export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView, since: number) {
   const { observedAt: now, steward } = snapshot;
   const roles = buildRoleTimelines(snapshot, history, since);
@@ -96,7 +103,10 @@ export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView
   };
 }
 
-/** The mark for somebody's action; what nodes did can be seen in their lanes. */
+/**
+ * Returns the chart marker for a user action. Failovers and node or supervisor events get none, because the
+ * node rows already show them.
+ */
 function toActionMarkers(entry: HistoryEntry): RoleSeries["stretches"] {
   const { time } = entry;
   if ("failover" in entry || ["node-down", "node-up", "steward"].includes(entry.event.kind)) return [];
@@ -122,7 +132,7 @@ function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, n
   ${omittedCount > 0 ? html`<p class="soft">${omittedCount} more: <code>vedette history</code></p>` : null}`;
 }
 
-/** Why, why that replica, and when what happened. */
+/** Renders the details of a failover: its cause, why the replica was chosen, and the time of each phase. */
 function renderFailoverDetails(failover: FailoverRecord): Html {
   const steps = buildFailoverTimeline(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
   return html`${describeFailoverDetails(failover).map(([label, text], index) =>

@@ -3,22 +3,28 @@ import type { Context as Request } from "hono";
 import { deleteCookie, getCookie, setCookie } from "hono/cookie";
 import { HOUR_MS } from "../topology/units.ts";
 
-/** A visitor who has shown that he may be here. */
+/** An authenticated console session. */
 export interface ConsoleSession {
-  /** `act`: with the password; `look`: by the link. */
+  /** `act` for an operator who logged in with the password, `look` for a read-only user of the share link. */
   role: "look" | "act";
-  /** As the history is to call him. */
+  /** The user name that is recorded in the history. */
   name: string;
-  /** Wall clock ms. */
+  /** The expiry time (Unix time in ms). */
   expiresAt: number;
   /** The CSRF token in this session's forms. */
   csrfToken: string;
 }
 
-/** A working day; and for a screen on a wall, which nobody logs in again, a month from each start of its browser. */
+/**
+ * Session lifetime by role. An operator's session lasts a working day. A read-only session lasts a month from
+ * each browser start, because a wall display is unattended.
+ */
 const SESSION_TTL_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
 
-/** Counted per role, so that users of the share link cannot evict operators. */
+/**
+ * The maximum number of sessions per role. The limit is per role so that users of the share link cannot evict
+ * operators.
+ */
 export const MAX_SESSIONS = 1_000;
 
 /**
@@ -28,15 +34,15 @@ export const MAX_SESSIONS = 1_000;
  */
 export class SessionStore {
   private readonly cookieName: string;
-  /** By session ID, oldest first. */
+  /** The sessions by ID, oldest first. */
   private readonly sessions = new Map<string, ConsoleSession & { password: string }>();
 
   /**
-   * @param cluster its name
+   * @param cluster the cluster name
    * @param port the port of this console
-   * @param password as it is now
-   * @param linkToken the current token of the share link
-   * @param now wall clock ms
+   * @param password returns the current console password
+   * @param linkToken returns the current token of the share link
+   * @param now returns the Unix time in ms
    */
   constructor(
     cluster: string,
@@ -45,7 +51,8 @@ export class SessionStore {
     private readonly linkToken: () => string,
     private readonly now: () => number,
   ) {
-    // A browser's cookies know no ports, and consoles of several clusters may be at localhost, of one name, too.
+    // Cookies are not scoped by port, and several consoles may run on localhost, even for clusters with the
+    // same name. So the cookie name needs a unique suffix.
     const suffix = createHash("sha256").update(`cookie ${port} ${password()}`).digest("hex").slice(0, 8);
     this.cookieName = `vedette-${cluster}-${suffix}`;
   }
@@ -83,7 +90,7 @@ export class SessionStore {
     return typeof candidate === "string" && isSameSecret(candidate, this.password());
   }
 
-  /** The end of the link with which one may look. */
+  /** Returns true if the value is the token of the read-only share link. */
   isShareToken(candidate: string): boolean {
     return isSameSecret(candidate, this.linkToken());
   }
@@ -101,7 +108,10 @@ function generateToken(): string {
   return randomBytes(32).toString("base64url");
 }
 
-/** In the same time wherever they differ. A slow hash would protect nothing: the file has the password itself, to be printed. */
+/**
+ * Compares two secrets in constant time. A slow hash would add no protection, because the password is stored
+ * in plain text so that it can be printed.
+ */
 function isSameSecret(one: string, other: string): boolean {
   const digest = (text: string) => createHash("sha256").update(text).digest();
   return timingSafeEqual(digest(one), digest(other));

@@ -21,21 +21,27 @@ import {
   type ClusterObservation,
 } from "./looks.ts";
 
-/** All that the pages are made of, of one moment. */
+/** All data from which the console pages are rendered, at one point in time. */
 export interface ConsoleView extends ClusterObservation, BackgroundData {
   history: HistoryEvent[];
-  /** Empty where all is as it was looked at. */
+  /** The nodes that have stopped replying since the observation. */
   late: readonly UnresponsiveNode[];
 }
 
-/** Between two looks: ms. */
+/** The minimum interval between two polls of the cluster. */
 const POLL_INTERVAL_MS = 1_000;
-/** Between two signs of life of a node, so that a page tells within a second of one that hangs: ms. */
+/**
+ * The interval between liveness checks of the nodes, short enough for a page to show a hung node within a
+ * second.
+ */
 const HEARTBEAT_INTERVAL_MS = 500;
 const NO_UNRESPONSIVE_NODES: readonly UnresponsiveNode[] = [];
 const KEY_SAMPLE_MAX_AGE_MS = 60_000;
 
-/** One look for all who watch, however many there are, and none while nobody does. */
+/**
+ * Provides the cluster's state to the console. All clients share one observation, and the cluster is polled
+ * only on demand.
+ */
 export class ClusterWatcher {
   private readonly pool = new ConnectionPool();
   private readonly poller: ClusterPoller;
@@ -62,9 +68,9 @@ export class ClusterWatcher {
   }
 
   /**
-   * The cluster as it was a second ago at most: the same object as long as there is nothing new to show.
-   *
-   * @param isExact with figures that are no older, either
+   * Returns a view of the cluster that is at most one second old. The same object is returned as long as
+   * nothing has changed.
+   * @param needsFreshMetrics requires the metrics in the view to be at most one second old as well
    */
   getView(needsFreshMetrics = false): Promise<ConsoleView> {
     const now = this.ctx.clock.monotonic();
@@ -81,7 +87,10 @@ export class ClusterWatcher {
     return this.lastPoll.view;
   }
 
-  /** The key prefixes that take the memory, as they were a minute ago at most: whoever asks has nodes searched. */
+  /**
+   * Returns memory usage by key prefix. The result is cached for a minute, because each sample scans keys on
+   * a node.
+   */
   getKeyPrefixes(): Promise<KeyPrefixReport> {
     const now = this.ctx.clock.monotonic();
     if (this.keySample === null || now - this.keySample.at >= KEY_SAMPLE_MAX_AGE_MS)
@@ -89,7 +98,10 @@ export class ClusterWatcher {
     return this.keySample.prefixes;
   }
 
-  /** Null for what is no month; this one where none is named. */
+  /**
+   * Returns the report data for a month such as `2026-12`, by default the current one. Returns null if the
+   * month is invalid.
+   */
   async getMonthReport(month: string | undefined): Promise<MonthlyReport | null> {
     const { snapshot, history } = await this.getView();
     const span = parseMonthSpan(month ?? formatMonth(snapshot.observedAt));
@@ -97,14 +109,17 @@ export class ClusterWatcher {
     return buildMonthlyReport(snapshot, history, await readFailovers(this.ctx, history, span.fromMs), span);
   }
 
-  /** As it changes, for all who watch at the same moment, until `signal` aborts. */
+  /**
+   * Yields the current view and then one view per heartbeat, until `signal` aborts. All callers share the
+   * same heartbeat.
+   */
   async *follow(signal: AbortSignal): AsyncGenerator<ConsoleView> {
     yield await this.getView();
     while (!signal.aborted)
       yield await (this.pendingView ??= this.waitForNextView().finally(() => (this.pendingView = null)));
   }
 
-  /** Drawn once for all who watch the same page. */
+  /** Renders a page for a view. The result is cached, so all clients of the same page share one rendering. */
   async renderCached(
     render: (topology: Topology, view: ConsoleView) => unknown,
     view: ConsoleView,
@@ -125,7 +140,10 @@ export class ClusterWatcher {
     this.pool.close();
   }
 
-  /** The next moment; with who is late, where a look would take longer to say what that means. */
+  /**
+   * Waits one heartbeat and returns the next view. If nodes stop replying, returns the previous view with
+   * those nodes marked instead of waiting for the observation.
+   */
   private async waitForNextView(): Promise<ConsoleView> {
     await this.ctx.clock.sleep(HEARTBEAT_INTERVAL_MS);
     const previousPoll = this.lastPoll;
@@ -140,7 +158,9 @@ export class ClusterWatcher {
       : withUnresponsiveNodes(this.view, unresponsive);
   }
 
-  /** It may be long, and is read again only when something was added to it. */
+  /**
+   * Returns the cluster's history. It can be long, so it is read again only when its last entry has changed.
+   */
   private async loadHistory(): Promise<HistoryEvent[]> {
     const { store } = this.ctx.runtime;
     const fingerprint = JSON.stringify(await store.followHistory().tail(1));
@@ -168,7 +188,10 @@ export class ClusterWatcher {
   }
 }
 
-/** Of a master that is late nobody can say whether it takes writes. */
+/**
+ * Returns a copy of the view with the unresponsive nodes. If the master is one of them, write availability
+ * becomes unknown.
+ */
 function withUnresponsiveNodes(view: ConsoleView, unresponsive: readonly UnresponsiveNode[]): ConsoleView {
   const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
   if (master === undefined) return { ...view, late: unresponsive };

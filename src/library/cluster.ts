@@ -3,46 +3,59 @@ import type { StatusJson } from "../cluster/status-json.ts";
 import type { ClientOptions } from "../redis/connector/sentinel-connector.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** A master as the Sentinels name it. */
+/** The master's node name and address, as reported by the Sentinels. */
 export interface Master extends Address {
   node: NodeId;
 }
 
-/** A cluster as seen from outside: reads only. */
+/** A read-only handle to a cluster. */
 export interface Cluster {
-  /** The cluster's name, which is the master's name for Sentinel clients. */
+  /** The cluster's name. Sentinel clients use it as the master name. */
   readonly name: string;
   readonly sentinels: readonly Address[];
-  /** Names of all Redis nodes and Sentinels. */
+  /** The names of all Redis nodes and Sentinels. */
   readonly nodes: readonly NodeId[];
-  /** Options for an ioredis client that follows the master, secrets of the application included: `new Redis(cluster.clientOptions())`. */
+  /**
+   * Returns options for an ioredis client that finds the master through the Sentinels, including the
+   * application's credentials: `new Redis(cluster.clientOptions())`.
+   */
   clientOptions(): ClientOptions;
-  /** The master that a majority of the Sentinels names. Throws VedetteError when there is none. */
+  /**
+   * Returns the master that a majority of the Sentinels reports.
+   * @throws {VedetteError} if there is no such master
+   */
   master(): Promise<Master>;
-  /** The status as `vedette status --json` prints it. Never throws for what is down. */
+  /** Returns the status that `vedette status --json` prints. Nodes that are down do not cause an error. */
   status(): Promise<StatusJson>;
   /**
-   * Waits until the cluster would survive the loss of its master: all nodes up and in sync, all Sentinels agreed.
-   * Throws VedetteError with what is missing after `deadlineMs` (60 s).
+   * Waits until the cluster could survive the loss of its master: all nodes are up and in sync, and all
+   * Sentinels agree.
+   * @throws {VedetteError} listing the unmet conditions, after `timeoutMs` (default 60 s)
    */
   settled(timeoutMs?: number): Promise<StatusJson>;
   /**
-   * Waits until a majority of the Sentinels names another node than `from`, and that node takes writes.
-   * Throws VedetteError after `deadlineMs` (60 s).
+   * Waits until a majority of the Sentinels reports a master other than `from` and that master accepts
+   * writes.
+   * @throws {VedetteError} after `timeoutMs` (default 60 s)
    */
   failedOver(from: NodeId, timeoutMs?: number): Promise<Master>;
 }
 
-/** A cluster that `startCluster` started. Use `await using`, or call `stop` in a `finally`. */
+/**
+ * A cluster started by `startCluster`. Declare it with `await using`, or call `stop` in a `finally` block.
+ */
 export interface RunningCluster extends Cluster, AsyncDisposable {
-  /** Its topology file, state and data. */
+  /** The directory that holds the cluster's configuration file, state and data. */
   readonly dir: string;
-  /** SIGKILL; resolves when the process is gone. Without a steward nobody brings it back. */
+  /**
+   * Kills a node with SIGKILL and resolves when its process has exited. The node is not restarted unless the
+   * supervisor is enabled.
+   */
   killNode(node: NodeId): Promise<void>;
-  /** Stops it cleanly; it stays down until `startNode`. */
+  /** Stops a node cleanly. It stays down until `startNode` is called. */
   stopNode(node: NodeId): Promise<void>;
-  /** Starts it as `vedette start` does: a node never comes back as a second master. */
+  /** Starts a node as `vedette start` does, so it never comes back as a second master. */
   startNode(node: NodeId): Promise<void>;
-  /** Ends every process and deletes `dir`. May be called again. */
+  /** Stops all processes and deletes `dir`. Calling it again has no effect. */
   stop(): Promise<void>;
 }

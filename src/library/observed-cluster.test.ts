@@ -7,7 +7,7 @@ import { createContext } from "../operations/context.ts";
 import { parseTopology } from "../topology/load.ts";
 import { ObservedCluster } from "./observed-cluster.ts";
 
-it("gives options that reach a container where it is published, as its own address may lead nowhere", async () => {
+it("returns client options that map a container's internal address to its published address", async () => {
   const node = await FakeRedis.start((command) =>
     command === "ROLE" ? ["master", 0, []] : command === "INFO" ? "role:master\r\n" : "here",
   );

@@ -11,11 +11,11 @@ import { createClientOptions, type ClientOptions } from "../redis/connector/sent
 import { listAllNodes, createNatMap, type NodeId } from "../topology/model.ts";
 import type { Cluster, Master } from "./cluster.ts";
 
-/** How long `settled` and `failedOver` wait unless told: ms. */
+/** The default timeout of `settled` and `failedOver`. */
 const DEFAULT_WAIT_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 50;
 
-/** Reads only, through the Sentinels and nodes themselves. */
+/** A read-only `Cluster` that gets its information by querying the Sentinels and Redis nodes. */
 export class ObservedCluster implements Cluster {
   constructor(readonly ctx: Context) {}
 
@@ -33,7 +33,8 @@ export class ObservedCluster implements Cluster {
 
   clientOptions(): ClientOptions {
     const { name, sentinels } = this;
-    // Sentinels tell a container's own address, to which a Mac or a rootless engine has no way.
+    // Sentinels report container addresses, which are unreachable on macOS and with a rootless container
+    // engine.
     const natMap = createNatMap(this.ctx.topology);
     return createClientOptions({ name, sentinels, natMap }, this.ctx.getAccess("application"));
   }

@@ -4,7 +4,10 @@ import { readSecrets } from "../runtimes/state/secrets.ts";
 import type { Cluster } from "./cluster.ts";
 import { ObservedCluster } from "./observed-cluster.ts";
 
-/** Looks at the cluster of a topology file: `file`, or `vedette.yaml` in the working directory, or the defaults. */
+/**
+ * Returns a read-only handle to the cluster that a configuration file describes. Without `file`, it uses
+ * `vedette.yaml` in the working directory, or else the default topology.
+ */
 export function openCluster(file: string | null = null): Cluster {
   const { topology } = loadTopologyWithRuntime(file, undefined, () => {});
   const secrets = readSecrets(topology);

@@ -17,36 +17,45 @@ import type { NodeId } from "../topology/model.ts";
 import { ObservedCluster } from "./observed-cluster.ts";
 
 /**
- * A test waits for every failover, so Sentinel is made quicker than a production cluster's: `settled` would wait
- * for its stock INFO period of 10 s after every change.
+ * Sentinel timings for tests. They are shorter than in production because a test waits for every failover.
+ * With Sentinel's default `INFO` period, `settled` would take 10 s after every change.
  */
 const TEST_DEFAULTS = { "sentinel.downAfter": "1500ms", "sentinel.periods.info": "500ms" };
 
 export interface StartOptions {
-  /** Topology file as text; see `vedette init`. Ports that it does not set are found free ones. */
+  /**
+   * The content of a configuration file; see `vedette init`. Free ports are chosen for any that it does not
+   * set.
+   */
   topology?: string;
-  /** Default 3, as in the topology file. This and the following options win over `topology`. */
+  /** The number of replicas; default 3. This and the following options override `topology`. */
   replicas?: number;
-  /** Default 3. */
+  /** The number of Sentinels; default 3. */
   sentinels?: number;
-  /** Silence after which a Sentinel takes a node for down, as in `5s`; default 1500ms. */
+  /**
+   * How long a node may be unreachable before a Sentinel considers it down, such as `5s`; default `1500ms`.
+   */
   downAfter?: string;
-  /** The cluster's and master's name; default `mymaster`. */
+  /** The cluster name, which is also the Sentinel master name; default `mymaster`. */
   name?: string;
-  /** Have a steward restart what dies; default false, so that what a test kills stays dead. */
+  /**
+   * Runs the supervisor, which restarts processes that exit. Default false, so that a node killed by a test
+   * stays down.
+   */
   steward?: boolean;
-  /** Where the cluster's own directory is made; default the system's directory for temporary files. */
+  /** The parent of the cluster's directory; default is the system's temporary directory. */
   dir?: string;
-  /** Called with each step of the start. */
+  /** Called with a progress message for each startup step. */
   report?: (line: string) => void;
 }
 
 /**
- * Starts a cluster of its own (real processes, free ports, a temporary directory) and waits until it is settled.
+ * Starts a temporary cluster with real processes, free ports and its own directory, and waits until it is
+ * settled.
  *
- * Should this process end without `stop`, however that happens, the cluster ends with it.
- *
- * @throws UsageError when the topology is wrong, VedetteError when it could not be started; nothing is left then
+ * If the calling process exits for any reason without calling `stop`, the cluster is stopped too.
+ * @throws {UsageError} if the configuration is invalid
+ * @throws {VedetteError} if the cluster fails to start; no processes or files are left behind
  */
 export async function startCluster(options: StartOptions = {}): Promise<RunningCluster> {
   const dir = mkdtempSync(join(options.dir ?? tmpdir(), "vedette-cluster-"));
@@ -81,7 +90,10 @@ async function bringUpOrCleanUp(cluster: OwnedCluster, withSupervisor: boolean):
   }
 }
 
-/** The topology before its ports are known. What is wrong in the user's own text is told with its own lines. */
+/**
+ * Builds the configuration text, still without ports, and counts its nodes. The caller's text is validated
+ * first, so that errors refer to its own line numbers.
+ */
 function buildConfigText(
   options: StartOptions,
   dir: string,
@@ -91,7 +103,7 @@ function buildConfigText(
   parseTopology(userText, configPath, "topology");
   const text = setConfigKeys(addMissingConfigKeys(userText, TEST_DEFAULTS), {
     name: options.name,
-    runtime: "local", // a cluster for a test is one of processes, whatever the topology is for
+    runtime: "local", // test clusters always run as local processes, whatever runtime the configuration names
     monitoring: "off",
     console: "off",
     "redis.replicas": options.replicas,
@@ -104,7 +116,7 @@ function buildConfigText(
 
 const KILL_TIMEOUT_MS = 10_000;
 
-/** A cluster of this process's own, which ends with it. */
+/** A cluster that this process started and that stops when this process exits. */
 class OwnedCluster extends ObservedCluster implements RunningCluster {
   private stopping: Promise<void> | null = null;
 

@@ -10,14 +10,14 @@ import { createContext, withLease } from "./context.ts";
 import { observeCluster } from "./look.ts";
 import { createMemoryStore } from "../../test/kit/memory-store.ts";
 
-/** Answers on the only node's port, as process 7. */
+/** Listens on the port of the only Redis node and reports process ID 7. */
 let server: FakeRedis;
 beforeEach(async () => {
   server = await FakeRedis.start((command) => (command === "INFO" ? "# Server\r\nprocess_id:7\r\n" : []));
 });
 afterEach(() => server.stop());
 
-/** Looks while the runtime tells these processes of the node, one after the other. */
+/** Observes the Redis node while the runtime reports the given process IDs for it, one per inspection. */
 async function observeWithPids(...pids: (number | null)[]) {
   const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
   for (const node of topology.redis.nodes) Object.assign(node, server.address, { reach: server.address });
@@ -42,11 +42,11 @@ async function observeWithPids(...pids: (number | null)[]) {
   return (await observeCluster(createContext(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
 }
 
-it("a node that was started while we looked is no stranger", async () => {
+it("does not report a node that started during the observation as a foreign listener", async () => {
   expect(await observeWithPids(null, 7)).toMatchObject({ state: "up", foreign: null });
 });
 
-it("whoever answers in a node's place is named, and nothing else is told of it", async () => {
+it("reports the owner of a foreign listener on a node's port, but none of its details", async () => {
   const { host, port } = server.address;
   const reason = `${host}:${port} is answered by somebody`;
   expect(await observeWithPids(null, null)).toMatchObject({
@@ -57,7 +57,7 @@ it("whoever answers in a node's place is named, and nothing else is told of it",
   });
 });
 
-it("whoever waits for the lease is told for what", async () => {
+it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
   const runtime: Partial<Runtime> = {
     acquireLease: async (name, _, wait) => {

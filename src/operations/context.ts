@@ -22,34 +22,40 @@ import type { AclUser } from "../topology/users.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { EffectiveAccess } from "../runtimes/way-in.ts";
 
-/** The context that every operation works with. */
+/**
+ * The dependencies shared by all operations: topology, runtime, credentials, clock and progress reporting.
+ */
 export interface Context {
   topology: Topology;
   runtime: Runtime;
-  /** How Vedette itself gets in. */
+  /** The credentials and TLS settings with which Vedette connects to nodes. */
   access: ConnectionCredentials;
-  /** The same for another user, who may do less. */
+  /** Returns the credentials and TLS settings of another Redis user, which may have fewer permissions. */
   getAccess: (user: AclUser) => ConnectionCredentials;
-  /** The credentials that nodes are to accept, and those that they are to present themselves. */
+  /** The credentials that nodes are configured to accept and to present to each other. */
   secrets: Secrets;
   clock: Clock;
-  /** Where progress goes: one sentence a call. */
+  /** Reports progress, one sentence per call. */
   report: (line: string) => void;
-  /** For those who look again and again. */
+  /** A connection pool for callers that observe the cluster repeatedly. */
   pool?: ConnectionPool;
-  /** Connections that `withNode` uses in place of new ones: see `withLines`. */
+  /** Open connections that `withNode` reuses instead of connecting; see `withPooledConnections`. */
   lines?: ConnectionPool;
-  /** The way in which the topology file differs, where `topology` is as the cluster runs. */
+  /**
+   * Describes how the configuration file differs from the running cluster. Set only if `topology` reflects
+   * the running cluster instead of the file.
+   */
   unapplied?: string;
-  /** This process lets all others on the machine go first. */
+  /** True if this process runs at low CPU priority. */
   givesWay?: boolean;
 }
 
-/** How long one question to one node may take before the node counts as not answering: ms. */
+/** The timeout of one query to one node, after which the node counts as unreachable. */
 export const QUERY_TIMEOUT_MS = 1_000;
-/** The same where the first answer is known to take longer. */
+/** The query timeout for cases in which the first reply is known to be slow. */
 export const SLOW_QUERY_TIMEOUT_MS = 3 * QUERY_TIMEOUT_MS;
 
+/** Creates an operation context that connects as the `operator` user and uses the system clock. */
 export function createContext(
   topology: Topology,
   runtime: Runtime,
@@ -69,14 +75,17 @@ export function createContext(
 }
 
 /**
- * The steward keeps its connections; a command begins with as many TLS handshakes as there are nodes, all at once. One that gives way on a
- * busy machine is late itself, and took all nodes for silent: ms.
+ * Returns the query timeout for this context, in ms.
+ *
+ * The longer timeout applies in two cases. With TLS and no connection pool, a command starts one handshake
+ * per node at once, whereas the supervisor keeps its connections. A low-priority process on a busy host is
+ * slow itself and would consider all nodes unreachable.
  */
 export function getQueryTimeoutMs({ access, pool, givesWay = false }: Context): number {
   return givesWay || (access.tls !== null && pool === undefined) ? SLOW_QUERY_TIMEOUT_MS : QUERY_TIMEOUT_MS;
 }
 
-/** A connection to a node that the caller keeps, and has to close. */
+/** Opens a connection to a node. The caller must close it. */
 export function connectNode(
   { access }: Pick<Context, "access">,
   node: ServerEndpoint,
@@ -85,7 +94,10 @@ export function connectNode(
   return connect({ ...getConnectTarget(node), ...access, timeoutMs });
 }
 
-/** Opens a connection to a node, or the node of that name, hands it to `use`, and closes it whatever happens. */
+/**
+ * Calls `use` with a connection to a node, given by address or by name. The connection is always closed
+ * afterwards, unless it comes from `withPooledConnections`.
+ */
 export async function withNode<T>(
   ctx: Context,
   node: ServerEndpoint | NodeId,
@@ -98,7 +110,7 @@ export async function withNode<T>(
   return withConnection(options, use);
 }
 
-/** One command to one node, and its reply. */
+/** Sends one command to a node and returns the reply. */
 export function queryNode(
   ctx: Context,
   node: ServerEndpoint | NodeId,
@@ -109,8 +121,11 @@ export function queryNode(
 }
 
 /**
- * Connects to these nodes first, for work during which clients wait: TLS handshakes were half of it. Each call on such a connection has
- * `deadlineMs`. A node that is not reached now is tried again when it is needed.
+ * Connects to the nodes in advance and runs `work` with a context that reuses those connections.
+ *
+ * Use it for work that blocks clients, where TLS handshakes took half of the time. A node that is unreachable
+ * now is tried again on first use.
+ * @param timeoutMs the timeout of each command on these connections
  */
 export async function withPooledConnections<T>(
   ctx: Context,
@@ -129,7 +144,10 @@ export async function withPooledConnections<T>(
   }
 }
 
-/** With a server that is adopted, which may run as another user of this machine than the nodes: he may be told passwords, too. */
+/**
+ * Returns a context that also trusts the OS user of the external master that is being adopted. That server
+ * may run as a different user than the nodes, and passwords are sent only to trusted users' processes.
+ */
 export async function withExternalMasterOwner(ctx: Context): Promise<Context> {
   const { owners } = ctx.access;
   const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
@@ -137,7 +155,10 @@ export async function withExternalMasterOwner(ctx: Context): Promise<Context> {
   return { ...ctx, access: { ...ctx.access, owners: [...owners, owner] } };
 }
 
-/** The node of that name, or a refusal that lists the names there are. */
+/**
+ * Returns the node with the given name.
+ * @throws {UsageError} if there is no such node; the error lists the valid names
+ */
 export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   const node = findNode(topology, id);
   if (node !== null) return node;
@@ -151,12 +172,15 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   });
 }
 
-/** Adds to the history what has happened just now. */
+/** Appends an event to the cluster's history, with the current time. */
 export function appendHistory({ runtime, clock }: Context, event: Omit<HistoryEvent, "time">): Promise<void> {
   return runtime.store.appendEvent({ time: clock.now(), ...event });
 }
 
-/** Runs `work` while holding the cluster's operation lease. `signal` ends the waiting for it, not the work. */
+/**
+ * Runs `work` while holding the cluster's operation lease. `signal` aborts only the wait for the lease, not
+ * the work.
+ */
 export async function withLease<T>(
   ctx: Context,
   name: string,
@@ -173,7 +197,10 @@ export async function withLease<T>(
   }
 }
 
-/** Runs `work` in the one place of a work that goes on beside operations; throws naming who has it. */
+/**
+ * Runs `work` while holding the lock for a task that may run concurrently with operations. Throws an error
+ * that names the holder if the lock is taken.
+ */
 export async function withTaskLock<T>(
   { runtime }: Context,
   name: ExclusiveTask,
@@ -188,14 +215,17 @@ export async function withTaskLock<T>(
 }
 
 /**
- * The same cluster at the addresses, and with the way in, with which its nodes run: the topology file may have been edited since.
- * For whoever has to ask a running node before it is stopped.
+ * Returns a context with the addresses and access settings that the running nodes actually use. The
+ * configuration file may have been edited since they started, so use this to query a node before stopping it.
  */
 export async function loadEffectiveContext(ctx: Context): Promise<Context> {
   return toEffectiveContext(ctx, await ctx.runtime.getEffectiveAccess());
 }
 
-/** The same by what the runtime has told before. */
+/**
+ * Returns a context with the running nodes' addresses and access settings, using settings that were already
+ * read from the runtime.
+ */
 export function toEffectiveContext(ctx: Context, effective: EffectiveAccess | null): Context {
   if (effective === null) return ctx;
   const topology = mapNodes(ctx.topology, (node) => ({ ...node, ...effective.nodes.get(node.id) }));

@@ -12,17 +12,20 @@ const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODE
 
 export interface DismissRequest {
   code: string;
-  /** Null: it is to be told again. */
+  /** The reason for suppressing the finding. Null removes the suppression. */
   reason: string | null;
   by: string;
 }
 
-/** The notes that nobody is told of any more, by their codes. */
+/** The suppressed informational findings, by code. */
 export interface DismissResult {
   dismissed: Record<string, FindingDismissal>;
 }
 
-/** Leaves a note out of what `status` and `doctor` tell, for it is known and meant so. What becomes a warning is told all the same. */
+/**
+ * Suppresses a known, intentional informational finding in `status` and `doctor`. The finding is still
+ * reported if it becomes a warning.
+ */
 export const dismissOperation: Operation<DismissRequest, object, DismissResult> = {
   propose: async (ctx, { code, reason }) => {
     const activity = `dismissing ${code}`;
@@ -59,6 +62,7 @@ export const dismissOperation: Operation<DismissRequest, object, DismissResult> 
   },
 };
 
+/** Returns the suppressed findings, by code. */
 export async function readDismissedFindings({ runtime }: Context): Promise<Record<string, FindingDismissal>> {
   return (await runtime.store.read(DISMISSED_FINDINGS_RECORD)) ?? {};
 }

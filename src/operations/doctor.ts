@@ -11,7 +11,7 @@ import { describeStep } from "./steps.ts";
 import type { Operation } from "./verb.ts";
 import { pollLastValue } from "../clock.ts";
 
-/** All that is wrong, looked at closely. Changes nothing. */
+/** Collects detailed diagnostics and returns all problems found. Does not change the cluster. */
 export async function collectDiagnoses(
   ctx: Context,
   options: Partial<DiagnosticsOptions> = {},
@@ -20,21 +20,22 @@ export async function collectDiagnoses(
   return diagnoseCluster(ctx.topology, snapshot, examination);
 }
 
-/** The doctor's report. */
+/** The result of `vedette doctor`. */
 export interface DoctorReport {
   cluster: string;
   diagnoses: readonly Diagnosis[];
-  /** The remedies that `--fix` has applied before. */
+  /** The remedies that `--fix` applied before these diagnoses were collected. */
   fixed: readonly DoctorFix[];
   dismissed: Record<string, FindingDismissal>;
 }
 
+/** Collects the diagnoses and the suppressed findings for `vedette doctor`. */
 export async function createDoctorReport(ctx: Context): Promise<DoctorReport> {
   const [diagnoses, dismissed] = [await collectDiagnoses(ctx), await readDismissedFindings(ctx)];
   return { cluster: ctx.topology.name, diagnoses, fixed: [], dismissed };
 }
 
-/** Does what needs no person. */
+/** Implements `doctor --fix`: applies the remedies that need no manual intervention. */
 export const doctorFixOperation: Operation<null, DoctorReport & { remedies: DoctorFix[] }, DoctorReport> = {
   propose: async (ctx) => {
     const report = await createDoctorReport(ctx);
@@ -50,7 +51,7 @@ export const doctorFixOperation: Operation<null, DoctorReport & { remedies: Doct
   toJson: toDoctorJson,
 };
 
-/** The doctor's report as JSON for programs. */
+/** Converts a doctor report to the format of `vedette doctor --json`. */
 export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorReport) {
   return {
     schema: 1,
@@ -71,7 +72,7 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
   };
 }
 
-/** The remedies for these diagnoses that need no person, each once. */
+/** Returns the automatic remedies for these diagnoses, without duplicates. */
 export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
   const entries = diagnoses.flatMap(({ remedy }) =>
     remedy === null ? [] : [[describeStep(remedy), remedy] as const],
@@ -79,7 +80,7 @@ export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
   return [...new Map(entries).values()];
 }
 
-/** Carries remedies out while nobody else works on the cluster. */
+/** Applies remedies while holding the operation lease. */
 export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
   await withLease(ctx, "doctor --fix", "change", async (lease) => {
     await assertManagedCluster(ctx, `fixing cluster ${ctx.topology.name}`);
@@ -87,7 +88,10 @@ export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]
   });
 }
 
-/** Looks until what was mended is gone, since a replica takes a second or two to be let in; what is left then. */
+/**
+ * Repeats the diagnostics until the fixed problems disappear or a timeout expires, and returns the remaining
+ * diagnoses. A replica needs a second or two to authenticate again.
+ */
 export async function waitForRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<Diagnosis[]> {
   const applied = new Set(remedies.map(describeStep));
   const isResolved = (diagnoses: Diagnosis[]) =>

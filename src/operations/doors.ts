@@ -11,40 +11,45 @@ import { getTlsFiles } from "../topology/security.ts";
 import type { Context } from "./context.ts";
 import { readOpenFileLimit } from "./examine/host.ts";
 
-/** An old address that cannot be had is tried again so often: ms. */
+/** The interval between attempts to listen on a legacy address after a failure. */
 const LISTEN_RETRY_INTERVAL_MS = 10_000;
-/** A forwarded client takes 6 KB of the supervisor's 48 MB heap, or 10 KB with TLS. */
+/**
+ * The maximum number of forwarded clients. Each takes 6 KB of the supervisor's 48 MB heap, or 10 KB with TLS.
+ */
 const MAX_FORWARDED_CLIENTS = 2_000;
 /** The number of recent client addresses that are kept for the status report. */
 const MAX_RECENT_CLIENTS = 100;
-/** Longer strings are not addresses or Sentinel events, and are forwarded without buffering: bytes. */
+/** Longer strings cannot be addresses or Sentinel events, so they are forwarded without buffering. */
 const MAX_TRANSLATED_BYTES = 4_096;
-/** The number of files that a process may open at least, where the kernel does not tell. */
+/** The open file limit to assume if the actual limit cannot be read. */
 const FALLBACK_FILE_LIMIT = 256;
-/** A client that is silent for so long only takes the place of another: ms. */
+/** The TLS handshake timeout. A client that stalls for longer only occupies a connection slot. */
 const HANDSHAKE_TIMEOUT_MS = 5_000;
 
 interface PortForwarder {
   server: Server;
-  /** With what is told of each. */
+  /** The connected clients, each with its description for the status report. */
   clients: Map<Socket, string>;
 }
 
-/** Leads clients on from addresses at which nodes listened before, as long as this process lives. */
+/**
+ * Forwards clients from the nodes' previous addresses to their current ones, for as long as this process
+ * runs.
+ */
 export class PortForwarders {
   private readonly forwarders = new Map<string, PortForwarder>();
   private readonly lastFailureAt = new Map<string, number>();
-  /** The clients that have come since somebody asked, and may have gone again. */
+  /** The clients that have connected since the last report, including those that have disconnected again. */
   private readonly recentClients = new Set<string>();
   private isFull = false;
 
-  /** @param most clients at once; more are turned away */
+  /** @param maxClients the maximum number of concurrent clients; further connections are rejected */
   constructor(
     private readonly ctx: Context,
     private maxClients: number | null = null,
   ) {}
 
-  /** Opens these, and shuts all others. */
+  /** Opens a forwarder for each of these legacy addresses and closes all others. */
   async reconcile(routes: readonly LegacyEndpoint[]): Promise<void> {
     const desired = new Map(routes.map((route) => [`${route.host}:${route.port}`, route]));
     for (const [address, forwarder] of this.forwarders)
@@ -60,7 +65,7 @@ export class PortForwarders {
     for (const [address, forwarder] of this.forwarders) this.closeForwarder(address, forwarder);
   }
 
-  /** The clients that are led on, and those that were since this was last asked. */
+  /** Returns the currently forwarded clients and those that have connected since the previous call. */
   collectClients(): string[] {
     const connected = [...this.forwarders.values()].flatMap((forwarder) => [...forwarder.clients.values()]);
     const all = [...connected, ...this.recentClients];
@@ -111,7 +116,10 @@ export class PortForwarders {
     return true;
   }
 
-  /** As the client's own connection: what one end does the other one sees. */
+  /**
+   * Connects a client to its node and pipes data both ways. If either side closes or fails, the other is
+   * closed too.
+   */
   private forward(client: Socket, route: LegacyEndpoint, routes: readonly LegacyEndpoint[]): void {
     const { topology, access } = this.ctx;
     const node = findNode(topology, route.node);
@@ -126,7 +134,7 @@ export class PortForwarders {
     ] as const)
       one.on("error", () => other.destroy()).once("close", () => other.destroy());
     client.setNoDelay(true).pipe(upstream.setNoDelay(true));
-    // A Sentinel tells of addresses at which these clients are not understood.
+    // A Sentinel reports the new addresses, whose TLS mode these clients cannot use, so rewrite its replies.
     if (needsTlsTranslation(route) && node.kind === "sentinel")
       upstream.pipe(new LegacyAddressRewriter(topology, routes)).pipe(client);
     else upstream.pipe(client);
@@ -139,7 +147,10 @@ export class PortForwarders {
   }
 }
 
-/** Hands a client on, where it speaks TLS that the node does not any more after the handshake that the node would have had with it. */
+/**
+ * Returns the handler for new connections to a legacy address. If that address used TLS and the node no
+ * longer does, the handler performs the node's former TLS handshake before forwarding.
+ */
 function createConnectionHandler(
   { node, tls }: LegacyEndpoint,
   forward: (client: Socket) => void,
@@ -158,7 +169,10 @@ function createConnectionHandler(
   return (client) => void server.emit("connection", client);
 }
 
-/** Two sockets each: half of the files stay for what the steward is there for. */
+/**
+ * Returns the maximum number of forwarded clients. Each needs two sockets, and half of the file descriptors
+ * are reserved for the supervisor's main work.
+ */
 async function getMaxClients(): Promise<number> {
   const files = (await readOpenFileLimit(process.pid, "/")) ?? FALLBACK_FILE_LIMIT;
   return Math.min(MAX_FORWARDED_CLIENTS, Math.floor(files / 4));
@@ -166,7 +180,10 @@ async function getMaxClients(): Promise<number> {
 
 const CRLF = Buffer.from("\r\n");
 
-/** A Sentinel's replies, with the addresses of doors in place of those of nodes. */
+/**
+ * Rewrites a stream of Sentinel replies, replacing the nodes' current ports with their forwarded legacy
+ * ports.
+ */
 export class LegacyAddressRewriter extends Transform {
   private buffered = Buffer.alloc(0);
   /** The bytes of a long string that have not been forwarded yet. */
@@ -183,7 +200,10 @@ export class LegacyAddressRewriter extends Transform {
     }
   }
 
-  /** In RESP all but strings with a length are lines, so that no reply has to be understood. */
+  /**
+   * In RESP, everything except a bulk string is a single line, so the stream can be split without parsing
+   * whole replies.
+   */
   override _transform(chunk: Buffer, _: BufferEncoding, done: TransformCallback): void {
     this.buffered = Buffer.concat([this.buffered, chunk]);
     for (;;) {
@@ -209,7 +229,8 @@ export class LegacyAddressRewriter extends Transform {
   }
 
   private pushText(text: string): void {
-    // A port has a string of its own behind that of its host, or stands in a message: `+switch-master NAME HOST PORT HOST PORT`.
+    // A port is either a separate string after its host, or part of a message such as
+    // `+switch-master NAME HOST PORT HOST PORT`.
     const rewritten =
       this.legacyPorts.get(`${this.previousText} ${text}`) ??
       // Without the lookbehind, matching takes quadratic time on a long word, which a client can send with PING.
@@ -220,7 +241,7 @@ export class LegacyAddressRewriter extends Transform {
           return legacyPort === undefined ? match : `${host}${separator}${legacyPort}`;
         },
       );
-    // Between them, in the table of an instance, is the word `port`.
+    // In an instance's field list, the field name `port` comes between the host and the port number.
     if (text !== "port") this.previousText = text;
     this.push(Buffer.from(`$${rewritten.length}\r\n${rewritten}\r\n`, "latin1"));
   }

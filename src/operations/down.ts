@@ -8,13 +8,14 @@ import type { Step } from "./steps.ts";
 import type { Operation } from "./verb.ts";
 import type { Lease } from "../runtimes/cluster-store.ts";
 
-/** `force`: kills instead of stopping cleanly. */
+/** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
 export const downOperation: Operation<
   { force: boolean },
   { steps: Step[] },
   { state: "down"; seconds: number; kept: string }
 > = {
-  // Its steps are worked out when it takes them: nobody is asked, and a look costs half a second.
+  // Plan the steps here only for display. There is no confirmation prompt, `run` plans them itself, and an
+  // observation costs 0.5 s.
   propose: async (ctx, { force }, isShown) => ({
     plan: { steps: isShown ? await getDownSteps(ctx, force) : [] },
     question: null,
@@ -32,10 +33,14 @@ export interface CleanPlan {
   steps: Step[];
 }
 
-/** `wasStarted`: a cluster was, from this state directory. */
+/**
+ * Kills the cluster's processes and deletes all its resources, including data. `wasStarted` is true if a
+ * cluster was ever started from this state directory.
+ */
 export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
   propose: async (ctx, { wasStarted }) => {
-    // A user who has started nothing here means the cluster that answers.
+    // If nothing was started from here, the user presumably means the cluster that is listening on these
+    // ports, which is not managed from here.
     if (!wasStarted) assertManagedForStop(ctx, await observeCluster(ctx));
     const resources = await ctx.runtime.listOwnedResources();
     if (resources.length === 0) return { plan: { things: resources, steps: [] }, question: null };
@@ -51,7 +56,10 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
   },
 };
 
-/** The steps that `down` would take now. Throws when nothing of ours runs and another cluster answers in its place. */
+/**
+ * Returns the steps that `down` would run now. Throws if no managed process is running and another cluster
+ * listens on the configured addresses.
+ */
 export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
   const snapshot = await observeBeforeStop(ctx);
   assertManagedForStop(ctx, snapshot);
@@ -63,7 +71,7 @@ export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]
   return planDown(ctx.topology, snapshot, await ctx.runtime.listOrphanedNodes(), force);
 }
 
-/** Stops everything in an order that keeps all data. Returns what was done. */
+/** Stops all processes in an order that preserves all data, and returns the executed steps. */
 export async function bringClusterDown(ctx: Context, force: boolean): Promise<Step[]> {
   return withLease(ctx, "down", "stop", async (lease) => {
     const steps = await getDownSteps(ctx, force);
@@ -72,7 +80,10 @@ export async function bringClusterDown(ctx: Context, force: boolean): Promise<St
   });
 }
 
-/** The steps that `clean` would take now: it deletes `things`, which are ours whoever answers at our addresses. */
+/**
+ * Returns the steps that `clean` would run now. The deleted resources belong to this cluster even if a
+ * foreign process listens on its addresses.
+ */
 async function getCleanSteps(ctx: Context, resources: readonly OwnedResource[]): Promise<Step[]> {
   const stops = planDown(
     ctx.topology,

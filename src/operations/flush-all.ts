@@ -13,24 +13,30 @@ import { pollLastValue } from "../clock.ts";
 
 export interface FlushPreview {
   master: NodeId;
-  /** Keys per database. */
+  /** The key count per database. */
   keys: Record<string, number>;
 }
 
 export interface FlushResult {
   cluster: string;
   master: NodeId;
-  /** Keys per database that were there right before. Empty: nothing was done. */
+  /** The key count per database just before the flush. Empty if there was nothing to delete. */
   deleted: Record<string, number>;
-  /** The linked replicas; `empty` once they have followed. */
+  /** The replicas that were connected to the master. `empty` is true once a replica has applied the flush. */
   replicas: { node: NodeId; empty: boolean }[];
   ms: number;
 }
 
-/** A FLUSHALL reaches replicas as one command; a replica that is slow to free memory may still take a while: ms. */
+/**
+ * How long to wait for replicas to apply a `FLUSHALL`. It replicates as one command, but freeing the memory
+ * can be slow.
+ */
 const REPLICA_FLUSH_TIMEOUT_MS = 30_000;
 
-/** The data that would be deleted. Throws when flushing is not allowed now. */
+/**
+ * Returns the master and the key counts that a flush would delete. Throws if flushing is currently not
+ * allowed.
+ */
 export async function previewFlush(ctx: Context): Promise<FlushPreview> {
   return checkAndPreviewFlush(ctx, await observeCluster(ctx));
 }
@@ -50,7 +56,10 @@ export const flushOperation: Operation<null, FlushPreview, FlushResult> = {
   },
 };
 
-/** Deletes all keys through the master, if it is still the one the user was shown, and waits for the replicas. */
+/**
+ * Deletes all keys on the master and waits for the replicas. Throws if the master is no longer the one that
+ * the user confirmed.
+ */
 export async function flushAll(ctx: Context, expectedMaster: NodeId): Promise<FlushResult> {
   return withLease(ctx, "flush-all", "change", async (lease) => {
     const startedAt = ctx.clock.monotonic();
@@ -84,19 +93,20 @@ function checkAndPreviewFlush(ctx: Context, snapshot: Snapshot): FlushPreview {
   return { master: requireSnapshotMaster(ctx, snapshot, activity).id, keys: getMasterKeyCounts(snapshot) };
 }
 
-/** Keys per database on the master, for the user to see before anything is asked. */
+/** Returns the key count per database on the master, which is shown before the confirmation prompt. */
 export function getMasterKeyCounts(snapshot: Snapshot): Record<string, number> {
   return snapshot.nodes.find((each) => each.node === snapshot.master?.node)?.keys ?? {};
 }
 
+/** Returns the step that flushes the master, or no steps if it has no keys. */
 export function planFlush(master: NodeId, keys: Record<string, number>): Step[] {
   const databases = Object.keys(keys);
   return databases.length === 0 ? [] : [{ do: "flush", node: master, databases }];
 }
 
 /**
- * Waits until the replicas that were linked have followed: they hold no keys, or, since clients may go on writing,
- * are past the master's offset of right after the deletion.
+ * Waits until the previously connected replicas have applied the flush. A replica is done when it has no keys
+ * or, because clients may keep writing, when it reaches the master's offset from just after the flush.
  */
 async function waitForReplicaFlush(ctx: Context, before: Snapshot): Promise<FlushResult["replicas"]> {
   const linked = before.nodes

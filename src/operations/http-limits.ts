@@ -1,7 +1,9 @@
 import type { IncomingMessage, Server, ServerOptions, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 
-/** Time for a client to finish the TLS handshake, and then to send each request including its body: ms. */
+/**
+ * The time that a client has to finish the TLS handshake, and then to send each request including its body.
+ */
 const RECEIVE_TIMEOUT_MS = 10_000;
 const MAX_HEADERS = 100;
 
@@ -52,9 +54,12 @@ export function serveWithLimits(server: Server, maxConnections: number, handle: 
   limitConnections(server, maxConnections, running);
 }
 
-/** @param running the requests in progress, with the endpoints of their connections */
+/**
+ * Keeps at most `max` connections open by evicting the oldest one that is not waiting for a response.
+ * @param running the requests in progress, with the endpoints of their connections
+ */
 function limitConnections(server: Server, max: number, running: ReadonlyMap<IncomingMessage, string>): void {
-  // Oldest first.
+  // The open connections, oldest first.
   const open = new Map<Socket, string>();
   server.on("connection", (socket: Socket) => {
     if (socket.destroyed) return;

@@ -23,8 +23,8 @@ const write = (file: string, node: string) =>
     renderUnit(file, node),
   );
 
-describe("installing the unit", () => {
-  it("replaces its own, and refuses to replace another cluster's of the same name", () => {
+describe("systemd unit installation", () => {
+  it("replaces the cluster's own unit but refuses to replace another cluster's unit of the same name", () => {
     const file = write("/srv/a/vedette.yaml", "/old/node");
     expect(write("/srv/a/vedette.yaml", "/new/node")).toBe(file);
     expect(readFileSync(file, "utf8")).toContain('ExecStart="/new/node"');
@@ -32,7 +32,7 @@ describe("installing the unit", () => {
     expect(readFileSync(file, "utf8")).toContain("/srv/a/vedette.yaml");
   });
 
-  it("tells the systemd that reads the unit, and starts nothing", () => {
+  it("enables the unit in the matching systemd instance without starting it", () => {
     expect(getEnableServiceCommands({ directory, user: false }, "u.service")).toEqual([
       ["systemctl", "daemon-reload"],
       ["systemctl", "enable", "u.service"],

@@ -9,14 +9,17 @@ import { readTextIfExists, writePublicFileAtomic } from "./write-files.ts";
 
 const SYSTEMCTL_TIMEOUT_MS = 30_000;
 
-/** Where a unit goes, and which systemd reads it. */
+/** The directory of a systemd unit, and the systemd instance that loads it. */
 export interface UnitLocation {
   directory: string;
-  /** A user's own systemd instead of the system's. */
+  /** True for the user's systemd instance (`systemctl --user`), false for the system's. */
   user: boolean;
 }
 
-/** The commands that make systemd take the unit up: exactly what `enableService` runs. */
+/**
+ * Returns the `systemctl` commands that reload systemd and enable the unit. `enableService` runs exactly
+ * these.
+ */
 export function getEnableServiceCommands({ user }: UnitLocation, unit: string): string[][] {
   const systemctl = user ? ["systemctl", "--user"] : ["systemctl"];
   return [
@@ -25,12 +28,15 @@ export function getEnableServiceCommands({ user }: UnitLocation, unit: string): 
   ];
 }
 
-/** systemd runs this machine: `sd_booted()` asks the same. */
+/** Returns true if this host was booted with systemd, using the same check as `sd_booted()`. */
 export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
-/** Writes the unit. Refuses to replace one of the same name that belongs to another topology file. */
+/**
+ * Writes a systemd unit file and returns its path.
+ * @throws {UsageError} if a unit of the same name belongs to another configuration file
+ */
 export function writeServiceUnit(
   topology: Topology,
   { directory }: UnitLocation,
@@ -48,6 +54,7 @@ export function writeServiceUnit(
   return file;
 }
 
+/** Reloads systemd and enables the unit, without starting it. */
 export async function enableService(location: UnitLocation, unit: string): Promise<void> {
   for (const [binary = "", ...args] of getEnableServiceCommands(location, unit)) {
     try {

@@ -33,29 +33,36 @@ import { getQueryTimeoutMs, SLOW_QUERY_TIMEOUT_MS, requireNode, type Context } f
 import { addLogErrors } from "./reasons.ts";
 
 /**
- * Looks at the whole cluster once. Never throws for what is dead. Of a process that answers in a node's place, and is not
- * this cluster's, it tells whose it is and nothing else.
- *
- * @param pool keeps connections for the next look: opening them is half of what one costs
+ * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
+ * foreign process on a node's address, only its owner is reported.
+ * @param pool keeps connections for the next observation; connecting is half of an observation's cost
  */
 export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
   return addLogErrors(ctx.runtime, await observeWithoutLogs(ctx, pool));
 }
 
-/** As `look`, without what nodes have written in their logs, which may be far away: for what clients wait for. */
+/**
+ * Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and
+ * slow. Use it while clients are waiting.
+ */
 export async function observeWithoutLogs(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
   const first = await observeOnce(ctx, pool);
   const observed = shouldRetryObservation(first, pool)
     ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
     : first;
   const snapshot = await addLoadProgress(ctx, observed);
-  // A node that was started between the look at its process and its answer seems to be somebody else's.
+  // A node that started between the process inspection and its reply appears to be a foreign process, so
+  // observe again to confirm.
   return listDisplacedNodes(snapshot).length === 0
     ? snapshot
     : addForeignPortOwners(ctx, await observeOnce(ctx, pool));
 }
 
-/** The node that a majority of the Sentinels names, or a refusal. */
+/**
+ * Returns the master that a majority of the Sentinels reports.
+ * @param activity the current activity, used as the prefix of the error message
+ * @throws {VedetteError} if there is no master
+ */
 export async function requireMaster(ctx: Context, activity: string): Promise<ClusterNode> {
   const snapshot = await observeCluster(ctx);
   const id = snapshot.master?.node ?? null;
@@ -69,8 +76,12 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
 }
 
 /**
- * Sentinels run, and so few answer that nobody names a master: on a busy machine that passes within a second or two, and no command
- * should be refused for it. Who looks again and again sees it pass. Nodes that are on their way to TLS may never answer who asks as before.
+ * Returns true if no master is known and some running Sentinels did not reply, so the observation should be
+ * repeated with a longer timeout.
+ *
+ * On a busy host this resolves within a second or two and should not fail a command. Callers with a pool
+ * observe repeatedly and need no retry. Nodes that are migrating to TLS may never reply with the previous
+ * settings, so they get no retry either.
  */
 function shouldRetryObservation(
   { master, sentinels, elsewhere }: Snapshot,
@@ -84,7 +95,10 @@ function shouldRetryObservation(
   );
 }
 
-/** A node that is too busy with its data to answer does not hang. */
+/**
+ * Adds the runtime's progress information to nodes that are loading or unreachable, so that a node busy with
+ * its data is not reported as hung.
+ */
 async function addLoadProgress(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
   const needsProgress = ({ state, pid, progress }: RedisStatus) =>
     pid !== null && progress === null && (state === "unreachable" || state === "loading");
@@ -157,7 +171,7 @@ async function readActivePause({ runtime, clock }: Context): Promise<PauseStatus
   return getActivePause(await runtime.store.read(PAUSE_RECORD), clock.now());
 }
 
-/** As Promise.all, by name. */
+/** Like `Promise.all`, but for an object of promises. */
 async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
   promises: T,
 ): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
@@ -176,7 +190,10 @@ async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | 
   }
 }
 
-/** One whose record cannot be read is told by `rotate finish`. */
+/**
+ * Reads the password rotation record. An unreadable record counts as a rotation in progress, and
+ * `rotate finish` reports the error.
+ */
 async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
   try {
     return await runtime.store.read(ROTATION_RECORD);

@@ -13,14 +13,14 @@ it.each([
     "registry.example:5000/valkey/valkey:8.1-alpine",
   ],
   ["redis:7.4.2", "valkey/valkey:8.0.2", "valkey/valkey:8.0.2"],
-])("in the place of %s, --to %s means %s", (current, to, expected) => {
+])("with the image %s configured, resolves --to %s to %s", (current, to, expected) => {
   const text = `docker: { images: { redis: "${current}" } }\n`;
   expect(resolveUpgradeImage(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(
     expected,
   );
 });
 
-it("writes the file only when it is told to, and leaves it to those who could read it", () => {
+it("changes the configuration file only when write is called, and preserves its mode", () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-named-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const [file, text] = [join(dir, "vedette.yaml"), "name: cache\n"];

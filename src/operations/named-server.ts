@@ -6,17 +6,23 @@ import { formatDisplayPath, parseTopology } from "../topology/load.ts";
 import type { Topology } from "../topology/model.ts";
 import { readTextIfExists } from "./write-files.ts";
 
-/** As in a tag: `8`, `8.0.1`, `8.0-alpine`. */
+/** Matches a version as written in an image tag: `8`, `8.0.1`, `8.0-alpine`. */
 export const VERSION_TAG_PATTERN = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
 
-/** A version means that tag of the image that the topology has. */
+/**
+ * Returns the container image for an upgrade target. A bare version replaces the tag of the configured image,
+ * and any other value is used as the image name.
+ */
 export function resolveUpgradeImage({ docker }: Topology, target: string): string {
   return VERSION_TAG_PATTERN.test(target)
     ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${target}`
     : target;
 }
 
-/** The topology with other programs, or another image. Its file says so only after `write`. */
+/**
+ * Returns the topology with a different server binary directory or image. The configuration file is changed
+ * only when `write` is called.
+ */
 export function prepareServerChange(
   topology: Topology,
   value: string | null,
@@ -27,7 +33,7 @@ export function prepareServerChange(
   const text = withConfigKey(readTextIfExists(file) ?? "", key, value);
   const write = () => {
     try {
-      writeFileAtomic.sync(file, text); // which keeps its mode and its owner
+      writeFileAtomic.sync(file, text); // preserves the file's mode and owner
     } catch (cause) {
       throw new VedetteError(`writing ${file}`, { cause });
     }

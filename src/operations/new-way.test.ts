@@ -6,7 +6,7 @@ import { shouldEndLegacyAccess } from "./new-way.ts";
 
 const MINUTE = 60_000;
 
-/** An hour after the change. */
+/** Checks whether legacy access should end, one hour after the migration. */
 function shouldEnd(usage: { clients: string[]; last: number }, finish = false): Promise<boolean> {
   const records = {
     [LEGACY_ACCESS_RECORD.name]: { since: 0, doors: [], users: { redis: [], sentinel: [] } },
@@ -17,12 +17,12 @@ function shouldEnd(usage: { clients: string[]; last: number }, finish = false): 
   return shouldEndLegacyAccess(ctx as unknown as Context, finish);
 }
 
-it("the old way ends by itself once nobody has come in it for ten minutes", async () => {
+it("ends legacy access once no client has used it for ten minutes", async () => {
   expect(await shouldEnd({ clients: [], last: 50 * MINUTE })).toBe(true);
   expect(await shouldEnd({ clients: [], last: 51 * MINUTE })).toBe(false);
 });
 
-it("a client that is still there keeps it open, unless somebody says --finish", async () => {
+it("keeps legacy access while a client is connected, unless --finish is given", async () => {
   const usage = { clients: ["10.0.0.9 at redis-master"], last: 0 };
   expect([await shouldEnd(usage), await shouldEnd(usage, true)]).toEqual([false, true]);
 });

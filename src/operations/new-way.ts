@@ -29,22 +29,21 @@ import { assertLegacyAccessUnchanged, assertNewPortsFree } from "./preconditions
 import type { Step } from "./steps.ts";
 import { listUnavailableNodes } from "../cluster/view.ts";
 
-/** So long after somebody was last seen to come the old way nobody is expected to any more: ms. */
+/** Legacy access counts as unused after no client has used it for this long. */
 const LEGACY_ACCESS_IDLE_MS = 600_000;
-/** ms. */
 const STABILIZE_TIMEOUT_MS = 15_000;
 
 export interface AccessMigrationOptions {
   steward: boolean;
-  /** Ends the way in which clients came before it was changed, though some may still do. */
+  /** Disables the previous ports, passwords and TLS mode, even if clients still use them. */
   finish?: boolean;
 }
 
 /**
- * The steps that make a running cluster take the addresses, users and TLS of the topology while clients go on. Empty where it has them, or nothing
- * runs.
- *
- * @throws UsageError when nodes cannot take them as they run, or clients would be shut out whom nobody has asked
+ * Returns the steps that migrate a running cluster to the configured addresses, users and TLS settings
+ * without interrupting clients. Returns no steps if nothing has changed or the cluster is not running.
+ * @throws {UsageError} if the nodes cannot apply the change while running, or if it would lock out existing
+ *   clients and `finish` is not set
  */
 export async function getAccessMigrationSteps(
   ctx: Context,
@@ -62,7 +61,7 @@ export async function getAccessMigrationSteps(
       next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${interrupted.to}`,
     });
   if (change.includes(RESTART_REQUIRED_MESSAGE)) {
-    await assertLegacyAccessUnchanged(ctx); // the advised restart would be refused for it
+    await assertLegacyAccessUnchanged(ctx); // the suggested restart would fail this check too
     throw createAddressChangeError(topology, effective, activity);
   }
   const snapshot =
@@ -76,7 +75,7 @@ export async function getAccessMigrationSteps(
       finish ? toClosingLegacyAccess(previousLegacyAccess) : previousLegacyAccess,
     );
   }
-  // All have the same; one that was stopped by name tells nothing.
+  // All nodes of a kind have the same users, so query the first one that was not stopped on request.
   const unreachable = listUnavailableNodes(snapshot);
   const listRunningUsers = async (nodes: readonly ClusterNode[]) => {
     const node = nodes.find(({ id }) => !unreachable.includes(id));
@@ -110,12 +109,15 @@ export async function getAccessMigrationSteps(
   return planAccessMigration(topology, facts, legacyAccess);
 }
 
-/** The refusal of a change that cannot be made while clients go on. */
+/** Creates the error for a change that requires a full restart. */
 function createRestartRequiredError(activity: string, reason: string): UsageError {
   return new UsageError(`${activity}; ${reason}; nothing was touched`, { next: APPLY_BY_RESTART_ADVICE });
 }
 
-/** Builds the refusal of a live address change. If the same edit enables authentication, that part can be applied live first. */
+/**
+ * Creates the error for an address change that cannot be applied live. If the same edit enables
+ * authentication, that part can be applied live first.
+ */
 function createAddressChangeError(
   { security }: Topology,
   effective: EffectiveAccess | null,
@@ -129,7 +131,7 @@ function createAddressChangeError(
   });
 }
 
-/** The refusal of a change after which clients would not come in as before. */
+/** Creates the error for a change that would lock out clients that use the previous access settings. */
 function createLockoutError(
   { runtime }: Context,
   activity: string,
@@ -140,7 +142,10 @@ function createLockoutError(
   });
 }
 
-/** Right after a start or a failover it takes some seconds until nothing is missing that comes by itself. */
+/**
+ * Waits up to `STABILIZE_TIMEOUT_MS` for the cluster to stabilize and returns the latest snapshot. This takes
+ * a few seconds after a start or a failover.
+ */
 async function waitUntilStable(ctx: Context): Promise<Snapshot> {
   let snapshot = await observeCluster(ctx);
   const isStable = async () =>
@@ -150,7 +155,10 @@ async function waitUntilStable(ctx: Context): Promise<Snapshot> {
   return snapshot;
 }
 
-/** As a clause; null where the nodes run as the topology says, or do not run. */
+/**
+ * Describes how the running nodes' access settings differ from the configuration, as a clause for an error
+ * message. Returns null if they match or no node is running.
+ */
 async function describeAccessChange({ runtime }: Context): Promise<string | null> {
   const drift = await runtime.describeAddressDrift();
   if (drift?.includes(RESTART_REQUIRED_MESSAGE)) return drift;
@@ -169,7 +177,9 @@ async function listAclUsers(ctx: Context, node: ServerEndpoint): Promise<string[
   return Array.isArray(list) ? list.map((line) => String(line).split(" ").slice(1)) : [];
 }
 
-/** Whether the old way is to be ended now. Says who keeps it open. */
+/**
+ * Returns true if legacy access should be disabled now. If it has to stay enabled, reports how to disable it.
+ */
 export async function shouldEndLegacyAccess(
   { runtime, clock, report }: Context,
   finish: boolean,

@@ -3,7 +3,7 @@ import { buildDefaultCluster } from "../../test/kit/cluster.ts";
 import { parseTopology } from "../topology/load.ts";
 import { findRestartedSuccessor } from "./one-by-one.ts";
 
-it("hands the master early to the first node that is done and may be promoted", () => {
+it("chooses the first restarted node with a nonzero priority for an early switchover", () => {
   const yaml = "redis: { nodes: { redis-slave-1: { config: { replica-priority: 0 } } } }";
   const { topology } = parseTopology(yaml, "/srv/app/vedette.yaml", "vedette.yaml");
   const findSuccessor = (...pending: string[]) =>

@@ -16,17 +16,20 @@ import { queryInfo } from "../redis/client.ts";
 
 interface RollingRestartOptions {
   /**
-   * `last`: before its own turn. `first`: to the first data node that is done, for nodes that get an older server than it has, and might not
-   * read what it sends.
+   * When to switch the master over. `last`: just before its own restart. `first`: as soon as a data node has
+   * been restarted, to that node. Use `first` for a downgrade, because the older server may be unable to read
+   * what the newer master sends.
    */
   switchoverTiming: "first" | "last";
-  /** The advice to give should the restarts end half way. */
+  /** The remediation to suggest if the rolling restart fails partway. */
   advice: string;
 }
 
 /**
- * Every restart is an operation of its own and looks before it acts: should one of them fail, the others serve, and a second call
- * begins anew. `signal` ends it between two nodes.
+ * Restarts the given nodes one at a time and returns them in restart order.
+ *
+ * Each restart is a separate operation that checks the cluster first. If one fails, the other nodes keep
+ * serving and a new call starts over. `signal` aborts between two nodes.
  */
 export async function performRollingRestart(
   ctx: Context,
@@ -64,7 +67,10 @@ export async function performRollingRestart(
   }
 }
 
-/** False for one that was promoted since the last look: its turn is the last one now. */
+/**
+ * Restarts a node and returns true. Returns false if the node has been promoted since the last observation;
+ * it is then restarted last.
+ */
 async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
   try {
     await restartNode(ctx, id, false);
@@ -75,7 +81,10 @@ async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
   }
 }
 
-/** A node that may never be promoted is done in vain: the master stays until the next is. */
+/**
+ * Returns the first already restarted node that may be promoted (priority above 0), or undefined if there is
+ * none yet.
+ */
 export function findRestartedSuccessor(
   topology: Topology,
   { nodes }: Snapshot,
@@ -86,7 +95,10 @@ export function findRestartedSuccessor(
   return nodes.find(({ node }) => !pending.has(node) && isPromotable(node))?.node;
 }
 
-/** Right after another move the Sentinels need a moment before the next one is allowed. */
+/**
+ * Switches the master over before it is restarted. Retries while the switchover is refused, because the
+ * Sentinels need a moment after a previous one.
+ */
 export async function switchOverBeforeRestart(
   ctx: Context,
   from: NodeId,
@@ -96,7 +108,8 @@ export async function switchOverBeforeRestart(
   await waitForAofRewrites(ctx, signal);
   const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
   const runSwitchover = () => switchover(ctx, request, signal);
-  // A switchover that one look allows the next may refuse: a Sentinel doubts a replica for as long as it connects to it anew.
+  // The switchover can still be refused after the precheck passed, because a Sentinel distrusts a replica
+  // while it is reconnecting to it.
   const attempt = async () => {
     const isAllowed = await prepareSwitchover(ctx, to).then(
       () => true,
@@ -120,20 +133,25 @@ export async function switchOverBeforeRestart(
   ctx.report(`${promoted} is master now, in the place of ${from}`);
 }
 
-/** Enough for some gigabytes; a node that is always at it must not keep all others from their turn: ms. */
+/**
+ * The maximum wait for AOF rewrites. It is enough for several gigabytes, and keeps a node that rewrites
+ * constantly from blocking the other restarts.
+ */
 const AOF_REWRITE_TIMEOUT_MS = 120_000;
 
 /**
- * A node that was restarted copies all data, and then writes its append-only file anew (restartAOFAfterSYNC). Until then that copy is on no
- * disk; and Sentinels that share the disk wait for it in each step of a failover (sentinelFlushConfig), and all clients with them.
- * Returns whether it has waited.
+ * Waits until no node is rewriting its append-only file, and returns true if it had to wait.
+ *
+ * A restarted node performs a full resync and then rewrites its AOF (`restartAOFAfterSYNC`). Until that
+ * finishes, its copy is not on disk. Sentinels on the same disk also stall at each failover step
+ * (`sentinelFlushConfig`), which blocks all clients.
  */
 async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
   const isRewriting = (node: RedisNode) =>
     withNode(ctx, node, async (redis) => {
       const info = getPersistenceInfo(await queryInfo(redis, "persistence"));
       return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
-    }).catch(() => false); // whether one that does not answer stands in the way is for the step itself to say
+    }).catch(() => false); // the next step decides whether an unreachable node is a problem
   const expiresAt = ctx.clock.monotonic() + AOF_REWRITE_TIMEOUT_MS;
   let waited = false;
   for (const node of ctx.topology.redis.nodes) {
@@ -149,7 +167,10 @@ async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<bo
   return waited;
 }
 
-/** Waits until the cluster would survive the loss of any node. */
+/**
+ * Waits until the cluster could survive the loss of any node, and returns the snapshot. Throws if it does not
+ * get there in time.
+ */
 export async function waitUntilRedundant(
   ctx: Context,
   activity: string,

@@ -8,7 +8,7 @@ import { createContext } from "./context.ts";
 import { startNode } from "./one-node.ts";
 import { createMemoryStore } from "../../test/kit/memory-store.ts";
 
-it("whether a master may be forced is judged once the steward has ended its repairs, which may have brought one back", async () => {
+it("checks a forced master start under the lease, after supervisor repairs that may have restored the master", async () => {
   const { topology } = createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(1);
   let leased = false;
   const runtime: Partial<Runtime> = {

@@ -25,12 +25,16 @@ import type { Operation } from "./verb.ts";
 import type { DesiredNodeState } from "../runtimes/runtime.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** Starts one node, which is meant to be up from then on. */
+/**
+ * Starts a node and sets its desired state to running. With `force`, it starts as master regardless of the
+ * Sentinels.
+ */
 export async function startNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
   const node = requireNode(ctx.topology, id);
   await assertConfigDryRunPasses(ctx);
   await withLease(ctx, `start ${id}`, "change", async (lease) => {
-    if (force) await assertForceMasterAllowed(ctx, id); // here: the steward may just have brought the master back
+    // checked under the lease, because the supervisor may have just restarted the master
+    if (force) await assertForceMasterAllowed(ctx, id);
     await assertNodeCanStart(ctx, id);
     const [records, forced] = [await ctx.runtime.readRecords(), force ? id : null];
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
@@ -42,9 +46,10 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
   });
 }
 
-/** `force`: as master, whatever the Sentinels say. */
+/** A request to start or stop one node. The meaning of `force` depends on the operation. */
 type NodeRequest = { node: NodeId; force: boolean };
 
+/** Starts one node. With `force`, it starts as master regardless of the Sentinels. */
 export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
   propose: async (_, { node, force }) => {
     const text = `Start ${node} as master, whatever the Sentinels say? The others will copy it; what they hold now is kept aside. Two masters may take writes until the Sentinels settle it.`;
@@ -56,7 +61,7 @@ export const startOperation: Operation<NodeRequest, object, { node: NodeId; stat
   },
 };
 
-/** `force`: kills it. */
+/** Stops one node. With `force`, it kills the process. */
 export const stopOperation: Operation<
   NodeRequest,
   { isMaster: boolean },
@@ -78,9 +83,9 @@ export const stopOperation: Operation<
 };
 
 /**
- * Stops one node, which nobody brings back until it is started again.
- *
- * @param mayBeMaster false: it is refused if the node is the master by now, as after a failover whose lease was waited for
+ * Stops a node and sets its desired state to stopped, so the supervisor does not restart it.
+ * @param mayBeMaster if false, refuses when the node has become the master, for example through a failover
+ *   while waiting for the lease
  */
 export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMaster = true): Promise<void> {
   await withLease(ctx, `stop ${id}`, "stop", async (lease) => {
@@ -96,18 +101,21 @@ export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMa
   });
 }
 
-/** By the Sentinels' word or its own: right after a promotion, or while they restart, no majority names it. */
+/**
+ * Returns true if the Sentinels or the node itself report it as master. Right after a promotion, or while
+ * Sentinels restart, no majority reports it.
+ */
 function isActingMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
   return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
 }
 
-/** The refusal to restart a node that was a replica when that was planned. */
+/** Thrown when a node that was a replica when its restart was planned has since become the master. */
 export class NodeBecameMasterError extends VedetteError {}
 
 /**
- * Stops and starts one node under one lease, so that nothing comes between.
- *
- * @param mayBeMaster false: it is refused if the Sentinels name the node by now. One that only takes itself for master is cured by a restart.
+ * Stops and starts a node under a single lease, so that no other operation can run in between.
+ * @param mayBeMaster if false, refuses when the Sentinels report the node as master. A stale master is still
+ *   restarted, because the restart corrects its role.
  */
 export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true): Promise<void> {
   const node = requireNode(ctx.topology, id);
@@ -130,20 +138,24 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
   });
 }
 
-/** Throws when this node would not come back as one of the cluster with its data. */
+/** Throws if the node could not rejoin the cluster with its data after a restart. */
 export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<void> {
-  await assertConfigDryRunPasses(ctx); // it comes back with what the topology says now
+  await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
   await assertNodeCanStart(ctx, id);
 }
 
-/** A node joins whoever answers at the others' addresses. The port of one that runs is taken by itself. */
+/**
+ * Throws if the node cannot start safely, for example because it would join a foreign cluster on the other
+ * nodes' addresses. Its port is checked only if it is stopped, since a running node occupies the port itself.
+ */
 async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
   await assertNoInterruptedRestore(ctx);
   await assertLegacyAccessUnchanged(ctx);
   await assertManagedCluster(ctx, `starting ${id}`);
   const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
   const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
-  // With another way in than the others have it could neither follow them nor be followed.
+  // With different access settings than the other nodes, it could neither replicate from them nor serve them
+  // as master.
   await assertAccessSettingsUnchanged(ctx, `starting ${id}`, others);
   const process = processes.find(({ node }) => node === id);
   if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);

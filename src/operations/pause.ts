@@ -20,21 +20,21 @@ import { PAUSE_RECORD, type PauseRecord } from "../runtimes/notes.ts";
 export interface PausePlan {
   record: PauseRecord;
   steps: Step[];
-  /** Sentinels without a process: they are told when they start. */
+  /** The Sentinels that are not running. They receive the pause when they start. */
   down: NodeId[];
-  /** Sentinels whose down-after was not the topology's before. */
+  /** The Sentinels whose `down-after-milliseconds` differed from the configured value before the pause. */
   byHand: { node: NodeId; ms: number }[];
 }
 
-/** A pause as every face tells of it. Times are ISO 8601, UTC. */
+/** The result of `pause`, as returned by every interface. Times are ISO 8601 in UTC. */
 export interface PauseResult {
   pause: { by: string; reason: string; since: string; until: string };
-  /** The down-after that the Sentinels have now: ms. */
+  /** The Sentinels' `down-after-milliseconds` during the pause. */
   downAfterMs: number;
   previousDownAfterMs: PauseRecord["previous"];
-  /** Sentinels without a process: they are told when they start. */
+  /** The Sentinels that are not running. They receive the pause when they start. */
   downSentinels: NodeId[];
-  /** Whose down-after was set by hand before: ms. */
+  /** The Sentinels whose `down-after-milliseconds` had been changed manually, with that value. */
   manualOverrides: PausePlan["byHand"];
 }
 
@@ -57,11 +57,14 @@ export const pauseOperation: Operation<PauseRequest, { steps: Step[] }, PauseRes
 };
 
 interface ResumeRequest {
-  /** Only a pause whose time is over. */
+  /** Resumes only if the pause has expired. */
   expired: boolean;
 }
 
-/** The settings that could not be put back yet are `left`, one sentence each; `paused`: there was something to end. */
+/**
+ * Ends a failover pause. In the result, `paused` is true if there was a pause, and `left` has one message for
+ * each setting that could not be restored yet.
+ */
 export const resumeOperation: Operation<
   ResumeRequest,
   { steps: Step[] },
@@ -77,7 +80,7 @@ export const resumeOperation: Operation<
   },
 };
 
-/** Holds failover and the steward for a while. A pause that lasts is replaced. */
+/** Suspends automatic failover and the supervisor's repairs for a limited time. Replaces any active pause. */
 export async function pauseFailover(ctx: Context, request: PauseRequest): Promise<PausePlan> {
   return withLease(ctx, "pause", "change", async (lease) => {
     await endExpiredPause(ctx, "vedette pause");
@@ -93,7 +96,10 @@ export async function pauseFailover(ctx: Context, request: PauseRequest): Promis
   });
 }
 
-/** Ends the pause. Returns what could not be put back yet, one sentence each, and null when there was no pause. */
+/**
+ * Ends the failover pause.
+ * @returns one message for each setting that could not be restored yet, or null if there was no pause
+ */
 export async function resumeFailover(ctx: Context): Promise<string[] | null> {
   return withLease(ctx, "resume", "change", async (lease) => {
     if ((await ctx.runtime.store.read(PAUSE_RECORD)) === null) return null;
@@ -104,7 +110,7 @@ export async function resumeFailover(ctx: Context): Promise<string[] | null> {
   });
 }
 
-/** For the timer: puts a pause back whose time is over. Null when there is no such one. */
+/** Ends a pause that has expired; called by the pause timer. Returns null if there is no expired pause. */
 async function resumeExpired(ctx: Context): Promise<string[] | null> {
   const record = await ctx.runtime.store.read(PAUSE_RECORD);
   if (record === null || isWindowActive(record, ctx.clock.now())) return null;
@@ -113,7 +119,10 @@ async function resumeExpired(ctx: Context): Promise<string[] | null> {
   );
 }
 
-/** The plan that `pause` would follow now. Throws when it is not allowed; nothing was touched then. */
+/**
+ * Returns the plan that `pauseFailover` would run now. Throws without changing anything if pausing is not
+ * allowed.
+ */
 async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequest): Promise<PausePlan> {
   const { topology, clock, runtime } = ctx;
   assertOperationAllowed(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);
@@ -126,7 +135,10 @@ async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequ
   return { record, steps: planPause(topology, record), down: downSentinels, byHand: manualOverrides };
 }
 
-/** A pause that only some Sentinels keep is none. What was in force before is in force again. */
+/**
+ * Restores the previous state after a failed pause, then throws. A pause that only some Sentinels apply is
+ * ineffective.
+ */
 async function rollBackPause(
   ctx: Context,
   previousPause: PauseRecord | null,

@@ -17,7 +17,10 @@ import { LEGACY_ACCESS_RECORD } from "../runtimes/old-way.ts";
 import { RESTORE_RECORD } from "../runtimes/restore-record.ts";
 import { ROTATION_RECORD } from "../runtimes/rotation-record.ts";
 
-/** Throws with the reason and what to do first when `intent` is not allowed on what was seen. */
+/**
+ * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
+ * state.
+ */
 export function assertOperationAllowed(
   ctx: Context,
   snapshot: Snapshot,
@@ -27,12 +30,18 @@ export function assertOperationAllowed(
   throwIfRefused(checkPreconditions(ctx.topology, snapshot, intent), activity);
 }
 
-/** Throws when another cluster answers in place of ours: for what has no intent of its own, or would wait first. */
+/**
+ * Throws if a different cluster is listening on this cluster's addresses. Use it in operations that have no
+ * `OperationIntent`, or that would otherwise wait first.
+ */
 export async function assertManagedCluster(ctx: Context, activity: string): Promise<void> {
   throwIfRefused(checkClusterIsManaged(createClusterView(ctx.topology, await observeCluster(ctx))), activity);
 }
 
-/** The cluster is not as an operation needs it, and nothing was touched: it may be tried again. */
+/**
+ * Thrown when the cluster does not meet an operation's preconditions. Nothing was changed, so the operation
+ * can be retried.
+ */
 export class PreconditionError extends VedetteError {}
 
 function throwIfRefused(refusal: OperationRefusal | null, activity: string): void {
@@ -41,8 +50,8 @@ function throwIfRefused(refusal: OperationRefusal | null, activity: string): voi
 }
 
 /**
- * A user who stops what runs here, and means what answers at these addresses, is told whose that is. Nodes of ours may be
- * stopped whoever else has taken an address.
+ * Throws if there is no managed process to stop but a foreign process listens on the configured addresses;
+ * the error names its owner. Running managed nodes may always be stopped.
  */
 export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, only?: NodeId): void {
   const isTarget = ({ node }: { node: NodeId }) => only === undefined || node === only;
@@ -56,7 +65,10 @@ export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, 
   throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreign) });
 }
 
-/** A snapshot of the nodes to be stopped. A node that has only just started cannot say yet what it holds: it is waited for until it can. */
+/**
+ * Observes the running cluster before nodes are stopped. Waits for a node that has only just started, because
+ * it cannot report its data until it listens.
+ */
 export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
   const running = await loadEffectiveContext(ctx);
   let snapshot = await observeCluster(running);
@@ -72,8 +84,9 @@ export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
 const LISTEN_TIMEOUT_MS = 5_000;
 
 /**
- * Throws when a node that is to be stopped answers nobody, and its memory may have the only copy of data that its next start
- * would not find. Beside a master that answers the others have nothing of their own.
+ * Throws if a node to be stopped is unreachable and its memory may hold the only copy of data that its next
+ * start would not load. The check is skipped while the master is reachable, because replicas hold no data of
+ * their own.
  */
 export async function assertStopKeepsData(
   { runtime }: Context,
@@ -97,7 +110,7 @@ export async function assertStopKeepsData(
   }
 }
 
-/** Throws when somebody else has a port that these nodes need, their data, or a container of their name. */
+/** Throws if a port, data directory or container name that these nodes need is already in use. */
 export async function assertNoResourceConflicts(
   { runtime, topology }: Context,
   nodes: readonly NodeId[],
@@ -110,9 +123,13 @@ export async function assertNoResourceConflicts(
   );
 }
 
-/** The same for nodes of a running cluster that are to have other ports: those that they have now are their own, and still taken. */
+/**
+ * Throws if a new port for a running node is already in use. Ports that the cluster itself currently holds
+ * are not checked.
+ */
 export async function assertNewPortsFree(ctx: Context): Promise<void> {
-  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.doors ?? []; // which the steward has, and gives up
+  // the supervisor holds these ports and will release them
+  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.doors ?? [];
   const ownPorts = new Set(
     [...listAllNodes((await loadEffectiveContext(ctx)).topology), ...forwarders].map(({ port }) => port),
   );
@@ -124,10 +141,10 @@ export async function assertNewPortsFree(ctx: Context): Promise<void> {
 }
 
 /**
- * Refuses to keep legacy access under other settings than those for which it was checked. For example, the passwordless user of a loopback
- * cluster must not survive a change to a network `bind`.
- *
- * @throws UsageError if legacy access is enabled and listen addresses, authentication or TLS have changed since
+ * Refuses to keep legacy access under settings other than those for which it was checked. For example, the
+ * passwordless user of a loopback cluster must not survive a change to a network `bind`.
+ * @throws {UsageError} if legacy access is enabled and the listen addresses, authentication or TLS have
+ *   changed since
  */
 export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
   const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
@@ -138,7 +155,10 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
   );
 }
 
-/** Nodes must not start on half of a data set, nor with one node's old and another one's new data. */
+/**
+ * Throws if a restore was interrupted. Nodes must not start with a partial data set, or with old data on one
+ * node and restored data on another.
+ */
 export async function assertNoInterruptedRestore({ runtime, topology }: Context): Promise<void> {
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record === null || record.phase === "done") return;
@@ -149,9 +169,9 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
 }
 
 /**
- * Throws when what runs lets others in than the topology says, or otherwise: that changes everywhere at once, or nowhere.
- *
- * @param pending what the topology has changed of the nodes that run
+ * Throws if the running nodes' authentication or TLS settings differ from the configuration. These settings
+ * must change on all nodes at once.
+ * @param pending the configuration changes that each running node has not applied yet
  */
 export async function assertAccessSettingsMatch(
   ctx: Context,
@@ -173,7 +193,10 @@ export async function assertAccessSettingsMatch(
   );
 }
 
-/** The same for nodes that are restarted one by one. While passwords are rotated both are valid everywhere. */
+/**
+ * Throws if restarting one of the running nodes would change its authentication or TLS settings. Skipped
+ * during a password rotation, when every node accepts both passwords.
+ */
 export async function assertAccessSettingsUnchanged(
   ctx: Context,
   activity: string,
@@ -185,12 +208,18 @@ export async function assertAccessSettingsUnchanged(
   await assertAccessSettingsMatch(ctx, activity, new Map(await Promise.all(pending)));
 }
 
-/** A snapshot taken under a lease of our own, without that lease: our own operation does not stand in our way. */
+/**
+ * Removes the running operation from a snapshot that was taken under the caller's own lease, so that it does
+ * not fail the caller's preconditions.
+ */
 export function withoutOwnOperation(snapshot: Snapshot): Snapshot {
   return { ...snapshot, operation: null };
 }
 
-/** The data node that a majority names, from a snapshot in which `assertCan` has found one. */
+/**
+ * Returns the Redis node that a majority of the Sentinels reports as master, and throws if there is none.
+ * Call it after `assertOperationAllowed` has accepted the snapshot.
+ */
 export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity: string): RedisNode {
   const id = snapshot.master?.node ?? null;
   const node = id === null ? null : requireNode(ctx.topology, id);
@@ -201,9 +230,9 @@ export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity
 }
 
 /**
- * Refuses `--force-master` where it would make a second master: it is for a cluster without a living one.
- *
- * @throws VedetteError also for a Sentinel, which can be none
+ * Refuses `--force-master` where it would create a second master. The option is only for a cluster without a
+ * live master.
+ * @throws {VedetteError} if a master exists or the node is a Sentinel
  */
 export async function assertForceMasterAllowed(ctx: Context, forcedNode: NodeId): Promise<void> {
   const activity = `starting with ${forcedNode} as master`;

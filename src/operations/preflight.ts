@@ -20,8 +20,7 @@ import { parseEnabledAclUsers, type ConnectedClient } from "./plans/preflight-us
 const TARGET_START_TIMEOUT_MS = 30_000;
 
 /**
- * Compares the server behind `redis` with the running nodes. Changes nothing.
- *
+ * Compares the external master behind `redis` with the running nodes before an adoption. Changes nothing.
  * @throws {VedetteError} if either side cannot be inspected
  */
 export async function preflightAdoption(
@@ -51,7 +50,9 @@ export async function preflightAdoption(
   return buildPreflightReport({ kind: "adopt", source, clients, targets, accepted, lacksErrorCounters });
 }
 
-/** Compares the master with the server that its next start would run, which is release `to`. Changes nothing. */
+/**
+ * Compares the master with the server that its next start would run, which is release `to`. Changes nothing.
+ */
 export async function preflightUpgrade(
   ctx: Context,
   master: NodeId,
@@ -60,7 +61,7 @@ export async function preflightUpgrade(
 ): Promise<PreflightReport> {
   const { source, clients } = await withNode(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
   const { nodes } = ctx.topology.redis;
-  // The report shows the settings as unknown: a failure here must not block a rollback.
+  // On failure, report the settings as unknown: this check must not block a rollback.
   const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
     (error: unknown) => {
       ctx.report(describeError(error));
@@ -125,7 +126,10 @@ async function inspectServer(redis: RedisConnection): Promise<ServerProfile> {
   };
 }
 
-/** Leaves out this connection, replication links (flags S and M), Sentinels and the proxy's health checks. */
+/**
+ * Lists the application clients. Excludes this connection, replication links (flags S and M), Sentinels and
+ * the proxy's health checks.
+ */
 async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
   const ownId = String(await redis.call("CLIENT", "ID"));
   return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(

@@ -9,11 +9,11 @@ import { runBinary } from "./programs.ts";
 const runNodeScript = (script: string, options = {}) =>
   runBinary("trying", { path: process.execPath, args: ["-e"] }, [script], options);
 
-it("returns what the program printed", async () => {
+it("returns the process's stdout", async () => {
   expect(await runNodeScript("console.log('x'); console.error('y')")).toBe("x\n");
 });
 
-it("says how the program ended, and its last words", async () => {
+it("reports the exit status and the last output lines on failure", async () => {
   await expect(runNodeScript("console.error('no such thing'); process.exit(3)")).rejects.toThrow(
     /^trying: node: exit code 3\n {2}no such thing$/,
   );
@@ -23,7 +23,7 @@ it("says how the program ended, and its last words", async () => {
   );
 });
 
-it("hands no password of the user's on", async () => {
+it("does not pass REDISCLI_AUTH to the process", async () => {
   process.env["REDISCLI_AUTH"] = "the user's own";
   try {
     const print = "console.log(process.env.REDISCLI_AUTH)";
@@ -33,7 +33,7 @@ it("hands no password of the user's on", async () => {
   }
 });
 
-it("ends the program, also one that ignores SIGTERM, when the signal aborts", async () => {
+it("kills a process that ignores SIGTERM when the signal aborts", async () => {
   const controller = new AbortController();
   const reason = new VedetteError("interrupted");
   const readyFile = join(mkdtempSync(join(tmpdir(), "vedette-program-")), "deaf");
@@ -49,7 +49,7 @@ it("ends the program, also one that ignores SIGTERM, when the signal aborts", as
   expect(performance.now() - startedAt).toBeGreaterThan(1_500);
 });
 
-it("does not start anything once the signal has aborted", async () => {
+it("does not start a process if the signal has already aborted", async () => {
   await expect(
     runNodeScript("process.exit(1)", { signal: AbortSignal.abort(new VedetteError("too late")) }),
   ).rejects.toThrow("too late");

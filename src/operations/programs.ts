@@ -3,22 +3,26 @@ import { basename } from "node:path";
 import { VedetteError } from "../errors.ts";
 import type { BinaryInvocation } from "../runtimes/runtime.ts";
 
-/** A program that does not end at SIGTERM is killed after this many ms. */
+/** How long a process has to exit after SIGTERM before it is killed. */
 const KILL_GRACE_PERIOD_MS = 2_000;
 
-/** Some print what stands in files that others have written; one that prints more is killed: characters. */
+/**
+ * The maximum output per stream; a process that prints more is killed. Some tools print the content of
+ * untrusted files.
+ */
 const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
 
 export interface RunBinaryOptions {
-  /** Ends the program. */
+  /** Terminates the process when aborted. */
   signal?: AbortSignal;
 }
 
 /**
- * Runs a program to its end and returns what it printed on stdout.
- *
- * Throws when it cannot be started, ends badly (with the end of what it printed), or `signal` aborts; then the
- * error is the signal's reason. In every case the program is gone when this returns.
+ * Runs a binary to completion and returns its stdout. The process has always exited when this function
+ * returns or throws.
+ * @throws {VedetteError} if it cannot be started or exits with a failure; the error includes its last output
+ *   lines
+ * @throws the signal's reason if `signal` aborts
  */
 export async function runBinary(
   activity: string,

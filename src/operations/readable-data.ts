@@ -17,10 +17,12 @@ import { detectInstalledServer } from "./inspect/installed.ts";
 import type { NodeProcess } from "../cluster/snapshot.ts";
 
 /**
- * Refuses to start nodes that would not read their data: since a setting was changed, or a newer server has written it. Asks the server's own
- * redis-check-rdb, once for each format and server: nobody else knows what forks and versions to come can read.
+ * Refuses to start nodes that could not load their data, because a setting has changed or a newer server
+ * wrote it.
  *
- * @throws VedetteError with what cures it; nothing was touched
+ * Runs the server's own `redis-check-rdb` once per format and server, because only the server knows what a
+ * fork or a future version can read.
+ * @throws {VedetteError} with a remediation; nothing was changed
  */
 export async function assertDataReadable(
   ctx: Context,
@@ -44,7 +46,7 @@ export async function assertDataReadable(
   if (isConclusive) sandbox.writeCache(cacheKey, formats.join(" "));
 }
 
-/** Those of these nodes whose data is too new for their server. */
+/** Returns those of the given nodes whose data format is too new for the installed server. */
 export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly NodeId[]): Promise<NodeId[]> {
   const { redis } = await ctx.runtime.readRecords();
   const withData = redis.flatMap(({ node, format }) =>
@@ -57,7 +59,10 @@ export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly 
   return withData.filter(({ format }) => isUnsupportedDataFormat(reader, format)).map(({ node }) => node);
 }
 
-/** `sure`: false where redis-check-rdb cannot be asked; then the server will tell. */
+/**
+ * Tests which RDB formats the installed server rejects. `isConclusive` is false if `redis-check-rdb` could
+ * not be run; the server then reports any problem when it starts.
+ */
 async function probeRdbSupport(
   ctx: Context,
   formats: readonly string[],
@@ -74,7 +79,10 @@ async function probeRdbSupport(
   }
 }
 
-/** Of an RDB without a key: its head, the mark of its end, and no checksum. Null when nobody can tell. */
+/**
+ * Tests whether the server can read an RDB format, using an empty RDB file: the header, the EOF opcode and a
+ * zero checksum. Returns null if the result is inconclusive.
+ */
 async function canReadRdbFormat(ctx: Context, dir: string, format: string): Promise<boolean | null> {
   const file = join(dir, `${format}.rdb`);
   await writeFile(file, Buffer.concat([Buffer.from(format), Buffer.from([0xff]), Buffer.alloc(8)]));

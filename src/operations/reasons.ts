@@ -20,10 +20,13 @@ import type { NodeId } from "../topology/model.ts";
 
 type LogSource = Pick<Runtime, "listLogFiles">;
 
-/** A server that crashes writes some 400 lines of where it was. */
+/** The number of log lines to search. A Redis crash report alone is about 400 lines long. */
 const LOG_TAIL_LINES = 1_000;
 
-/** Adds what nodes in trouble have written of it in their own logs. */
+/**
+ * Returns a copy of the snapshot in which failing nodes and auxiliary services carry the error messages from
+ * their logs.
+ */
 export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise<Snapshot> {
   const [nodes, sentinels] = await Promise.all([
     Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(logs, node, listFailureKinds(node)))),
@@ -39,7 +42,10 @@ export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise
   return { ...snapshot, nodes, sentinels, companions: auxServices };
 }
 
-/** Of one that is meant to be up and could be: its exit code tells nobody what to mend. */
+/**
+ * Adds the last logged error to an auxiliary service that should be running but has exited. Its exit code
+ * alone does not say what to fix.
+ */
 async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus): Promise<AuxServiceStatus> {
   if (status.pid !== null || !status.wanted || (status.missing ?? status.blocked) !== null || status.failing)
     return status;
@@ -49,17 +55,23 @@ async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus
     : { ...status, reason: status.reason === null ? message : `${status.reason}: ${message}` };
 }
 
-/** Why the node's last process ended before it was of use, or in a crash; null when nobody can tell. */
+/**
+ * Returns the logged reason why a node's last process failed to start or crashed, or null if the log has
+ * none.
+ */
 export async function readNodeExitReason(logs: LogSource, node: NodeId): Promise<string | null> {
   return describeExitReason(await readLogTail(logs, node));
 }
 
-/** As `whyEnded`, of what watches the cluster: for one that ends again and again, since its last error may be an old one. */
+/**
+ * Returns the last error in an auxiliary service's log, or null. Use it only for a service that exits
+ * repeatedly, because the error may be old.
+ */
 export async function readAuxServiceExitReason(logs: LogSource, service: NodeId): Promise<string | null> {
   return findAuxServiceError(await readLogTail(logs, service));
 }
 
-/** The parts of its own data that a companion has ended on, as names below its data directory. */
+/** Returns the corrupted files that made an auxiliary service exit, relative to its data directory. */
 export async function findCorruptAuxServiceFiles(logs: LogSource, service: NodeId): Promise<string[]> {
   return findCorruptDataFiles(await readLogTail(logs, service));
 }
@@ -71,7 +83,7 @@ const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) 
   append: findAofWriteError,
 };
 
-/** The troubles of a node that need explaining. */
+/** Returns the kinds of failure of a node that its log may explain. */
 function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
   if (hasExitedUnexpectedly(node)) return ["end"];
   if (node.state !== "up") return [];
@@ -82,7 +94,10 @@ function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
   return kinds;
 }
 
-/** A node that was stopped on request has no reason but that. */
+/**
+ * Returns true if a node should be running but has no process. A node that was stopped on request needs no
+ * explanation.
+ */
 function hasExitedUnexpectedly({ pid, wanted, foreign }: RedisStatus | SentinelStatus): boolean {
   return pid === null && wanted && foreign === null;
 }
@@ -99,7 +114,8 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
     const message = ERROR_EXTRACTORS[kind](lines);
     if (message !== null) logErrors[kind] = message;
   }
-  // The log's last words beat an exit code, or that somebody else at its port does not answer. The steward has quoted them.
+  // Prefer the logged error to an exit code or a connection error. Keep the existing reason if the supervisor
+  // has already quoted that error in it.
   const { end } = logErrors;
   const reason = end === undefined || status.reason?.includes(end) ? status.reason : end;
   return { ...status, complaints: logErrors, reason };
@@ -109,6 +125,6 @@ async function readLogTail(logs: LogSource, node: NodeId): Promise<LogLine[]> {
   try {
     return await new LogReader(node, () => logs.listLogFiles(node)).tail(LOG_TAIL_LINES);
   } catch {
-    return []; // a look never fails, and whoever follows its advice to read the log is told why he cannot
+    return []; // an observation must not fail; a user who then opens the log gets the error
   }
 }

@@ -20,7 +20,7 @@ import { assertImpactsConfirmed, type Operation } from "./verb.ts";
 export interface ReinitPlan {
   steps: Step[];
   room: DataDiskUsage;
-  /** The costs to the cluster meanwhile. */
+  /** The impact on the cluster while the replica is rebuilt, one sentence each. */
   costs: string[];
 }
 
@@ -42,15 +42,15 @@ export const reinitOperation: Operation<
 
 /**
  * Rebuilds a replica from its master's data.
- *
- * @param shown the costs that a person has agreed to: it is refused if it has another one by now
+ * @param confirmedCosts the impacts that the user confirmed; the operation is refused if a new one has
+ *   appeared since
  */
 export async function reinitReplica(
   ctx: Context,
   request: ReinitRequest,
   confirmedCosts?: readonly string[],
 ): Promise<void> {
-  await assertConfigDryRunPasses(ctx); // it comes back with what the topology says now
+  await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
   await withLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
     const { steps, costs } = await prepareReinit(
       ctx,
@@ -66,7 +66,10 @@ export async function reinitReplica(
   });
 }
 
-/** The plan that `reinit` would carry out now. Throws when it is not allowed; nothing was touched then. */
+/**
+ * Returns the plan that `reinitReplica` would run now. Throws without changing anything if the operation is
+ * not allowed.
+ */
 async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
   const activity = `rebuilding ${request.node}`;
   const node = requireNode(ctx.topology, request.node);
@@ -89,7 +92,7 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   };
 }
 
-/** The old data may be all that somebody has left to look into. */
+/** Adds the location of the node's old data to an error, because it may be the only copy left to inspect. */
 async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
   const { aside } = await ctx.runtime.data.getDiskUsage(node);
   if (aside.length === 0) return error;

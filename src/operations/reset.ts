@@ -14,19 +14,22 @@ import type { Step } from "./steps.ts";
 import type { Operation, ConfirmationPrompt } from "./verb.ts";
 
 export interface ResetRequest {
-  /** Every Sentinel, also those without stale entries. */
+  /** Resets every Sentinel, including those without stale entries. */
   all: boolean;
   spacingMs?: number;
-  /** No other Sentinels than these, to which a person has agreed. */
+  /** Limits the reset to these Sentinels, which the user has confirmed. */
   only?: readonly NodeId[];
 }
 
-/** The stale entries of each Sentinel, and the steps that `reset` would take about them. Throws when it is not allowed now. */
+/**
+ * Returns each Sentinel's stale entries and the steps that `vedette reset` would run. Throws if a reset is
+ * currently not allowed.
+ */
 export async function previewSentinelReset(
   ctx: Context,
   request: ResetRequest,
 ): Promise<{ stale: StaleSentinelEntries[]; steps: Step[] }> {
-  // Another cluster's Sentinels tell us nothing, which would look like nothing to forget.
+  // Another cluster's Sentinels report no entries, which would look as if nothing were stale.
   await assertManagedCluster(ctx, `resetting the Sentinels of ${ctx.topology.name}`);
   const stale = findStaleSentinelEntries(ctx.topology, await observeCluster(ctx));
   const candidates = stale.filter(({ entries }) => request.all || entries.length > 0).map(({ node }) => node);
@@ -37,9 +40,9 @@ export async function previewSentinelReset(
 
 export interface ResetPlan {
   stale: StaleSentinelEntries[];
-  /** The Sentinels that are to be reset, one at a time. */
+  /** The Sentinels to reset, one at a time. */
   reset: NodeId[];
-  /** The stale entries that the Sentinels still remember afterwards. */
+  /** The stale entries that remain after the reset. */
   left: StaleSentinelEntries[];
   steps: Step[];
 }
@@ -62,8 +65,8 @@ export const resetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, 
 };
 
 /**
- * Has the Sentinels forget what is no longer there. Returns what they still remember: it answers, and they have
- * found it again.
+ * Resets Sentinels so that they forget removed replicas and Sentinels.
+ * @returns the entries that remain because those servers still respond and were rediscovered
  */
 export async function resetSentinels(ctx: Context, request: ResetRequest): Promise<StaleSentinelEntries[]> {
   return withLease(ctx, "reset", "change", async (lease) => {

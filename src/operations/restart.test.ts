@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createClusterBuilder } from "../../test/kit/cluster.ts";
 import { needsIntervention } from "./restart.ts";
 
-test("what comes by itself is waited for: a Sentinel that is late, and what a steward starts", () => {
+test("needs no intervention for a slow Sentinel or a node that the supervisor will restart", () => {
   const createCluster = () =>
     createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(2);
   expect(needsIntervention(createCluster().sentinelDown("late", { pid: 812 }).snapshot)).toBe(false);

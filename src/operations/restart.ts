@@ -19,18 +19,23 @@ import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
 import { createImpactPrompt, type Proposal, type Operation } from "./verb.ts";
 
 export interface RestartRequest {
-  /** Null: the whole cluster. */
+  /** The node to restart, or null for the entire cluster. */
   node: NodeId | null;
-  /** Stops everything before anything is started: for what cannot be changed node by node. */
+  /** Stops all nodes before starting any. Required for changes that cannot be rolled out node by node. */
   allAtOnce: boolean;
-  /** How long a single node may take from its start until it is in sync: ms. Null: as long as it comes further. */
+  /**
+   * The time a single restarted node has to get in sync, in ms. If null, waits as long as the sync makes
+   * progress.
+   */
   waitMs: number | null;
 }
 
 export interface RestartResult {
-  /** In the order in which they came back. */
+  /** The nodes in the order in which they were restarted. */
   restarted: NodeId[];
-  /** The node that is master now; null where none is, as after the restart of a single node of a cluster in trouble. */
+  /**
+   * The current master. Null if there is none, for example after restarting one node of an unhealthy cluster.
+   */
   master: NodeId | null;
   seconds: number;
 }
@@ -38,8 +43,8 @@ export interface RestartResult {
 const ALL_AT_ONCE_HINT = "vedette restart --all-at-once, for which nobody reads or writes for some seconds";
 
 /**
- * Restarts the cluster or a node of it so that clients go on: one node after the other, each once the one before it is whole
- * again, and the master after another node has taken over.
+ * Restarts the cluster or one node without interrupting clients. Each node is restarted once the previous one
+ * is healthy again, and the master only after a switchover.
  */
 export const restartOperation: Operation<RestartRequest, RestartPlan, RestartResult> = {
   propose: (ctx, request) =>
@@ -85,7 +90,9 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
   return { plan, question: createImpactPrompt(plan.costs, "Restart one node after the other?") };
 }
 
-/** The plan for restarting these nodes one after the other, on the cluster that `assertWhole` has seen. */
+/**
+ * Plans a rolling restart of the given nodes, from a snapshot that `assertReadyForRollingRestart` returned.
+ */
 export async function prepareRollingRestart(
   ctx: Context,
   snapshot: Snapshot,
@@ -97,8 +104,11 @@ export async function prepareRollingRestart(
 }
 
 /**
- * A restart one by one is for a cluster that would survive the loss of any node. After a restart or a failover that takes some seconds:
- * they are waited for, what does not come by itself is not. Throws where it is not allowed now; nothing was touched then.
+ * Checks that the cluster could survive the loss of any node, as a rolling restart requires, and returns the
+ * snapshot.
+ *
+ * Waits a few seconds for a cluster that is still recovering from a restart or a failover, but not for
+ * problems that need manual intervention. Throws without changing anything.
  */
 export async function assertReadyForRollingRestart(ctx: Context, activity: string): Promise<Snapshot> {
   await assertClusterCanRestart(ctx);
@@ -109,7 +119,7 @@ export async function assertReadyForRollingRestart(ctx: Context, activity: strin
     const refused = getRefusal(observed);
     return refused === null ? listConvergenceIssues(topology, observed) : [refused.reason];
   };
-  await observeCluster(ctx); // patient with Sentinels on a busy machine, which the looks of the waiting are not
+  await observeCluster(ctx); // This observation tolerates slow Sentinels on a busy host; those in the wait below do not.
   const { snapshot, missing } = await awaitCluster(ctx, {
     missing: listUnmetConditions,
     shouldGiveUp: needsIntervention,
@@ -131,7 +141,10 @@ export async function assertReadyForRollingRestart(ctx: Context, activity: strin
   return snapshot;
 }
 
-/** Whether the cluster stays less than whole until somebody does something; the steward does, for the nodes that it brings back. */
+/**
+ * Returns true if the cluster will stay degraded until a user intervenes. Nodes that the supervisor will
+ * restart do not count.
+ */
 export function needsIntervention({
   nodes,
   sentinels,
@@ -141,8 +154,8 @@ export function needsIntervention({
   operation,
 }: Snapshot): boolean {
   if (operation?.kind === "repair") return false;
-  // A Sentinel that runs and does not answer is mostly on a busy machine. What is meant to run the steward starts, such as a node that a restart
-  // had stopped when it was killed.
+  // A Sentinel that runs but does not reply is usually just on a busy host. The supervisor starts any node
+  // whose desired state is running, such as one left stopped by a killed restart command.
   const isDown = [...nodes, ...sentinels].some(
     ({ pid, wanted }) => pid === null && !(wanted && steward.running),
   );
@@ -151,7 +164,7 @@ export function needsIntervention({
 
 async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
   requireNode(ctx.topology, id);
-  await assertNodeCanRestart(ctx, id); // before another one takes over from it
+  await assertNodeCanRestart(ctx, id); // check before the switchover
   const snapshot = await observeCluster(await loadEffectiveContext(ctx));
   const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
@@ -194,7 +207,10 @@ async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSigna
   return all;
 }
 
-/** Returns once the node does its part again, or waits for a master that is away. */
+/**
+ * Restarts one node. Returns once it is healthy again, or once it is running and has no master to replicate
+ * from.
+ */
 async function restartOne(
   ctx: Context,
   id: NodeId,
@@ -202,7 +218,8 @@ async function restartOne(
   waitMs: number | null,
   signal: AbortSignal,
 ): Promise<NodeId[]> {
-  // After a failover at the question a switchover might bring the master back here.
+  // If a failover happened during the confirmation prompt, a switchover might move the master back to this
+  // node.
   if (plan.handsOver !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
     await switchOverBeforeRestart(ctx, id, signal);
   await restartNode(ctx, id, plan.asMaster === true);

@@ -12,11 +12,11 @@ function getWarning(lastMs: number, overrides: Partial<RedisStatus> = {}, delay 
   return status === undefined ? "nobody seen" : describeSlowStart(node, status, lastMs);
 }
 
-it("says nothing of a start that is over in a moment", () => {
+it("gives no warning for a start that takes less than five seconds", () => {
   expect(getWarning(4_900)).toBeNull();
 });
 
-it("tells how long the last one took, or what this one needs at least when there is more to read by now", () => {
+it("reports the last load time, or a lower bound if the data has grown since", () => {
   expect(getWarning(102_345)).toBe("a took 1m 42s to read its data at its last start");
   expect(getWarning(10, { memoryBytes: 5e9 })).toBe("a needs 10s or more to read its data (10 keys, 5 GB)");
   const many = { memoryBytes: 1e6, keys: { db0: 40_000, db3: 5_000 } };

@@ -8,11 +8,15 @@ import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getDirectiveValue, type NodeId, type RedisNode } from "../topology/model.ts";
 import { LogReader } from "../runtimes/logs/log-reader.ts";
 
-/** The cost of a start with less memory than the keys take: Redis deletes until it fits. Null where all stays. */
+/**
+ * Returns a warning if a changed `maxmemory` setting would make Redis evict keys, or null if all keys would
+ * be kept.
+ */
 export async function getEvictionWarning(ctx: Context): Promise<string | null> {
   if (!(await hasPendingMemoryChange(ctx))) return null;
   const { nodes, master: reportedMaster } = await observeCluster(await loadEffectiveContext(ctx));
-  if (reportedMaster !== null && reportedMaster.node === null) return null; // dropped from the topology: that is refused
+  // the master is no longer in the topology, which another check refuses
+  if (reportedMaster !== null && reportedMaster.node === null) return null;
   const master = nodes.find(({ role }) => role === "master");
   if (master === undefined) {
     const isAnyRunning = nodes.some(({ pid }) => pid !== null);
@@ -32,16 +36,24 @@ async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<b
   return pending.flat().some(({ name }) => name.startsWith("maxmemory"));
 }
 
-/** More than a failover takes: worth a word before somebody restarts a node. ms. */
+/**
+ * A start that takes at least this long, which is longer than a failover, triggers a warning before a
+ * restart.
+ */
 const SLOW_START_THRESHOLD_MS = 5_000;
-/** No server reads its data faster, whatever it holds: bytes of memory a second. */
+/** An upper bound on how fast any server loads its data, in bytes of memory per second. */
 const MAX_LOAD_BYTES_PER_SECOND = 500e6;
-/** A node writes a few lines for each save, and nothing else on a good day. */
+/**
+ * The number of log lines to search for the last load time. A healthy node logs only a few lines per save.
+ */
 const LOG_TAIL_LINES = 20_000;
-/** The log line that Redis 6.2 to 8 and Valkey write when they have read all (loadDataFromDisk). */
+/** The log line that Redis 6.2 to 8 and Valkey write when they have finished loading (`loadDataFromDisk`). */
 const DB_LOADED_PATTERN = /DB loaded from (?:disk|append only file): ([\d.]+) seconds/;
 
-/** Why a start of this node takes long, such as `redis-master took 1m 42s to read its data at its last start`; or null. */
+/**
+ * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to read its data at
+ * its last start`. Returns null otherwise.
+ */
 export async function getSlowStartWarning(
   ctx: Context,
   { nodes }: Snapshot,
@@ -57,7 +69,11 @@ export async function getSlowStartWarning(
   return describeSlowStart(node, status, Number(lastLoadSeconds ?? 0) * 1000);
 }
 
-/** `lastMs`: how long the last one took. It may have held less then, and more may have been written since. */
+/**
+ * Describes a node's expected load time if it is long, and returns null otherwise.
+ * @param lastLoadMs the duration of the last load. The data may have grown since, so a lower bound from the
+ *   current size is also considered.
+ */
 export function describeSlowStart(
   node: RedisNode,
   { memoryBytes, keys }: RedisStatus,
@@ -65,7 +81,7 @@ export function describeSlowStart(
 ): string | null {
   const bytes = memoryBytes ?? 0;
   const count = Object.values(keys ?? {}).reduce((sum, each) => sum + each, 0);
-  // For those who try out what a slow disk does to them: µs a key.
+  // `key-load-delay` simulates a slow disk, in µs per key.
   const delay = Number(getDirectiveValue(node, "key-load-delay") ?? 0);
   const minLoadMs = Math.max((bytes / MAX_LOAD_BYTES_PER_SECOND) * 1000, (count * delay) / 1000);
   if (Math.max(lastLoadMs, minLoadMs) < SLOW_START_THRESHOLD_MS) return null;

@@ -24,6 +24,6 @@ it.each<[Step, string]>([
   [{ do: "flush", node: "a", databases: ["db0", "db3"] }, "delete all keys of db0, db3 through a"],
   [{ do: "raise-down-after", ms: 1_800_000 }, "have every Sentinel wait 30m before it takes a node for down"],
   [{ do: "rest", ms: 30_000 }, "wait 30s"],
-])("a step is a sentence: $0.do", (step, expected) => {
+])("describes the step $0.do in one sentence", (step, expected) => {
   expect(describeStep(step)).toBe(expected);
 });

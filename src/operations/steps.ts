@@ -8,20 +8,27 @@ import type { NodeId } from "../topology/model.ts";
 import type { AclUser } from "../topology/users.ts";
 import { formatDuration } from "../topology/units.ts";
 
-/** The condition that an operation waits for before it goes on. */
+/** A cluster condition that an `await` step waits for. */
 export type AwaitCondition =
-  /** Every Sentinel answers. */
+  /** Every Sentinel replies. */
   | "sentinels-answer"
-  /** One master that takes writes, every replica linked and promotable, every Sentinel knows and agrees. */
+  /**
+   * One master accepts writes, every replica is connected and promotable, and every Sentinel knows all nodes
+   * and agrees on the master.
+   */
   | "settled"
-  /** The same, but that a Sentinel may see no quorum: one that is yet to be reset counts those who are gone. */
+  /**
+   * Like `settled`, except that a Sentinel may lack a quorum: until it is reset, it still counts removed
+   * Sentinels.
+   */
   | "rediscovered";
 
 /**
- * Every change of the world, as data: planned by pure functions, shown, journaled, and run by one runner.
+ * One change to the cluster, described as data. Steps are planned by pure functions, displayed, journaled,
+ * and executed by a single runner.
  *
- * `deadlineMs` is for work that takes as long whatever there is; `patienceMs`, for work that takes longer the more data there
- * is, is how long nothing may move.
+ * `deadlineMs` is a fixed timeout, for work whose duration does not depend on the data size. `stallTimeoutMs`
+ * limits the time without progress, for work that takes longer with more data.
  */
 export type Step =
   | { do: "claim-state" }
@@ -69,7 +76,10 @@ export type Step =
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
   | { do: "settle-configuration"; node: NodeId }
   | { do: "begin-new-way"; oldWay: LegacyAccess | null }
-  /** `together`: data nodes in turns, where one is to have the port of another. `deadlineMs`: for the end of those that rest. */
+  /**
+   * `together` groups the data nodes into batches, for when one node takes over another's port. `deadlineMs`
+   * is the timeout for stopping the processes in `resting`.
+   */
   | { do: "go-over"; resting: NodeId[]; together: NodeId[][]; deadlineMs: number }
   | { do: "start-again"; nodes: NodeId[] }
   | { do: "note-places" }
@@ -79,7 +89,10 @@ export type Step =
   | { do: "promote-only"; node: NodeId }
   | { do: "follow"; node: NodeId; master: Address | null }
   | { do: "prefer"; node: NodeId }
-  /** `from`: a node, or `HOST:PORT` of a master that is none of ours. `pauseMs`: Redis ends the pause by itself after so long. */
+  /**
+   * `from` is a node name, or `HOST:PORT` of an external master. Redis ends the write pause by itself after
+   * `pauseMs`.
+   */
   | { do: "move-master"; from: NodeId; to: NodeId; pauseMs: number }
   | { do: "restore-settings" }
   | { do: "await"; condition: AwaitCondition; patienceMs: number }
@@ -90,19 +103,21 @@ export type StepKind = Step["do"];
 export type StepOf<K extends StepKind> = Extract<Step, { do: K }>;
 
 /**
- * Whether a step changes nothing, so that the steward may repair meanwhile what it waits for. The Sentinels are waited for
- * before the data nodes have been started: those are nobody else's to start then.
+ * Returns true if a step only waits, so that the supervisor may run repairs in the meantime. Waiting for the
+ * Sentinels does not count: the data nodes are not started yet at that point, and the supervisor must not
+ * start them.
  */
 export function isWaitOnlyStep(step: Step): boolean {
   if (step.do === "await") return step.condition !== "sentinels-answer";
   return ["rest", "await-started", "await-synced", "await-companions"].includes(step.do);
 }
 
+/** Formats a cluster resource for display: a path as it is, anything else as its kind and name. */
 export function formatResourceName({ kind, name }: OwnedResource): string {
   return kind === "path" ? name : `${kind} ${name}`;
 }
 
-/** A step as a sentence, for `--dry-run`, progress and the journal. */
+/** Describes a step in one sentence, for `--dry-run`, progress output and the journal. */
 export function describeStep(step: Step): string {
   switch (step.do) {
     case "claim-state":

@@ -18,12 +18,12 @@ import {
 } from "./actions/switchover/switchover-record.ts";
 
 export interface SwitchoverRequest {
-  /** Null: the best replica. */
+  /** The node to promote, or null for the best replica. */
   to: NodeId | null;
   reason: string | null;
-  /** The requester, for the history. */
+  /** The requester, as recorded in the history. */
   by?: string;
-  /** The master and epoch that the user was shown: if the world has moved since, nothing is done. */
+  /** The master and config epoch that the user confirmed. The switchover is refused if either has changed. */
   expect?: { master: NodeId; epoch: number | null };
 }
 
@@ -33,20 +33,25 @@ export interface SwitchoverResult extends MasterMoveResult {
   to: NodeId;
   epochBefore: number | null;
   reason: string | null;
-  /** From the first change to a whole cluster: ms. */
+  /** The time from the first change until the cluster was healthy again. */
   totalMs: number;
 }
 
-/** Of those who ask whether a switchover is allowed. */
+/** Options for checking whether a switchover is allowed. */
 interface SwitchoverCheckOptions {
   expect?: SwitchoverRequest["expect"];
-  /** The operation that is under way is their own. */
+  /** True if the caller holds the lease, so that the running operation is its own. */
   holdsLease?: boolean;
-  /** They do not mean to move anything now: how long ago the last move was does not matter. */
+  /**
+   * True if the caller only wants to see the plan, so that the cooldown after the last master change is
+   * ignored.
+   */
   isDryRun?: boolean;
 }
 
-/** The plan that a switchover would carry out now. Throws when it is not allowed; nothing was touched. */
+/**
+ * Returns the plan that a switchover would run now. Throws without changing anything if it is not allowed.
+ */
 export async function prepareSwitchover(
   ctx: Context,
   to: NodeId | null,
@@ -88,11 +93,13 @@ export const switchoverOperation: Operation<
 };
 
 /**
- * Moves the master to another node without losing a write: pauses writes, waits until the candidate has every byte,
- * and has the Sentinels promote it. Sentinel decides and does it; what is ours is the order of things.
+ * Moves the master role to another node without losing writes.
  *
- * When it fails, or `signal` aborts before the Sentinels were asked, everything is as before when this throws. After
- * they were asked it goes on to its end, for there is no way back.
+ * Pauses writes, waits for the candidate to reach the master's replication offset, then requests a Sentinel
+ * failover. Sentinel performs the promotion; Vedette only sequences the steps.
+ *
+ * On failure, or if `signal` aborts before the failover request, the previous state is restored before this
+ * throws. After the request, the switchover runs to completion because it cannot be undone.
  */
 export async function switchover(
   ctx: Context,
@@ -103,7 +110,7 @@ export async function switchover(
   return withLease(ctx, "switchover", "move-master", runWithLease, signal);
 }
 
-/** As `switchover`, for whoever holds the lease already. */
+/** Runs `switchover` for a caller that already holds the operation lease. */
 export async function switchoverWithLease(
   baseCtx: Context,
   request: SwitchoverRequest,
@@ -129,7 +136,10 @@ export async function switchoverWithLease(
   return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
 }
 
-/** A switchover that was cut short comes to its end first; its settings would be taken for the user's otherwise. */
+/**
+ * Finishes or rolls back an interrupted switchover. Otherwise its temporary settings would be mistaken for
+ * the user's.
+ */
 async function concludeInterruptedSwitchover(ctx: Context): Promise<void> {
   const last = await ctx.runtime.store.read(SWITCHOVER_RECORD);
   if (last?.state !== "running") return;
@@ -137,19 +147,25 @@ async function concludeInterruptedSwitchover(ctx: Context): Promise<void> {
   ctx.report(`the last switchover, from ${last.from} to ${last.to}, was cut short; it is ${outcome} now`);
 }
 
-/** Less than this is soon written, and a master that cannot write refuses its clients: bytes. */
+/**
+ * The free disk space that a new master needs. Less would soon be used up, and a master that cannot write to
+ * disk rejects writes.
+ */
 const MIN_FREE_DISK_BYTES = 16 * 2 ** 20;
 
-/** A replica shows that its disk is full only when it has something to write. Where both share one nothing gets worse. */
+/**
+ * Throws if the candidate's disk is full, which a replica reveals only when it has something to write. Passes
+ * if the master uses the same disk, because the switchover then makes nothing worse.
+ */
 async function assertCandidateHasDiskSpace(
   { runtime, topology }: Context,
   { from, to }: SwitchoverPlan,
   activity: string,
 ): Promise<void> {
-  if (!runtime.runsHere) return; // a container would have to be started to look
+  if (!runtime.runsHere) return; // checking would require starting a container
   const candidateDisk = await runtime.data.getDiskUsage(to);
   if (candidateDisk.freeBytes >= MIN_FREE_DISK_BYTES) return;
-  const isManaged = findNode(topology, from) !== null; // it may be a foreign server that was promoted
+  const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted
   if (isManaged && (await runtime.data.getDiskUsage(from)).disk === candidateDisk.disk) return;
   throw createRefusalError(
     `${activity}: the disk of ${to} is full, and as master it would refuse writes`,
@@ -158,14 +174,14 @@ async function assertCandidateHasDiskSpace(
 }
 
 /**
- * Nobody has to be told to type it again in a second: after a move, and after one that was cut short, the Sentinels come to agree by
- * themselves. Where they will not, the refusal is told at once.
+ * Plans a switchover, retrying while the Sentinels converge after a recent or interrupted master change. This
+ * saves the user from repeating the command. Without such a change, a refusal is thrown immediately.
  */
 async function prepareSwitchoverWhenStable(ctx: Context, to: NodeId | null): Promise<SwitchoverPlan> {
   let refusal: unknown = null;
   let wasSettling = false;
   const tryPrepare = async () => {
-    wasSettling ||= await isMasterChangeSettling(ctx); // its end leaves the Sentinels a moment behind
+    wasSettling ||= await isMasterChangeSettling(ctx); // stays true, because the Sentinels lag briefly after a master change ends
     try {
       return await prepareSwitchover(ctx, to);
     } catch (error) {
@@ -181,14 +197,17 @@ async function prepareSwitchoverWhenStable(ctx: Context, to: NodeId | null): Pro
   return plan;
 }
 
-/** Whether the last move is not over yet, and nobody is at work on it. */
+/**
+ * Returns true if the last master change is unfinished or still in its cooldown, and no operation other than
+ * a repair is running.
+ */
 async function isMasterChangeSettling(ctx: Context): Promise<boolean> {
   const { store } = ctx.runtime;
   const operation = await store.getOperation();
   if (operation !== null && operation.kind !== "repair") return false;
   const record = await store.read(SWITCHOVER_RECORD);
   if (record?.state === "running") return true;
-  // A switchover that was cut short gets into the history later, by the steward.
+  // Also use the record's time: the supervisor adds an interrupted switchover to the history only later.
   const elapsedMs =
     ctx.clock.now() - Math.max((await getLastMasterChangeTime(ctx)) ?? 0, record?.startedAt ?? 0);
   return elapsedMs >= 0 && elapsedMs < getSwitchoverCooldownMs(ctx.topology);
@@ -217,7 +236,10 @@ function createSwitchoverRecord(ctx: Context, plan: SwitchoverPlan, reason: stri
   };
 }
 
-/** Throws what went wrong and how things stand now. */
+/**
+ * Rolls back or concludes a failed switchover, then throws an error that states the cause and the resulting
+ * state.
+ */
 async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> {
   const activity = `switching over ${ctx.topology.name}`;
   let outcome;

@@ -9,41 +9,44 @@ import { observeCluster } from "./look.ts";
 import { assertMemoryHeadroom } from "./inspect/memory-headroom.ts";
 import { DRILL_KEY_PREFIX } from "./lost-writes/written-keys.ts";
 
-/** All keys that tests write begin with this. */
+/** The prefix of all keys that Vedette's test commands write. */
 export const TEST_KEY_PREFIX = `${DRILL_KEY_PREFIX}test:`;
 
 export interface ReplicationTestResult {
   cluster: string;
-  /** Every replica of the topology had the value in time, and the key is gone again everywhere. */
+  /** True if every configured replica received the value in time and the key was then deleted everywhere. */
   ok: boolean;
   master: NodeId;
   key: string;
-  /** From sending the write to its acknowledgement: ms. */
+  /** The time from sending the write to its acknowledgment. */
   writeMs: number;
-  /** WAIT on the writing connection: how many replicas it asked for and got, and after how long: ms. */
+  /**
+   * The result of `WAIT` on the writing connection: the number of replicas requested, the number that
+   * acknowledged, and the elapsed time.
+   */
   wait: { asked: number; acknowledged: number; ms: number };
   replicas: ReplicaRead[];
-  /** The key was deleted afterwards, and that was seen on every node that had it. */
+  /** True if the key's deletion was confirmed on every node that had it. */
   deleted: boolean;
 }
 
 export interface ReplicaRead {
   node: NodeId;
   ok: boolean;
-  /** From sending the write on the master to reading it here: ms. */
+  /** The time from sending the write to the master until the value was read on this replica. */
   ms: number | null;
-  /** Why it was not read. */
+  /** The reason why the value could not be read. */
   reason: string | null;
 }
 
-/** How long a replica may take to have the value: ms. */
+/** The time that a replica has to receive the value. */
 const REPLICATION_TIMEOUT_MS = 5_000;
-/** The key goes by itself if we die before we can delete it: s. */
+/** The test key's TTL, so that it disappears if this process exits before deleting it. */
 const KEY_TTL_SECONDS = 60;
-/** Far more than one key of this size takes: bytes. */
+/** A generous upper bound on the memory that the test key needs. */
 const KEY_BYTES = 1_024;
 
-/** Writes one key on the master that the Sentinels name, reads it on every replica, and deletes it. */
+/** Writes one key on the master that the Sentinels report, reads it on every replica, and deletes it. */
 export async function testReplication(ctx: Context): Promise<ReplicationTestResult> {
   const activity = `testing the replication of ${ctx.topology.name}`;
   const snapshot = await observeCluster(ctx);
@@ -60,7 +63,7 @@ export async function testReplication(ctx: Context): Promise<ReplicationTestResu
 interface TestNodes {
   master: RedisNode;
   replicas: RedisNode[];
-  /** Replicas whose link is up: those that WAIT can hear of. */
+  /** The number of replicas whose replication link is up. Only these can acknowledge `WAIT`. */
   linkedCount: number;
 }
 
@@ -71,7 +74,7 @@ async function runReplicationTest(
 ): Promise<ReplicationTestResult> {
   const key = `${TEST_KEY_PREFIX}replication:${randomUUID()}`;
   const value = randomUUID();
-  // Connected before the write: the time of a replica is that of the replication, not of our handshake.
+  // Connect before the write, so that the measured times exclude the connection handshake.
   const readers = await Promise.all(nodes.replicas.map((node) => openReader(ctx, node)));
   try {
     const startedAt = ctx.clock.monotonic();
@@ -153,7 +156,7 @@ async function readBack(
   }
 }
 
-/** Deletes the key and sees it gone on the master and on every replica that had it. */
+/** Deletes the key and returns true once it is gone from the master and from every replica that had it. */
 async function deleteEverywhere(
   ctx: Context,
   master: RedisConnection,

@@ -30,20 +30,26 @@ import { createImpactPrompt, type ConfirmationPrompt, type Operation } from "./v
 
 export interface UpOptions extends AccessMigrationOptions {
   force: NodeId | null;
-  /** Goes on for one that was cut short, and that nobody has typed again: a cluster that a person has stopped since stays down. */
+  /**
+   * True if this is the recovery process that resumes an interrupted `up`. It does not start a cluster that a
+   * user has stopped in the meantime.
+   */
   isRecovery?: boolean;
 }
 
-/** The steps that `up` would take now. Throws when something stands in the way; nothing was touched then. */
+/** Returns the steps that `up` would run now. Throws without changing anything if a precondition fails. */
 export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   await assertNoInterruptedRestore(ctx);
   await assertConfigDryRunPasses(ctx);
   const migrationSteps = await getAccessMigrationSteps(ctx, options);
-  // The steps after the change to the new way are planned from what is there then.
+  // The steps that follow an access migration can be planned only after it has run.
   return migrationSteps.length > 0 ? migrationSteps : getStartupSteps(ctx, options);
 }
 
-/** As `stepsUp`, for whoever has made sure that nodes may start, and with what. */
+/**
+ * Plans `up` from the current state, without an access migration. The caller must have run the restore and
+ * configuration checks of `getUpSteps`.
+ */
 export async function getStartupSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
   const { topology, runtime } = ctx;
   if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
@@ -57,11 +63,12 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   const pending = await listPendingChanges(ctx, processes);
   const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
   const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
-  // While passwords are rotated both are valid everywhere.
+  // During a password rotation, every node accepts both passwords.
   if (running.length > 0 && (await runtime.store.read(ROTATION_RECORD)) === null)
     await assertAccessSettingsMatch(ctx, `bringing cluster ${topology.name} up`, pendingOnRunning);
   const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
-  await assertNoResourceConflicts(ctx, stopped); // first: records that belong to somebody else say nothing of our master
+  // check first, because another cluster's records say nothing about this cluster's master
+  await assertNoResourceConflicts(ctx, stopped);
   await assertDataReadable(ctx, { records, processes }, stopped);
   const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.finish === true);
   if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
@@ -83,7 +90,9 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   });
 }
 
-/** The topology's changes to each node; without the nodes that have none. */
+/**
+ * Returns the configuration changes that each node has not applied yet. Nodes without changes are omitted.
+ */
 async function listPendingChanges(
   { runtime }: Context,
   processes: readonly NodeProcess[],
@@ -97,9 +106,8 @@ async function listPendingChanges(
 }
 
 /**
- * Throws when a cluster that is about to be stopped would not come back with its data.
- *
- * @param rebuilt replicas that will not start with what they hold
+ * Throws if a cluster that is about to be stopped could not start again with its data.
+ * @param rebuilt replicas to exclude from the data check, because they will be rebuilt
  */
 export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
   await assertNoInterruptedRestore(ctx);
@@ -111,16 +119,17 @@ export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly No
   await assertDataReadable(ctx, { records, processes }, nodesToCheck);
 }
 
-/** Brings the cluster up, or what is missing of it. Returns what that took. */
+/** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */
 export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
-  await assertConfigDryRunPasses(ctx); // beside the steward, which may have something to repair meanwhile
-  // Old addresses lead on from here while no steward runs.
+  await assertConfigDryRunPasses(ctx); // before taking the lease, so that the supervisor can still run repairs
+  // This process forwards the legacy addresses while the supervisor is stopped.
   let forwarders: PortForwarders | undefined;
   let recovery: RecoveryProcess | undefined;
   try {
     const needsMigration = await needsAccessMigration(ctx, options);
     return await runUpSteps(ctx, options, needsMigration, async (step) => {
-      // From here until that wait steward and Sentinels rest: an end would leave a cluster whose master no client finds, and nobody replaces.
+      // The supervisor and the Sentinels are stopped until the `await` step. A crash here would leave no
+      // discovery and no failover, so start the recovery process first.
       if (step.do === "stop-steward" && !options.isRecovery)
         recovery = ctx.runtime.newWay?.startRecoveryProcess(options);
       if (step.do === "await") recovery?.dismiss();
@@ -141,8 +150,11 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
 }
 
 /**
- * Whether running nodes may have other addresses, users or TLS to take. It waits for them to be at rest, which the steward sees to as long as
- * we have no lease. The steps are planned under that: a person and a stand-in may both be on their way, and the second has nothing left to do.
+ * Returns true if the running nodes may need an access migration.
+ *
+ * This waits for a stable cluster before the lease is taken, while the supervisor can still repair it. The
+ * steps are planned again under the lease, because a user's `up` and the recovery process may run at the same
+ * time, and the second has nothing left to do.
  */
 async function needsAccessMigration(ctx: Context, options: UpOptions): Promise<boolean> {
   if (options.isRecovery === true || (await ctx.runtime.store.read(ACCESS_MIGRATION_RECORD)) !== null)
@@ -150,7 +162,10 @@ async function needsAccessMigration(ctx: Context, options: UpOptions): Promise<b
   return (await getAccessMigrationSteps(ctx, options)).length > 0;
 }
 
-/** @param before told of each step */
+/**
+ * Runs the access migration, if any, and the startup steps while holding the lease.
+ * @param beforeStep called before each step
+ */
 async function runUpSteps(
   ctx: Context,
   options: UpOptions,
@@ -164,14 +179,15 @@ async function runUpSteps(
     if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, beforeStep);
     const steps = await getStartupSteps(ctx, options);
     await runSteps(ctx, "up", lease, steps, beforeStep);
-    // Where all was stopped and started since, as after a reboot.
+    // Clear an interrupted migration's record if all nodes have been restarted since, for example by a
+    // reboot.
     if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
-    await concludeSwitchover(ctx); // one that was cut short, on a cluster that is whole now
+    await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
     return [...migrationSteps, ...steps];
   });
 }
 
-/** The steps that `up` has taken, and how the cluster is. */
+/** The steps that `up` executed and the resulting cluster status. */
 interface UpResult {
   steps: Step[];
   snapshot: Snapshot;

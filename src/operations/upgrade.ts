@@ -25,20 +25,29 @@ import { createImpactPrompt, type Proposal, type Operation } from "./verb.ts";
 import { findReachableMaster } from "../cluster/view.ts";
 
 export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "costs"> {
-  /** The server that is installed, or that of the image. */
+  /** The target server: the installed binary or the one in the image. */
   to: InstalledServer;
-  /** The nodes that run another one. */
+  /** The nodes that run a different build. */
   from: (ServerBuild & { node: NodeId })[];
-  /** Nodes that are meant to run and do not stay up, as after an upgrade that has failed: they are started with it first. */
+  /**
+   * Nodes that should be running but keep exiting, for example after a failed upgrade. They are started with
+   * the target server first.
+   */
   away: NodeId[];
-  /** Replicas whose data it cannot read, for a newer one has written it: they copy the master's. */
+  /**
+   * Replicas whose data was written by a newer server and cannot be read by the target. They are rebuilt from
+   * the master.
+   */
   rebuilt: NodeId[];
-  /** Null if there is nothing to do. */
+  /** The preflight report, or null if there is nothing to do. */
   preflight: PreflightReport | null;
 }
 
 interface UpgradeRequest {
-  /** It is the way back, which stays what it is: typed again after it was cut short, it must not lead forward. */
+  /**
+   * True for a rollback. The recorded rollback target is then left unchanged, so that repeating an
+   * interrupted rollback does not upgrade again.
+   */
   isRollback: boolean;
   /** The names given to `--accept`. */
   accept?: readonly string[];
@@ -47,9 +56,11 @@ interface UpgradeRequest {
 export type UpgradeResult = RestartResult & Pick<UpgradePlan, "to" | "preflight">;
 
 /**
- * Has every node run the server that is installed by now, while clients go on. It keeps no record: killed half way, the next call
- * sees who still runs another one. A replica may not read what a newer master sends: so the master gets a newer server last, and an
- * older one as soon as a replica has it and can take over.
+ * Restarts every node on the currently installed server without interrupting clients.
+ *
+ * Progress is not recorded: after an interruption, the next run finds the nodes that still run another
+ * version. A replica may be unable to read what a newer master sends. So the master is upgraded last, and in
+ * a downgrade it switches over as soon as a downgraded replica can take over.
  */
 export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeResult> = {
   propose: proposeUpgrade,
@@ -60,7 +71,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
     const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
     const master = from.find(({ node }) => node === handsOver);
     if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
-    // A steward that works with the old programs would start nodes with them.
+    // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
     if ((await ctx.runtime.getSupervisorStatus()).running) await ctx.runtime.startSupervisor();
     for (const node of away) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
@@ -82,7 +93,11 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
   },
 };
 
-/** @param first the master where it is due: others may have what an upgrade that has failed gave them */
+/**
+ * Records the server that a rollback returns to.
+ * @param reference the node whose current server is recorded. Pass the master if it is to be upgraded,
+ *   because other nodes may run the version of a failed upgrade.
+ */
 async function recordRollbackTarget(
   { runtime }: Context,
   reference: UpgradePlan["from"][number] | undefined,
@@ -117,7 +132,8 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
       `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not read what ${to.version} writes`,
       "vedette adopt --finish once it is needed no more, or vedette adopt --back",
     );
-  // Without a serving master, assertWhole reports why, or finds the master that did not answer at first.
+  // Without a serving master, `assertReadyForRollingRestart` either reports the reason or finds a master that
+  // did not reply at first.
   const master =
     findReachableMaster(snapshot) ??
     findReachableMaster(await assertReadyForRollingRestart(ctx, describeActivity(topology)));
@@ -129,7 +145,8 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const rebuilt = await findNodesWithUnreadableData(ctx, findReplicasAheadOfMaster(snapshot, to));
   const restartFirst = [...failing, ...rebuilt];
   if (restartFirst.length > 0) await assertClusterCanRestart(ctx, rebuilt);
-  // A node that did not answer at first may run another version, too. With nodes away each turn waits until the cluster is whole.
+  // Observe again, because a node that did not reply at first may also run another version. If nodes must be
+  // restarted or rebuilt first, each later restart waits for a healthy cluster itself.
   const current =
     restartFirst.length > 0 ? snapshot : await assertReadyForRollingRestart(ctx, describeActivity(topology));
   const from = findNodesOnOtherBuild(topology, current, to).filter(({ node }) => !failing.includes(node));
@@ -157,8 +174,11 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
 }
 
 /**
- * Replicas that an upgrade has reached before it ended. Empty unless the master serves, and sends what `to` reads. Only those that follow
- * it: one that is down may have been master, and hold the only copy of writes.
+ * Returns the replicas that an interrupted upgrade left on another version. Empty unless the master is
+ * serving and runs the feature version of `to`.
+ *
+ * Only connected replicas are included: a node that is down may have been master and may hold the only copy
+ * of some writes.
  */
 function findReplicasAheadOfMaster(snapshot: Snapshot, to: ServerBuild): NodeId[] {
   const serving = findReachableMaster(snapshot);
@@ -168,7 +188,10 @@ function findReplicasAheadOfMaster(snapshot: Snapshot, to: ServerBuild): NodeId[
     .map(({ node }) => node);
 }
 
-/** Empty where anything else is amiss than that such nodes do not stay up: a restart one by one refuses then, and says why. */
+/**
+ * Returns the nodes that should be running but keep exiting while the master serves. Empty if the cluster has
+ * any other problem, which the rolling restart's precondition check then reports.
+ */
 function findFailingNodes(snapshot: Snapshot): NodeId[] {
   const unreachable = [...snapshot.nodes, ...snapshot.sentinels].filter(({ version }) => version === null);
   const hasServingMaster = findReachableMaster(snapshot) !== undefined;
@@ -180,7 +203,10 @@ function findFailingNodes(snapshot: Snapshot): NodeId[] {
     : [];
 }
 
-/** If a rollback may be impossible, a backup replaces it, so the warnings include the newest verified one. */
+/**
+ * Returns the preflight warnings. If a rollback may be impossible, a backup is the only fallback, so a
+ * warning names the newest verified one.
+ */
 async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<string[]> {
   const warnings = listPreflightWarnings(preflight);
   if (preflight.settings === null)

@@ -1,43 +1,56 @@
 import { createRefusalError } from "../errors.ts";
 import type { Context } from "./context.ts";
 
-/** A question that a person has to agree to first. */
+/** A prompt that the user must confirm before an operation runs. */
 export interface ConfirmationPrompt {
   text: string;
   /**
-   * `name`: the cluster's name has to be typed, for what cannot be taken back. `name-by-hand`: and no `--yes` will do, for a word in a
-   * script cannot be meant for this cluster and this day.
+   * The required confirmation. `name`: the user must type the cluster's name; used for irreversible
+   * operations. `name-by-hand`: the same, but `--yes` is not accepted, because a flag in a script is no
+   * decision about this particular case.
    */
   answer: "yes" | "name" | "name-by-hand";
 }
 
-/** The action that a verb would take now. `plan` is data, which any face can show or send on. */
+/**
+ * What an operation would do if it ran now. `plan` is plain data that any interface can display or serialize.
+ */
 export interface Proposal<Plan> {
   plan: Plan;
-  /** Null where nobody loses anything by it. */
+  /** The confirmation prompt. Null if the operation causes no loss and needs no confirmation. */
   question: ConfirmationPrompt | null;
 }
 
 /**
- * A change of the cluster in the shape in which every face offers it: first what it would do and what to ask, then the deed.
- * What to ask is decided here, so that no face forgets it. `On` is less than a context where no node can be reached.
+ * A cluster operation as offered by every interface (CLI, console, library): `propose` returns the plan and
+ * the confirmation prompt, and `run` executes it.
+ *
+ * The operation defines the prompt, so that no interface can omit it. `On` is the context type, which is
+ * narrower for operations that cannot reach any node.
  */
 export interface Operation<Request, Plan extends object, Result extends object, On = Context> {
   /**
-   * Reads only. Throws with the reason where it is not allowed now. `isShown`: the plan itself is asked for, not only what to ask;
-   * a verb that asks nothing may leave it empty otherwise.
+   * Plans the operation without changing anything. Throws with the reason if it is currently not allowed.
+   * @param isShown true if the plan will be displayed. If false, an operation without a prompt may return an
+   *   empty plan.
    */
   propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
   /**
-   * Does what was shown as `plan`. Where the world has moved since, so that it would hit something else (a master in place of a replica, other
-   * data), it throws before it touches anything. Steps that only lead to what was agreed it may plan anew, as `up` and `down` do.
+   * Executes the plan that the user confirmed.
+   *
+   * Throws before changing anything if the cluster has changed so that the plan would affect something else,
+   * such as a master instead of a replica, or different data. Steps that only lead to the confirmed outcome
+   * may be planned again, as `up` and `down` do.
    */
   run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
-  /** The form in which programs are told a result (`--json`); left out where that is the result itself. */
+  /** Converts a result to its `--json` form. If omitted, the result itself is used. */
   toJson?: (result: Result) => object;
 }
 
-/** A question where something has a cost, else none. Costs are clauses: they begin small, and end without a stop. */
+/**
+ * Returns a confirmation prompt that lists an operation's impacts, or null if there are none.
+ * @param costs the impacts as clauses, starting in lowercase and without a final period
+ */
 export function createImpactPrompt(costs: readonly string[], question: string): ConfirmationPrompt | null {
   if (costs.length === 0) return null;
   const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
@@ -45,9 +58,10 @@ export function createImpactPrompt(costs: readonly string[], question: string): 
 }
 
 /**
- * Throws where the deed has a cost by now that nobody was shown. Figures do not count: sizes and times differ from one look to the next.
- *
- * @param costs as they are now; `shown` as they were proposed
+ * Throws if an operation now has an impact that the user did not confirm. Numbers are ignored, because sizes
+ * and durations change between observations.
+ * @param costs the current impacts
+ * @param confirmed the impacts that the user confirmed
  */
 export function assertImpactsConfirmed(
   activity: string,
@@ -63,7 +77,7 @@ export function assertImpactsConfirmed(
   );
 }
 
-/** `12.5 MiB`, `3 kB`, `1m 42s`; the number in a node's name stays. */
+/** Removes quantities such as `12.5 MiB`, `3 kB` and `1m 42s` from a text. Digits in node names are kept. */
 function stripQuantities(cost: string): string {
   return cost.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
 }

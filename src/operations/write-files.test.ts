@@ -15,8 +15,8 @@ const bundle = [
   { path: "b.conf", content: "b\n" },
 ];
 
-describe("writing a bundle", () => {
-  it("writes what differs, says what it did, and leaves other files alone", () => {
+describe("writing generated files", () => {
+  it("writes only new and changed files, reports their status, and leaves other files alone", () => {
     const config = join(dir, "config");
     expect(writeFiles(config, bundle).map(({ status }) => status)).toEqual(["new", "new"]);
     writeFileSync(join(config, "a.conf"), "edited\n");
@@ -31,19 +31,19 @@ describe("writing a bundle", () => {
     expect(readdirSync(config).toSorted()).toEqual(["a.conf", "b.conf", "mine.txt"]);
   });
 
-  it("only compares when it is to write nothing", () => {
+  it("writes nothing when only comparing", () => {
     expect(compareFiles(join(dir, "config"), bundle).map(({ status }) => status)).toEqual(["new", "new"]);
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  it("says what stands in its way", () => {
+  it("names the path when a directory is in the place of a file", () => {
     mkdirSync(join(dir, "a.conf"));
     expect(() => writeFiles(dir, bundle)).toThrow(`reading ${join(dir, "a.conf")}`);
   });
 });
 
-describe("making a file", () => {
-  it("never replaces one that is there", () => {
+describe("creating a file", () => {
+  it("does not overwrite an existing file", () => {
     const file = join(dir, "vedette.yaml");
     expect(createFileIfAbsent(file, "one")).toBe(true);
     expect(createFileIfAbsent(file, "two")).toBe(false);

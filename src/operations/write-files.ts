@@ -4,16 +4,19 @@ import writeFileAtomic from "write-file-atomic";
 import { getErrorCode, VedetteError } from "../errors.ts";
 import type { RenderedFile } from "../render/companion-files.ts";
 
-/** Files that people read, share and commit: unlike the state directory's they hold no secrets. */
+/**
+ * The mode of files that users read, share and commit. Unlike files in the state directory, they contain no
+ * secrets.
+ */
 const PUBLIC_FILE_MODE = 0o644;
 
 export interface WrittenFile {
-  /** Relative to the directory. */
+  /** The path relative to the output directory. */
   path: string;
   status: "new" | "changed" | "unchanged";
 }
 
-/** Compares files with what stands in `directory`; reads only. */
+/** Compares rendered files with those in `directory`, without writing anything. */
 export function compareFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
   return files.map(({ path, content }) => {
     const existing = readTextIfExists(join(directory, path));
@@ -21,7 +24,10 @@ export function compareFiles(directory: string, files: readonly RenderedFile[]):
   });
 }
 
-/** Writes those that differ, each whole or not at all. Other files of the directory are left alone. */
+/**
+ * Atomically writes each file that is new or changed, and returns the comparison. Other files in the
+ * directory are not touched.
+ */
 export function writeFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
   const compared = compareFiles(directory, files);
   for (const [index, { path, content }] of files.entries()) {
@@ -30,7 +36,10 @@ export function writeFiles(directory: string, files: readonly RenderedFile[]): W
   return compared;
 }
 
-/** Readers see the old content or the new one; makes the directories above. */
+/**
+ * Atomically writes a world-readable file and creates its parent directories. Readers see either the old or
+ * the new content.
+ */
 export function writePublicFileAtomic(file: string, content: string): void {
   try {
     mkdirSync(dirname(file), { recursive: true });
@@ -40,7 +49,7 @@ export function writePublicFileAtomic(file: string, content: string): void {
   }
 }
 
-/** False, and nothing written, if something of that name is there. */
+/** Creates a file and returns true. Returns false and writes nothing if the path already exists. */
 export function createFileIfAbsent(file: string, content: string): boolean {
   try {
     writeFileSync(file, content, { mode: PUBLIC_FILE_MODE, flag: "wx" });
@@ -51,7 +60,7 @@ export function createFileIfAbsent(file: string, content: string): boolean {
   }
 }
 
-/** Null when there is no such file. */
+/** Returns the content of a text file, or null if it does not exist. */
 export function readTextIfExists(file: string): string | null {
   try {
     return readFileSync(file, "utf8");

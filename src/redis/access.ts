@@ -1,20 +1,24 @@
 import type { ConnectionOptions } from "node:tls";
 import { findNodeByAddress, type Topology } from "../topology/model.ts";
 
-/** As whom, and how, one goes to nodes and Sentinels: what `connect` takes beside an address. */
+/**
+ * The credentials and TLS settings for connecting to nodes and Sentinels. `connect` takes them in addition to
+ * an address.
+ */
 export interface ConnectionCredentials {
-  /** Null where there is one password for all. */
+  /** Null if the cluster uses a single shared password instead of ACL users. */
   username: string | null;
   password: string | null;
-  /** Null for plain text. */
+  /** Null for plaintext connections. */
   tls: ConnectionOptions | null;
-  /** As `connect` takes it. */
+  /** See `ConnectOptions.owners`. */
   owners?: readonly number[];
 }
 
 /**
- * The way in at an address that somebody has told, a Sentinel most often. Whoever copies a master is told of as a replica of it, and
- * may be promoted: at an address that is no node's nobody says a name or a password.
+ * Returns the credentials to use at an address that another server reported, usually a Sentinel. Omits the
+ * user name and password unless the address belongs to a configured node: Sentinel lists any server that
+ * replicates from the master, and may promote it.
  */
 export function getCredentialsForAddress(
   topology: Topology,
@@ -26,12 +30,13 @@ export function getCredentialsForAddress(
     : access;
 }
 
-/** Where nobody asks. */
+/** Connection settings for a server that uses neither authentication nor TLS. */
 export const NO_CREDENTIALS: ConnectionCredentials = { username: null, password: null, tls: null };
 
 /**
- * Whether a server lets in who gives no password, by its reply to ACL GETUSER default. `requirepass` does not tell: an
- * ACL file overrules it. False where the reply is an error.
+ * Returns true if the reply to `ACL GETUSER default` shows that the server accepts clients without a
+ * password. Returns false for an error reply. Checking `requirepass` is not enough, because an ACL file
+ * overrides it.
  */
 export function isPasswordlessDefaultUser(reply: unknown): boolean {
   if (!Array.isArray(reply)) return false;

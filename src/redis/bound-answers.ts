@@ -1,11 +1,12 @@
 import type { Redis } from "ioredis";
 
-/** No call of ours is answered with nearly as much: bytes. */
+/** The maximum size of a reply, in bytes. Far larger than any reply that Vedette expects. */
 const MAX_REPLY_BYTES = 128 * 1024 * 1024;
 
 /**
- * Ends the connection to a peer whose answer does not end: it would be held in memory until it does, and at the address of a node that
- * is down anybody may listen. What this returns is to be called whenever a call is over.
+ * Closes the connection if a reply exceeds `MAX_REPLY_BYTES`. Replies are buffered in memory, and an attacker
+ * could listen at the address of a node that is down and send an endless one.
+ * @returns a function that resets the byte count; call it after every command completes
  */
 export function limitReplySize(redis: Redis): () => void {
   let replyStart = 0;

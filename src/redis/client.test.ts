@@ -4,7 +4,7 @@ import { connect } from "./client.ts";
 import { RedisError } from "./redis-error.ts";
 import { SocketConnector } from "./socket-connector.ts";
 
-/** A server that answers each command (its arguments, as received) with raw protocol, or not at all. */
+/** Returns the fake server's raw RESP reply to a command's arguments, or null to send no reply. */
 type CommandHandler = (args: string[], socket: Socket) => string | null;
 
 const servers: Server[] = [];
@@ -51,14 +51,15 @@ async function captureRedisError(promise: Promise<unknown>): Promise<RedisError>
 }
 
 describe("connect", () => {
-  it("hears of each error of its socket, and not of the first alone", async () => {
+  it("handles every socket error, not only the first", async () => {
     const socket = await new SocketConnector({ host, port: await startFakeServer(() => null) }, 20).connect();
     const errors = ["certificate has expired", "tlsv1 alert decode error"];
-    for (const message of errors) expect(socket.emit("error", new Error(message)), message).toBe(true); // unheard, it throws
+    // Throws without a listener.
+    for (const message of errors) expect(socket.emit("error", new Error(message)), message).toBe(true);
     socket.destroy();
   });
 
-  it("ends with whoever answers without an end, before it is all in memory", async () => {
+  it("disconnects from a server that sends an endless reply before buffering all of it", async () => {
     let sent = 0;
     const streamEndlessly = (socket: Socket) => {
       const blanks = Buffer.alloc(1024 * 1024, " ");
@@ -78,7 +79,7 @@ describe("connect", () => {
     expect(sent).toBeLessThan(512);
   });
 
-  it("names a refused connection", async () => {
+  it("reports a refused connection with its address", async () => {
     const port = await startFakeServer(() => null);
     await new Promise((resolve) => servers.pop()?.close(resolve));
     const error = await captureRedisError(connect({ host, port, timeoutMs: 1000 }));
@@ -86,22 +87,25 @@ describe("connect", () => {
     expect(error.message).toBe(`connecting to 127.0.0.1:${port}: connection refused`);
   });
 
-  // networking.c, acceptCommonHandler: it does not wait for a question.
-  it.each(["at once", "when it is asked"])("says why a server turned it away, %s", async (when) => {
-    const refuse = (socket: Socket) => socket.end("-ERR max number of clients reached\r\n");
-    const port = await startFakeServer((_, socket) => (refuse(socket), null));
-    if (when === "at once") servers[0]?.on("connection", refuse);
-    const request = (async () => {
-      const redis = await connect({ host, port, timeoutMs: 1000 });
-      if (when === "at once") await new Promise<void>((resolve) => redis.onClose(resolve));
-      return redis.callPipelined([["INFO"], ["CONFIG", "GET", "maxmemory"]]);
-    })();
-    const error = await captureRedisError(request);
-    expect(error.kind).toBe("reply");
-    expect(error.message).toContain("max number of clients reached");
-  });
+  // Redis sends this error without waiting for a command (networking.c, acceptCommonHandler).
+  it.each(["at once", "when it is asked"])(
+    "reports why the server rejected the client (error sent %s)",
+    async (when) => {
+      const refuse = (socket: Socket) => socket.end("-ERR max number of clients reached\r\n");
+      const port = await startFakeServer((_, socket) => (refuse(socket), null));
+      if (when === "at once") servers[0]?.on("connection", refuse);
+      const request = (async () => {
+        const redis = await connect({ host, port, timeoutMs: 1000 });
+        if (when === "at once") await new Promise<void>((resolve) => redis.onClose(resolve));
+        return redis.callPipelined([["INFO"], ["CONFIG", "GET", "maxmemory"]]);
+      })();
+      const error = await captureRedisError(request);
+      expect(error.kind).toBe("reply");
+      expect(error.message).toContain("max number of clients reached");
+    },
+  );
 
-  it("does not take protected mode for a server that needs no password, and tells its first sentence", async () => {
+  it("fails on a protected mode error and reports only its first sentence", async () => {
     const denied = "-DENIED Redis is running in protected mode and no password is set for the default user.";
     const port = await startFakeServer(
       (_, socket) => (socket.end(`${denied} ${"In this mode … ".repeat(30)}\r\n`), null),
@@ -110,7 +114,7 @@ describe("connect", () => {
     expect(error.message).toBe(`AUTH 127.0.0.1:${port}: ${denied.slice(1)}`);
   });
 
-  it("sends AUTH first and nothing else of its own", async () => {
+  it("sends AUTH first and no other implicit command", async () => {
     const received: string[][] = [];
     const port = await startFakeServer((args) => {
       received.push(args);
@@ -122,7 +126,7 @@ describe("connect", () => {
     expect(received).toEqual([["AUTH", "s3cret"], ["PING"]]);
   });
 
-  it("rejects a wrong password without telling it", async () => {
+  it("rejects on a wrong password without including it in the error", async () => {
     const port = await startFakeServer(
       () => "-WRONGPASS invalid username-password pair or user is disabled.\r\n",
     );
@@ -132,7 +136,7 @@ describe("connect", () => {
     expect(error.message).not.toContain("s3cret");
   });
 
-  it("lets a server without a password be", async () => {
+  it("connects to a server that does not require the given password", async () => {
     const port = await startFakeServer(([command]) =>
       command === "AUTH"
         ? "-ERR AUTH <password> called without any password configured for the default user. Are you sure?\r\n"
@@ -144,10 +148,10 @@ describe("connect", () => {
   });
 });
 
-describe("a connection", () => {
-  it("gives up at the deadline and names command, address and time", async () => {
+describe("an open connection", () => {
+  it("times out with an error that includes the command, address and timeout", async () => {
     const port = await startFakeServer(() => null);
-    // Long enough for a busy machine to connect in.
+    // The timeout is long enough to connect on a busy host.
     const connection = await connect({ host, port, timeoutMs: 400 });
     const started = performance.now();
     const error = await captureRedisError(connection.call("SENTINEL", "CKQUORUM", "mymaster"));
@@ -157,7 +161,7 @@ describe("a connection", () => {
     connection.close();
   });
 
-  it("lets one call have its own deadline", async () => {
+  it("applies a custom timeout to a single command", async () => {
     let sendReply = () => {};
     const port = await startFakeServer(([command], socket) => {
       if (command === "WAIT") sendReply = () => socket.write(":2\r\n");
@@ -171,7 +175,7 @@ describe("a connection", () => {
     connection.close();
   });
 
-  it("returns error replies of a batch as values in their place", async () => {
+  it("returns the error replies of a pipeline as values at their indexes", async () => {
     const port = await startFakeServer(([command]) =>
       command === "GET" ? "$1\r\nv\r\n" : "-NOGOODSLAVE No suitable replica\r\n",
     );
@@ -186,14 +190,14 @@ describe("a connection", () => {
     connection.close();
   });
 
-  it("tells LOADING from other error replies", async () => {
+  it("distinguishes LOADING from other error replies", async () => {
     const port = await startFakeServer(() => "-LOADING Redis is loading the dataset in memory\r\n");
     const connection = await connect({ host, port, timeoutMs: 1000 });
     expect((await captureRedisError(connection.call("GET", "a"))).kind).toBe("loading");
     connection.close();
   });
 
-  it("fails what is under way when the server goes, says so once, and never connects again", async () => {
+  it("rejects pending commands, calls onClose and does not reconnect when the server disconnects", async () => {
     const connections = new Set<Socket>();
     const port = await startFakeServer((_, socket) => {
       connections.add(socket);
@@ -220,7 +224,7 @@ describe("a connection", () => {
     expect(connections.size).toBe(1);
   });
 
-  it("delivers what it subscribed to", async () => {
+  it("delivers messages that match a subscribed pattern", async () => {
     const port = await startFakeServer(([command, pattern = ""], socket) => {
       if (command?.toUpperCase() !== "PSUBSCRIBE") return null;
       socket.write(`*3\r\n$10\r\npsubscribe\r\n$${pattern.length}\r\n${pattern}\r\n:1\r\n`);

@@ -15,66 +15,87 @@ import { parseInfo, type ParsedInfo } from "./info.ts";
 export type RedisArgument = string | number | Buffer;
 
 export interface ConnectOptions extends ConnectionTarget {
-  /** Sent with AUTH, to Sentinels as to data nodes. */
+  /** The password to send with `AUTH`, to both Sentinels and data nodes. */
   password?: string | null;
-  /** An ACL user; needs `password`. */
+  /** The ACL user name. Requires `password`. */
   username?: string | null;
   /**
-   * Users of this machine whose servers may be told passwords. Whoever else listens here on the port of a node that is down is
-   * told none, and the attempt fails as `stranger`. Absent: nobody looks.
+   * The UIDs of the local users whose servers may receive passwords. If another user's process listens on the
+   * port, no password is sent and the attempt fails with the kind `stranger`. If omitted, the listener is not
+   * checked.
    */
   owners?: readonly number[];
-  /** Looks without a password, too: it is said later. */
+  /** Checks the listener's owner even without `password`, for callers that send a password later. */
   alwaysCheckOwner?: boolean;
-  /** Does not keep the process alive: for connections that only listen. */
+  /** If true, the connection does not keep the process alive. Intended for subscriptions. */
   background?: boolean;
-  /** Ends an attempt to connect that nobody wants any more. It would keep the process alive, background or not. */
+  /**
+   * Aborts a pending connection attempt, which would otherwise keep the process alive even with `background`.
+   */
   signal?: AbortSignal;
-  /** For the connection and, unless a call says otherwise, for each call: ms. */
+  /** The timeout for connecting and the default timeout for each command, in ms. */
   timeoutMs: number;
 }
 
 /**
- * One connection that is never silently remade.
+ * A single Redis connection that never reconnects automatically.
  *
- * It has no retries, no offline queue and no ready check: an operator's tool must see a failure the first
- * time, at the node it asked.
+ * It has no retries, no offline queue and no ready check, because an operations tool must see the first
+ * failure of the node that it queried.
  */
 export interface RedisConnection {
   readonly host: string;
   readonly port: number;
-  /** Until when the peer's certificate is valid, as it showed it when this connection was made: wall clock ms; null without TLS. */
+  /**
+   * The expiry time of the certificate that the peer presented during the handshake (wall-clock ms), or null
+   * without TLS.
+   */
   readonly certificateUntil: number | null;
-  /** Rejects with a RedisError, at the latest after the connection's deadline. */
+  /**
+   * Sends a command and returns its reply. Rejects with a `RedisError` on failure or after the connection's
+   * timeout.
+   */
   call(command: string, ...args: RedisArgument[]): Promise<unknown>;
-  /** As `call`, with its own deadline: for WAIT, blocking reads and other slow commands. */
+  /** Sends a command with a custom timeout, for `WAIT`, blocking reads and other slow commands. */
   callWithTimeout(timeoutMs: number, command: string, ...args: RedisArgument[]): Promise<unknown>;
   /**
-   * Sends all commands at once. Error replies come back as values in their place; only a lost connection or
-   * the deadline (of the whole batch) rejects.
+   * Sends the commands in one pipeline. An error reply is returned as a value at its command's index. Rejects
+   * only if the connection is lost or the batch times out.
    */
   callPipelined(commands: (readonly [string, ...RedisArgument[]])[], timeoutMs?: number): Promise<unknown[]>;
-  /** Resolves once the server has confirmed; afterwards this connection takes (un)subscriptions only. */
+  /**
+   * Subscribes to a channel and resolves when the server confirms. After that, the connection accepts only
+   * subscribe and unsubscribe commands.
+   */
   subscribe(channel: string, onMessage: (message: string, channel: string) => void): Promise<void>;
   psubscribe(pattern: string, onMessage: (message: string, channel: string) => void): Promise<void>;
-  /** Called once, when the connection has ended for whatever reason; at once if it has ended already. */
+  /**
+   * Registers a callback that runs once when the connection closes for any reason, or immediately if it is
+   * already closed.
+   */
   onClose(callback: () => void): void;
-  /** Ends the connection; calls under way reject. */
+  /** Closes the connection. Pending commands reject. */
   close(): void;
-  /** As `close`, and what was sent and has not arrived yet never will: after a partition it could come too late. */
+  /**
+   * Closes the connection and discards undelivered data with a TCP reset (plaintext connections only).
+   * Otherwise, a command could arrive late, after a network partition heals.
+   */
   abort(): void;
 }
 
-/** Redis turns a client away before it has said a word to it in TLS (acceptCommonHandler). */
+/**
+ * The error text for a connection that closes during the TLS handshake. Redis rejects excess clients before
+ * the handshake (acceptCommonHandler), so it cannot send a reason.
+ */
 const CLOSED_BEFORE_HANDSHAKE = "it hung up before the TLS handshake, as with its max number of clients";
 
-/** How long a peer that does not answer our FIN may keep the process alive: ms. */
+/** How long a closed connection may keep the process alive if the peer does not respond to the FIN, in ms. */
 const LINGER_MS = 20;
 
 /**
- * Connects, and authenticates if there is a password.
+ * Opens a Redis connection, and authenticates if a password is given.
  *
- * Throws RedisError; no connection is left open then.
+ * @throws `RedisError` on failure, after closing the connection
  */
 export async function connect(options: ConnectOptions): Promise<RedisConnection> {
   const redis = new Redis({
@@ -83,7 +104,7 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
         super(options, LINGER_MS);
       }
     },
-    ...(options.tls && { tls: options.tls }), // has it wait for the handshake
+    ...(options.tls && { tls: options.tls }), // Makes ioredis wait for the TLS handshake.
     lazyConnect: true,
     connectTimeout: options.timeoutMs,
     enableOfflineQueue: false,
@@ -92,8 +113,9 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
     autoResendUnfulfilledCommands: false,
     retryStrategy: () => null,
     maxRetriesPerRequest: null,
-    // RESP2 and no CLIENT SETINFO: Sentinels and old servers answer the same flat replies, and the first
-    // command is ours. AUTH is ours too: ioredis writes warnings to the console when it is not needed.
+    // Use RESP2 so that Sentinels and old servers return the same flat replies, and disable `CLIENT SETINFO`
+    // so that ioredis sends no command of its own. `AUTH` is sent separately, because ioredis prints a
+    // warning if the server does not require it.
     protocol: 2,
     disableClientInfo: true,
   });
@@ -114,7 +136,7 @@ export async function connect(options: ConnectOptions): Promise<RedisConnection>
   }
 }
 
-/** Connects, hands the connection to `use`, and closes it whatever happens. */
+/** Opens a connection, passes it to `use`, and closes it afterward, even if `use` throws. */
 export async function withConnection<T>(
   options: ConnectOptions,
   use: (redis: RedisConnection) => Promise<T>,
@@ -135,14 +157,15 @@ async function authenticate(
   try {
     await connection.call("AUTH", ...(username === null ? [] : [username]), password);
   } catch (error) {
-    // A node that runs without a password lets us in anyway; whether that is right is not the wire's business.
+    // A node without a password rejects `AUTH` but accepts commands. Whether it should require one is checked
+    // elsewhere.
     const mayBeUnneeded = error instanceof RedisError && error.reply !== "DENIED";
     if (mayBeUnneeded && /without any password|no password is set/.test(error.message)) return;
     throw error;
   }
 }
 
-/** Commands whose subcommand is what one wants to read in an error. */
+/** Commands whose subcommand is included in error messages. */
 const CONTAINER_COMMANDS = new Set(
   "ACL CLIENT CLUSTER CONFIG DEBUG LATENCY MEMORY SENTINEL SLOWLOG".split(" "),
 );
@@ -153,12 +176,15 @@ class IoredisConnection implements RedisConnection {
   private readonly redis: Redis;
   private readonly timeoutMs: number;
   private readonly background: boolean;
-  /** ioredis emits why a connection failed and rejects only with "Connection is closed." */
+  /**
+   * The last error event. ioredis emits the cause of a connection failure as an event, and rejects only with
+   * "Connection is closed."
+   */
   private lastError: unknown = null;
 
   private readonly resetReplySize: () => void;
   certificateUntil: number | null = null;
-  /** The TLS handshake is not over yet. */
+  /** True until the TLS handshake completes. */
   private isHandshaking: boolean;
 
   constructor(redis: Redis, options: ConnectOptions) {
@@ -213,7 +239,8 @@ class IoredisConnection implements RedisConnection {
     });
     const lostIndex = results.findIndex(([error]) => error !== null && error.name !== "ReplyError");
     if (lostIndex === -1) return replies;
-    // A server that turns a client away says why, as if it were the answer to the first command, and hangs up.
+    // A server that rejects a client sends the reason and disconnects. That reason arrives as the reply to
+    // the first command.
     throw lostIndex === 1 && replies[0] instanceof RedisError ? replies[0] : replies[lostIndex];
   }
 
@@ -242,7 +269,7 @@ class IoredisConnection implements RedisConnection {
 
   abort(): void {
     const { stream } = this.redis;
-    // Only a plain socket can be reset; one that never connected has none.
+    // Only a plain TCP socket can be reset. There is no socket if the connection was never opened.
     if (stream instanceof Socket && !(stream instanceof TLSSocket) && !stream.destroyed)
       stream.resetAndDestroy();
     this.close();
@@ -251,7 +278,8 @@ class IoredisConnection implements RedisConnection {
   private async awaitWithTimeout<T>(timeoutMs: number, action: string, reply: Promise<T>): Promise<T> {
     let timer: NodeJS.Timeout | undefined;
     const timeout = new Promise<never>((_, reject) => {
-      // Also when the answer has arrived while this process was held up: it is old by then, and nobody may act on it.
+      // Time out even if the reply arrived while this process was stalled: the reply is stale, and the caller
+      // must not act on it.
       timer = setTimeout(() => {
         reject(new RedisError("timeout", this.describeCall(action), `timed out after ${timeoutMs} ms`));
       }, timeoutMs);
@@ -282,7 +310,7 @@ class IoredisConnection implements RedisConnection {
   }
 }
 
-/** An error that the server gave as its answer. */
+/** Returns `error` if it is an error reply from the server, and rethrows any other error. */
 function requireReplyError(error: unknown): RedisError {
   if (error instanceof RedisError && error.reply !== null) return error;
   throw error;
@@ -296,7 +324,10 @@ function formatCommandName(command: string, args: readonly RedisArgument[]): str
     : name;
 }
 
-/** `INFO`, by section and field; without a section those that a server tells by default. */
+/**
+ * Runs `INFO` and parses the reply by section and field. Without a section, returns the server's default
+ * sections.
+ */
 export async function queryInfo(redis: RedisConnection, ...section: [] | [string]): Promise<ParsedInfo> {
   return parseInfo(String(await redis.call("INFO", ...section)));
 }

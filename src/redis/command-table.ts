@@ -26,7 +26,9 @@ export interface CommandInfo {
 export type CommandTable = ReadonlyMap<string, CommandInfo>;
 
 const stringsSchema = z.array(z.string());
-/** Redis 7 added the tips, key specifications and subcommands at the end. */
+/**
+ * One entry of the `COMMAND` reply. Redis 7 appends tips, key specifications and subcommands to these fields.
+ */
 const commandEntrySchema = z.tuple(
   [z.string(), z.number(), stringsSchema, z.number(), z.number(), z.number(), stringsSchema],
   z.unknown(),
@@ -119,10 +121,10 @@ export function findCommandKeys({ keySpecs }: CommandInfo, argv: readonly Buffer
 }
 
 /**
- * Whether a command does nothing except change data. Only such commands may be replayed from a file.
+ * Returns true if a command does nothing except change data. Only such commands may be replayed from a file.
  *
- * The flags are wrong for this purpose in two cases: `PFCOUNT` is read-only but is propagated when it updates its cache, and
- * `MIGRATE` is a write but connects to another host.
+ * The flags are wrong for this purpose in two cases: `PFCOUNT` is read-only but is propagated when it updates
+ * its cache, and `MIGRATE` is a write but connects to another host.
  */
 export function isDataWrite({ name, flags, categories }: CommandInfo): boolean {
   if (name === "migrate" || flags.includes("admin") || categories.includes("@scripting")) return false;

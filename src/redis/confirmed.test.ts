@@ -4,7 +4,7 @@ import { confirmedWrites, replicasToConfirm } from "./confirmed.ts";
 
 type Result = [Error | null, unknown];
 
-/** Stands for an ioredis client: replies what it is told, and may lose its connection first. */
+/** A fake ioredis client that returns preset results and can emit `close` before it does. */
 class FakeClient extends EventEmitter {
   readonly sent: unknown[][] = [];
   constructor(
@@ -22,7 +22,7 @@ class FakeClient extends EventEmitter {
         this.sent.push(...commands);
         if (this.closes) this.emit("close");
         if (this.results instanceof Error) throw this.results;
-        // The last of the results is that of WAIT, which has a pipeline of its own.
+        // The last result belongs to `WAIT`, which is sent in a separate pipeline.
         const isWait = commands[0]?.[0] === "WAIT";
         return isWait ? (this.results?.slice(-1) ?? null) : (this.results?.slice(0, -1) ?? null);
       },
@@ -42,18 +42,18 @@ function confirmOneWrite(results: Result[] | Error | null, closes = false) {
   );
 }
 
-describe("a confirmed write", () => {
+describe("confirmedWrites", () => {
   it.each([
     [1, 1],
     [2, 1],
     [3, 2],
     [4, 2],
     [5, 3],
-  ])("with %i replicas is on %i of them", (replicas, needed) => {
+  ])("with %i replicas, requires %i acknowledgments", (replicas, needed) => {
     expect(replicasToConfirm(replicas)).toBe(needed);
   });
 
-  it("asks for its replicas behind its commands", async () => {
+  it("sends WAIT for the required replicas after the commands", async () => {
     const client = new FakeClient([OK, [null, 2]]);
     const confirmation = await confirmedWrites(client, { replicas: 3, timeoutMs: 50 })((commands) =>
       commands.call("SET", "k", 1),
@@ -66,7 +66,7 @@ describe("a confirmed write", () => {
   });
 
   it.each<[string, Result[] | Error | null, string, number]>([
-    ["too few replicas", [OK, [null, 1]], "1 of 2 replicas have it", 1],
+    ["too few acknowledgments", [OK, [null, 1]], "1 of 2 replicas have it", 1],
     [
       "an error reply",
       [
@@ -77,7 +77,7 @@ describe("a confirmed write", () => {
       3,
     ],
     [
-      "an error inside of a transaction",
+      "an error inside a transaction",
       [
         [null, [readonlyError]],
         [null, 3],
@@ -85,16 +85,16 @@ describe("a confirmed write", () => {
       readonlyError.message,
       3,
     ],
-    ["WAIT refused", [OK, [readonlyError, undefined]], readonlyError.message, 0],
-    ["WAIT queued in a transaction", [OK, [null, "QUEUED"]], "a reply is missing", 0],
-    ["a reply too few", [[null, 3]], "a reply is missing", 0],
-    ["no replies", null, "a reply is missing", 0],
+    ["a rejected WAIT", [OK, [readonlyError, undefined]], readonlyError.message, 0],
+    ["a WAIT that was queued in a transaction", [OK, [null, "QUEUED"]], "a reply is missing", 0],
+    ["a missing reply", [[null, 3]], "a reply is missing", 0],
+    ["a null pipeline result", null, "a reply is missing", 0],
     ["a lost connection", new Error("Connection is closed."), "Connection is closed.", 0],
-  ])("is unknown after %s", async (_, results, why, acknowledged) => {
+  ])("reports an unknown outcome after %s", async (_, results, why, acknowledged) => {
     expect(await confirmOneWrite(results)).toMatchObject({ outcome: "unknown", reason: why, acknowledged });
   });
 
-  it("is unknown after a reconnect, whatever the replies say", async () => {
+  it("reports an unknown outcome after a reconnect, even if all replies succeed", async () => {
     expect(await confirmOneWrite([OK, [null, 3]], true)).toEqual({
       outcome: "unknown",
       reason: "the connection ended meanwhile",
@@ -103,7 +103,7 @@ describe("a confirmed write", () => {
     });
   });
 
-  it("shares the next WAIT with all that came while one was under way", async () => {
+  it("uses a single WAIT for all writes that arrive during the previous WAIT", async () => {
     const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const set = (key: string) => write((commands) => commands.call("SET", key, 1));
@@ -125,7 +125,7 @@ describe("a confirmed write", () => {
     ]);
   });
 
-  it("leaves others their turn while a client that was ended is written to again and again", async () => {
+  it("does not starve the event loop when writes to a closed client are retried", async () => {
     const write = confirmedWrites(new FakeClient(new Error("Connection is closed.")), { replicas: 3 });
     let timerTicks = 0;
     const timer = setInterval(() => timerTicks++, 0);
@@ -135,7 +135,7 @@ describe("a confirmed write", () => {
     expect(timerTicks).toBeGreaterThan(0);
   });
 
-  it("sends nothing of a function that throws", async () => {
+  it("sends no command when the callback throws", async () => {
     const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const broken = write((commands) => {
@@ -146,12 +146,12 @@ describe("a confirmed write", () => {
     expect(client.sent).toEqual([]);
   });
 
-  it("refuses a Cluster client", () => {
+  it("rejects a Redis Cluster client", () => {
     const cluster = Object.assign(new FakeClient([]), { isCluster: true });
     expect(() => confirmedWrites(cluster, { replicas: 3 })).toThrow("many connections");
   });
 
-  it("refuses a function that writes later or not at all", async () => {
+  it("rejects a callback that is asynchronous or queues no command", async () => {
     const write = confirmedWrites(new FakeClient([]), { replicas: 3 });
     await expect(write(() => {})).rejects.toThrow("queued no command");
     await expect(write(async (commands) => commands.call("SET", "k", 1))).rejects.toThrow(
@@ -159,7 +159,7 @@ describe("a confirmed write", () => {
     );
   });
 
-  it("listens to its client once, however many writes are under way", async () => {
+  it("registers one close listener regardless of the number of pending writes", async () => {
     const client = new FakeClient([OK, [null, 2]]);
     const write = confirmedWrites(client, { replicas: 3 });
     const all = Array.from({ length: 20 }, () => write((commands) => commands.call("SET", "k", 1)));
@@ -167,13 +167,13 @@ describe("a confirmed write", () => {
     expect((await Promise.all(all)).every(({ outcome }) => outcome === "ok")).toBe(true);
   });
 
-  it.each([0, -1, 1.5, NaN])("refuses %d replicas", (replicas) => {
+  it.each([0, -1, 1.5, NaN])("rejects a replica count of %d", (replicas) => {
     expect(() => confirmedWrites(new FakeClient([]), { replicas })).toThrow(
       "no other node could hold a copy",
     );
   });
 
-  it("refuses to wait for ever", () => {
+  it("rejects a timeout of 0, which would wait indefinitely", () => {
     expect(() => confirmedWrites(new FakeClient([]), { replicas: 3, timeoutMs: 0 })).toThrow(
       "timeoutMs is 0",
     );

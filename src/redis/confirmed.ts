@@ -2,7 +2,7 @@ import { setImmediate as immediate } from "node:timers/promises";
 import { UsageError } from "../errors.ts";
 import { getMinReplicasToWrite } from "../topology/durability.ts";
 
-/** The part of an ioredis pipeline that is needed here: any version's fits. */
+/** The subset of an ioredis pipeline that confirmed writes need. Compatible with every ioredis version. */
 interface PipelineLike {
   call(command: string, ...args: (string | number)[]): unknown;
   exec(): Promise<[error: Error | null, result: unknown][] | null>;
@@ -16,24 +16,28 @@ interface ClientLike<C extends PipelineLike> {
 }
 
 export interface ConfirmedOptions {
-  /** Replicas that the cluster has beside its master, up or not. */
+  /** The number of replicas in the cluster, including those that are down. */
   replicas: number;
-  /** How long to wait for them: ms; 1000. */
+  /** How long to wait for the replicas to acknowledge a write, in ms. Defaults to 1000. */
   timeoutMs?: number;
 }
 
 export type Confirmation =
-  /** Enough replicas have it. `replies` are those of the commands, in their order. */
+  /** Enough replicas acknowledged the write. `replies` holds the commands' replies in order. */
   | { outcome: "ok"; replies: unknown[]; acknowledged: number }
   /**
-   * Written, not written, or written and lost later: nobody knows. Repeat what may be repeated. `acknowledged` are the
-   * replicas that are known to have it; `cause` is the error, if it was one.
+   * The write may have been applied, not applied, or applied and lost later. Retry it if it is idempotent.
+   * `acknowledged` is the number of replicas that are known to have it, and `cause` is the underlying error,
+   * if any.
    */
   | { outcome: "unknown"; reason: string; acknowledged: number; cause: Error | null };
 
 export type Confirm<C> = (write: (commands: C) => unknown) => Promise<Confirmation>;
 
-/** Replicas that must have a write so that a majority of the nodes has it, the master included. */
+/**
+ * Returns how many replicas must acknowledge a write for a majority of the nodes, including the master, to
+ * have it.
+ */
 export function replicasToConfirm(replicas: number): number {
   return getMinReplicasToWrite("confirmed", replicas);
 }
@@ -41,15 +45,18 @@ export function replicasToConfirm(replicas: number): number {
 const DEFAULT_WAIT_TIMEOUT_MS = 1_000;
 
 /**
- * Writes that say whether they would survive the loss of the master:
- * `const confirm = confirmedWrites(redis, { replicas: 3 }); await confirm((commands) => commands.set("k", 1))`.
+ * Returns a function that performs a write and reports whether it would survive the loss of the master:
+ * `const confirm = confirmedWrites(redis, { replicas: 3 }); await confirm((commands) => commands.set("k",
+ * 1))`.
  *
- * `write` queues its commands on the pipeline that it is given; a `WAIT` goes behind them through the same connection.
- * A function that used the client itself could write through another connection, or after the WAIT. A connection that
- * ends meanwhile makes the outcome unknown even if ioredis sends the commands again, because it may send some of them
- * alone. WAIT holds its connection up, so the writes that come while one is under way share the next.
+ * The `write` callback queues its commands on the given pipeline, and a `WAIT` follows them on the same
+ * connection. If the callback used the client directly, its writes could use another connection or be sent
+ * after the `WAIT`. If the connection closes in between, the outcome is `unknown` even if ioredis resends the
+ * commands, because it may resend only some of them. `WAIT` blocks its connection, so all writes that arrive
+ * during one `WAIT` share the next.
  *
- * @throws UsageError for a Cluster client, for less than one replica, and when `write` queues nothing or goes on later
+ * @throws `UsageError` for a Redis Cluster client, for fewer than one replica, or if `write` queues no
+ *   command or returns a promise
  */
 export function confirmedWrites<C extends PipelineLike>(
   redis: ClientLike<C>,
@@ -63,7 +70,7 @@ export function confirmedWrites<C extends PipelineLike>(
   if (!Number.isInteger(replicas) || replicas < 1) {
     throw new UsageError(`confirmedWrites: replicas is ${replicas}: no other node could hold a copy`);
   }
-  // WAIT takes 0 for "for ever".
+  // `WAIT` treats a timeout of 0 as infinite.
   if (!Number.isInteger(timeoutMs) || timeoutMs < 1) {
     throw new UsageError(`confirmedWrites: timeoutMs is ${timeoutMs}: it must be a whole number above 0`);
   }
@@ -77,7 +84,7 @@ export function confirmedWrites<C extends PipelineLike>(
 function queueCommands<C extends PipelineLike>(commands: C, write: (commands: C) => unknown): number {
   const returned = write(commands);
   if (returned instanceof Promise) {
-    void returned.catch(() => {}); // whatever it is, it comes too late
+    void returned.catch(() => {}); // Prevent an unhandled rejection. The promise's result is not used.
     throw new UsageError(
       "confirmedWrites: the function must queue its commands at once and return no promise",
     );
@@ -88,16 +95,19 @@ function queueCommands<C extends PipelineLike>(commands: C, write: (commands: C)
 
 interface PendingWrite {
   commands: PipelineLike;
-  /** How many commands, that is replies. */
+  /** The number of queued commands, which is also the number of expected replies. */
   queued: number;
   resolve: (confirmation: Confirmation) => void;
 }
 
-/** Sends what has gathered, and one WAIT behind it, as soon as the WAIT before is answered. */
+/** Batches writes. When the previous `WAIT` returns, sends all pending writes followed by a single `WAIT`. */
 class WriteBatcher {
   private pending: PendingWrite[] = [];
   private isSending = false;
-  /** How often the client's connection has ended. One listener for all: one a write would look like a leak to Node. */
+  /**
+   * The number of times that the client's connection has closed. All writes share one listener, because one
+   * per write would trigger the Node.js listener leak warning.
+   */
   private closeCount = 0;
 
   constructor(
@@ -119,16 +129,18 @@ class WriteBatcher {
 
   private async sendAll(): Promise<void> {
     this.isSending = true;
-    await Promise.resolve(); // what is asked for in the same moment goes with the first
+    await Promise.resolve(); // Let writes that are issued in the same tick join the first batch.
     while (this.pending.length > 0) await this.send(this.pending.splice(0));
     this.isSending = false;
   }
 
   /**
-   * All in one go, nothing awaited in between: ioredis then writes, or queues, all of it for one connection.
+   * Sends a batch and its `WAIT` without awaiting in between, so that ioredis writes or queues all of it on
+   * one connection.
    *
-   * A client that was ended refuses without going to the network. Whoever repeats what is unknown would then go round
-   * in promises alone, and no timer, signal or connection of the process would ever have its turn: hence the pause.
+   * Yields to the event loop if `WAIT` fails. A closed client rejects without any I/O, so a caller that
+   * retries unknown outcomes would otherwise loop in microtasks and starve the process's timers, signals and
+   * sockets.
    */
   private async send(batch: readonly PendingWrite[]): Promise<void> {
     const closeCountBefore = this.closeCount;
@@ -152,11 +164,14 @@ class WriteBatcher {
 
 type PipelineResults = [error: Error | null, result: unknown][];
 
-/** The results of a pipeline; an error that is not one command's stands for all of them. */
+/**
+ * Executes a pipeline and returns its results. Never rejects: a failure of the entire pipeline is returned as
+ * a single error result.
+ */
 async function execPipeline(commands: PipelineLike): Promise<PipelineResults> {
   try {
     const results: unknown = await commands.exec();
-    return Array.isArray(results) ? results : []; // a transaction without its EXEC is never sent
+    return Array.isArray(results) ? results : []; // ioredis never sends a transaction that has no `EXEC`.
   } catch (error) {
     return [[error instanceof Error ? error : new Error(String(error)), null]];
   }
@@ -182,7 +197,10 @@ function toConfirmation(
   return { outcome: "ok", replies: results.map(([, reply]) => reply), acknowledged };
 }
 
-/** The replies of a transaction are in the reply of its EXEC. */
+/**
+ * Returns the error in a pipeline result, or null. Also checks array replies, because `EXEC` nests the errors
+ * of a transaction's commands.
+ */
 function findResultError([error, reply]: PipelineResults[number]): Error | null {
   if (error !== null) return error;
   const nested: unknown = Array.isArray(reply) ? reply.find((each) => each instanceof Error) : null;

@@ -2,8 +2,8 @@ import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseSentinelEvent } from "./events.ts";
 
-describe("parseEvent", () => {
-  it("reads a switch of masters", () => {
+describe("Sentinel event parsing", () => {
+  it("parses +switch-master", () => {
     expect(parseSentinelEvent("+switch-master", "mymaster 127.0.0.1 6379 127.0.0.1 6380")).toEqual({
       kind: "switch-master",
       channel: "+switch-master",
@@ -14,7 +14,7 @@ describe("parseEvent", () => {
     });
   });
 
-  it("reads what concerns the master", () => {
+  it("parses an event about the master, including its detail text", () => {
     expect(parseSentinelEvent("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2")).toMatchObject({
       kind: "instance",
       instance: "master",
@@ -25,7 +25,7 @@ describe("parseEvent", () => {
   });
 
   it.each(["+selected-slave", "+promoted-slave", "+slave-reconf-done", "+sdown", "-sdown"])(
-    "reads %s with the master that the replica belongs to",
+    "parses %s for a replica, including its master",
     (channel) => {
       expect(
         parseSentinelEvent(channel, "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
@@ -41,7 +41,7 @@ describe("parseEvent", () => {
     },
   );
 
-  it("reads a Sentinel by its run id", () => {
+  it("parses an event about a Sentinel, with its run ID as the name", () => {
     expect(
       parseSentinelEvent("+sdown", "sentinel 5be1 127.0.0.1 26380 @ mymaster 127.0.0.1 6379"),
     ).toMatchObject({
@@ -50,7 +50,7 @@ describe("parseEvent", () => {
     });
   });
 
-  it("reads the failover's other steps", () => {
+  it("parses epoch, failover progress and TILT events", () => {
     expect(parseSentinelEvent("+new-epoch", "12")).toEqual({
       kind: "epoch",
       channel: "+new-epoch",
@@ -75,7 +75,7 @@ describe("parseEvent", () => {
     });
   });
 
-  it("takes anything that has another form as `other`, and never throws", () => {
+  it("returns the kind `other` for an unknown format and never throws", () => {
     expect(parseSentinelEvent("+switch-master", "mymaster 127.0.0.1 6379").kind).toBe("other");
     expect(parseSentinelEvent("+sdown", "slave a 127.0.0.1 6380 @ mymaster").kind).toBe("other");
     expect(parseSentinelEvent("+x", "constructor a 127.0.0.1 6380").kind).toBe("other");

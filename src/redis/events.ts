@@ -1,8 +1,8 @@
 import { parseReportedHost } from "../topology/names.ts";
 
 /**
- * The events that Sentinel sends to its subscribers. `PSUBSCRIBE *` on a Sentinel gives one message an event; its channel
- * is the event's name.
+ * Types for the events that Sentinel publishes. `PSUBSCRIBE *` on a Sentinel delivers one message per event,
+ * and the channel is the event's name.
  */
 
 export interface EventAddress {
@@ -27,26 +27,31 @@ export type SentinelEvent =
       raw: string;
     }
   | {
-      /** Anything that concerns one instance: `+sdown`, `+promoted-slave`, `-failover-abort-not-elected`, … */
+      /**
+       * An event about one instance, such as `+sdown`, `+promoted-slave` or `-failover-abort-not-elected`.
+       */
       kind: "instance";
       channel: string;
       instance: "master" | "replica" | "sentinel";
       name: string;
       address: EventAddress;
-      /** The master it belongs to; for a master, itself. */
+      /** The master that the instance belongs to. For a master, this is the instance itself. */
       master: { name: string; address: EventAddress };
-      /** The text that follows the addresses: `#quorum 2/2`. */
+      /** The text after the addresses, such as `#quorum 2/2`. */
       detail: string | null;
       raw: string;
     }
   | {
-      /** `+tilt`, `-tilt`, `+vote-for-leader <run id> <epoch>` and whatever a later version invents. */
+      /**
+       * Any other event, such as `+tilt`, `-tilt`, `+vote-for-leader <run id> <epoch>`, or one that a later
+       * Redis version adds.
+       */
       kind: "other";
       channel: string;
       raw: string;
     };
 
-/** Never throws: a message of an unknown form is `other`. */
+/** Parses a Sentinel Pub/Sub message. Never throws: a message in an unknown format has the kind `other`. */
 export function parseSentinelEvent(channel: string, message: string): SentinelEvent {
   return (
     parseSwitchMaster(channel, message) ??
@@ -59,7 +64,7 @@ export function parseSentinelEvent(channel: string, message: string): SentinelEv
   );
 }
 
-/** `mymaster 127.0.0.1 6379 127.0.0.1 6380` */
+/** Parses a `+switch-master` message, such as `mymaster 127.0.0.1 6379 127.0.0.1 6380`. */
 function parseSwitchMaster(channel: string, raw: string): SentinelEvent | null {
   if (channel !== "+switch-master") return null;
   const [name, fromHost, fromPort, toHost, toPort, ...extra] = raw.split(" ");
@@ -82,8 +87,8 @@ const INSTANCE_TYPES = {
 } as const;
 
 /**
- * `<type> <name> <ip> <port>[ @ <master> <ip> <port>][ <detail>]`, as sentinelEvent() writes `%@`. A master has
- * no `@` part.
+ * Parses `<type> <name> <ip> <port>[ @ <master> <ip> <port>][
+ * <detail>]`, the format that sentinelEvent() writes for `%@`. A master's event has no `@` part.
  */
 function parseInstanceEvent(channel: string, raw: string): SentinelEvent | null {
   const [type = "", name, host, port, ...rest] = raw.split(" ");

@@ -22,7 +22,10 @@ import {
 } from "./sentinel-replies.ts";
 import { parseLatencyHistory, parseLatencyLatest, parseMonitorLine, parseSlowlog } from "./slow.ts";
 
-/** The peer at an address may be anybody: what it says must be an answer or none, never an exception. */
+/**
+ * The peer at an address is untrusted, so the parsers must return a value or null for any input and never
+ * throw.
+ */
 
 const INFO_FIELD_NAMES =
   "role master_replid master_host master_port slave_repl_offset master_link_status slave0 db0 used_memory maxmemory " +
@@ -56,8 +59,8 @@ const info = fc
   .array(fc.oneof(line, section, fc.string()), { maxLength: 20 })
   .map((lines) => lines.join("\r\n"));
 
-describe("INFO of anybody", () => {
-  it("is read, or left out, and numbers are numbers", () => {
+describe("untrusted INFO replies", () => {
+  it("parses any text without throwing and returns only finite numbers", () => {
     const parsers = [
       getReplicationInfo,
       getServerInfo,
@@ -81,7 +84,7 @@ describe("INFO of anybody", () => {
   });
 });
 
-describe("replies of anybody", () => {
+describe("untrusted command replies", () => {
   const FIELDS =
     "name ip port flags num-slaves num-other-sentinels quorum config-epoch down-after-milliseconds runid master-host " +
     "slave-priority slave-repl-offset info-period ping-period";
@@ -97,7 +100,7 @@ describe("replies of anybody", () => {
     ),
   })).any;
 
-  it("are read, or left out", () => {
+  it("parses any reply without throwing", () => {
     const parsers = [
       parseSentinelMaster,
       parseSentinelReplicas,
@@ -117,7 +120,7 @@ describe("replies of anybody", () => {
     );
   });
 
-  it("that come as lines or events are read, or left out", () => {
+  it("parses any Sentinel event or MONITOR line without throwing", () => {
     fc.assert(
       fc.property(fc.string(), fc.string(), (channel, text) => {
         parseSentinelEvent(channel, text);

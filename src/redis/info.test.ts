@@ -62,7 +62,7 @@ const REPLICA_INFO = [
 ].join("\r\n");
 
 describe("parseInfo", () => {
-  it("reads what a master says of itself and of its replicas", () => {
+  it("parses a master's fields and its list of replicas", () => {
     const info = parseInfo(MASTER_INFO);
     expect(getReplicationInfo(info)).toMatchObject({
       role: "master",
@@ -102,7 +102,7 @@ describe("parseInfo", () => {
     expect(getKeyspaceInfo(info)).toEqual({ db0: 3, db9: 1 });
   });
 
-  it("reads a replica whose link is down: -1 is no number of seconds", () => {
+  it("parses a replica whose link is down and returns null for -1 seconds", () => {
     expect(getReplicationInfo(parseInfo(REPLICA_INFO))).toMatchObject({
       role: "replica",
       masterHost: "10.0.0.1",
@@ -116,7 +116,7 @@ describe("parseInfo", () => {
     });
   });
 
-  it("prefers Valkey's own version and sees a Sentinel in TILT", () => {
+  it("prefers the Valkey version and detects TILT mode", () => {
     const info = parseInfo(
       "# Server\r\nredis_version:7.2.4\r\nvalkey_version:8.1.0\r\n# Sentinel\r\nsentinel_tilt:1\r\n",
     );
@@ -124,16 +124,16 @@ describe("parseInfo", () => {
     expect(getSentinelInfo(info).tilt).toBe(true);
   });
 
-  it("keeps a field in its own section: `loading` of another section is not persistence's", () => {
+  it("ignores a field with the same name in another section", () => {
     expect(getPersistenceInfo(parseInfo("# Modules\r\nloading:1\r\n")).loading).toBeNull();
   });
 });
 
-describe("parseInfo, whatever the text", () => {
+describe("parseInfo with arbitrary input", () => {
   const name = fc.stringMatching(/^[a-z_]{1,12}$/);
   const value = fc.stringMatching(/^[ -9;-~]{0,20}$/);
 
-  it("gives back every field that was written, in its section", () => {
+  it("returns every field in its section", () => {
     const sections = fc.dictionary(name, fc.dictionary(name, value, { minKeys: 1 }), {
       noNullPrototype: true,
     });
@@ -150,7 +150,7 @@ describe("parseInfo, whatever the text", () => {
     );
   });
 
-  it("never throws, and gives numbers only where whole numbers ≥ 0 stood", () => {
+  it("never throws and returns only non-negative numbers", () => {
     const line = fc.oneof(
       fc.string(),
       fc
@@ -177,7 +177,7 @@ describe("parseInfo, whatever the text", () => {
     );
   });
 
-  it("says null for everything of an empty answer", () => {
+  it("returns null for every field of an empty reply", () => {
     const info = parseInfo("");
     const { replicas, ...replication } = getReplicationInfo(info);
     expect(replicas).toEqual([]);

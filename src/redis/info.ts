@@ -1,10 +1,17 @@
 import { parseReportedHost } from "../topology/names.ts";
 
-/** INFO as values. A field that is missing or unreadable is null: what a server says differs between versions, forks and roles. */
+/**
+ * Parsers for the `INFO` reply. A missing or invalid field is null, because the fields differ between
+ * versions, forks and roles.
+ */
 
-/** Section name in lower case (`replication`) → field → value. Fields before any section are in `""`. */
+/**
+ * A parsed `INFO` reply: lowercase section name (`replication`) → field → value. Fields before the first
+ * section are under `""`.
+ */
 export type ParsedInfo = Map<string, Map<string, string>>;
 
+/** Parses the text of an `INFO` reply into sections and fields. Ignores malformed lines. */
 export function parseInfo(text: string): ParsedInfo {
   const info: ParsedInfo = new Map();
   let section = "";
@@ -24,29 +31,38 @@ export function parseInfo(text: string): ParsedInfo {
 
 export type ReplicationInfo = ReturnType<typeof getReplicationInfo>;
 
+/**
+ * Returns the role, replication IDs, offsets, link state and connected replicas from the `replication`
+ * section of `INFO`.
+ */
 export function getReplicationInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "replication");
   return {
     role: parseRole(field.text("role")),
     replId: field.text("master_replid"),
-    /** The previous history's id, which a partial resync may still use. */
+    /** The previous replication ID, which is still valid for a partial resync. */
     replId2: field.text("master_replid2"),
-    /** `master_repl_offset`, bytes. */
+    /** `master_repl_offset`, in bytes. */
     masterOffset: field.count("master_repl_offset"),
-    /** `slave_repl_offset`, bytes; null on a master. */
+    /** `slave_repl_offset`, in bytes; null on a master. */
     replicaOffset: field.count("slave_repl_offset"),
     masterHost: parseReportedHost(field.text("master_host")),
     masterPort: field.count("master_port"),
     linkUp: field.oneOf("master_link_status", "up", "down"),
     syncing: field.flag("master_sync_in_progress"),
-    /** Of the copy that a replica receives: bytes. The whole is 0 when the master does not know it. */
+    /**
+     * The progress of a full resync on a replica, in bytes. The total is 0 if the master does not know it.
+     */
     syncReadBytes: field.count("master_sync_read_bytes"),
     syncTotalBytes: field.count("master_sync_total_bytes"),
-    /** Seconds since the replica heard from its master; null while the link is down. */
+    /** Seconds since the replica last received data from its master; null while the link is down. */
     lastIoSeconds: field.count("master_last_io_seconds_ago"),
     linkDownSeconds: field.count("master_link_down_since_seconds"),
     priority: field.count("slave_priority"),
-    /** Those that have acknowledged within `min-replicas-max-lag`; a master that demands none does not count them. */
+    /**
+     * The number of replicas that acknowledged within `min-replicas-max-lag`. Null unless the master sets
+     * `min-replicas-to-write`.
+     */
     goodReplicas: field.count("min_slaves_good_slaves"),
     replicas: parseConnectedReplicas(info.get("replication") ?? new Map()),
   };
@@ -57,7 +73,7 @@ function parseRole(role: string | null): "master" | "replica" | null {
   return role === "slave" || role === "replica" ? "replica" : null;
 }
 
-/** Reads the master's `slave0:ip=127.0.0.1,port=6380,state=online,offset=42,lag=1` lines. */
+/** Parses the master's `slave0:ip=127.0.0.1,port=6380,state=online,offset=42,lag=1` lines. */
 function parseConnectedReplicas(fields: ReadonlyMap<string, string>) {
   return [...fields].flatMap(([name, value]) => {
     if (!/^slave\d+$/.test(name)) return [];
@@ -68,9 +84,9 @@ function parseConnectedReplicas(fields: ReadonlyMap<string, string>) {
     return {
       host,
       port,
-      /** `online`, `wait_bgsave`, `send_bulk`, … */
+      /** The replication state, such as `online`, `wait_bgsave` or `send_bulk`. */
       state: parts.get("state") ?? "",
-      /** Seconds since its last acknowledgement. */
+      /** Seconds since the replica's last acknowledgment. */
       lagSeconds: parseCount(parts.get("lag")),
     };
   });
@@ -81,13 +97,17 @@ const PRODUCTS = ["Valkey", "Redis"] as const;
 
 export type ServerInfo = ReturnType<typeof getServerInfo>;
 
+/** Returns the product, version and process identity from the `server` section of `INFO`. */
 export function getServerInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "server");
   return {
     product: PRODUCTS.find((product) => field.text(`${product.toLowerCase()}_version`) !== null) ?? null,
-    // Valkey reports the Redis version it is compatible with beside its own.
+    // Valkey reports its own version and also the Redis version that it is compatible with.
     version: field.text("valkey_version") ?? field.text("redis_version"),
-    /** Tells two builds of one version apart, such as a distribution's repairs: `build=` of `redis-server --version`. */
+    /**
+     * The build ID, which distinguishes builds of one version, such as a distribution's patched builds.
+     * Matches `build=` in `redis-server --version`.
+     */
     build: field.text("redis_build_id"),
     runId: field.text("run_id"),
     pid: field.count("process_id"),
@@ -99,27 +119,33 @@ export function getServerInfo(info: ParsedInfo) {
 
 export type MemoryInfo = ReturnType<typeof getMemoryInfo>;
 
+/** Returns memory usage, the memory limit and the eviction policy from the `memory` section of `INFO`. */
 export function getMemoryInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "memory");
   return {
     usedBytes: field.count("used_memory"),
     rssBytes: field.count("used_memory_rss"),
-    /** 0 = no limit. */
+    /** `maxmemory`; 0 means no limit. */
     maxBytes: field.count("maxmemory"),
     policy: field.text("maxmemory_policy"),
     scriptBytes: field.count("used_memory_scripts"),
   };
 }
 
+/** Returns the number of connected clients and the client limit from the `clients` section of `INFO`. */
 export function getClientsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "clients");
   return {
     connected: field.count("connected_clients"),
-    /** `maxclients`; null where the server does not tell, as before Redis 6.2. */
+    /** `maxclients`; null if the server does not report it, as before Redis 6.2. */
     max: field.count("maxclients"),
   };
 }
 
+/**
+ * Returns the command rate and the counts of evicted keys, tracked keys and full resyncs from the `stats`
+ * section of `INFO`.
+ */
 export function getStatsInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "stats");
   return {
@@ -132,30 +158,31 @@ export function getStatsInfo(info: ParsedInfo) {
 
 export type PersistenceInfo = ReturnType<typeof getPersistenceInfo>;
 
+/** Returns the loading, RDB and AOF state from the `persistence` section of `INFO`. */
 export function getPersistenceInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "persistence");
   return {
     loading: field.flag("loading"),
-    /** While it loads, and of how many: bytes. */
+    /** The progress of loading the data set: bytes loaded and total bytes. */
     loadedBytes: field.count("loading_loaded_bytes"),
     loadTotalBytes: field.count("loading_total_bytes"),
     aofEnabled: field.flag("aof_enabled"),
     saveInProgress: field.flag("rdb_bgsave_in_progress"),
-    /** While it saves in the background, and of how many: keys. */
+    /** The progress of a background save: keys saved and total keys. */
     savedKeys: field.count("current_save_keys_processed"),
     saveTotalKeys: field.count("current_save_keys_total"),
     lastSaveOk: field.oneOf("rdb_last_bgsave_status", "ok", "err"),
-    /** Seconds since the epoch. */
+    /** Unix time, in seconds. */
     lastSaveTime: field.count("rdb_last_save_time"),
     changesSinceSave: field.count("rdb_changes_since_last_save"),
     aofRewriteInProgress: field.flag("aof_rewrite_in_progress"),
-    /** It begins when a save that is under way has ended. */
+    /** True if an AOF rewrite will start when the current background save finishes. */
     aofRewriteScheduled: field.flag("aof_rewrite_scheduled"),
     lastAofWriteOk: field.oneOf("aof_last_write_status", "ok", "err"),
     lastAofRewriteOk: field.oneOf("aof_last_bgrewrite_status", "ok", "err"),
-    /** Of the append-only files with what is about to be written to them: bytes. */
+    /** The size of the AOF files plus the unwritten AOF buffer, in bytes. */
     aofBytes: addOrNull(field.count("aof_current_size"), field.count("aof_buffer_length")),
-    /** The same when they were last written anew, which tells one layout of theirs from the next. */
+    /** The AOF size after the last rewrite, in bytes. A change indicates that the files were rewritten. */
     aofBaseBytes: field.count("aof_base_size"),
   };
 }
@@ -164,7 +191,10 @@ function addOrNull(one: number | null, other: number | null): number | null {
   return one === null || other === null ? null : one + other;
 }
 
-/** Keys per database, `db0` → n, from `db0:keys=1,expires=0,avg_ttl=0`. Empty databases are not listed. */
+/**
+ * Returns the key count of each database (`db0` → n) from the `keyspace` section of `INFO`. Empty databases
+ * are not listed.
+ */
 export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
   const keys: Record<string, number> = {};
   for (const [name, value] of info.get("keyspace") ?? []) {
@@ -174,7 +204,10 @@ export function getKeyspaceInfo(info: ParsedInfo): Record<string, number> {
   return keys;
 }
 
-/** The state that a Sentinel reports for itself. In TILT it acts on nothing. */
+/**
+ * Returns whether a Sentinel is in TILT mode, from the `sentinel` section of `INFO`. In TILT mode, it takes
+ * no action.
+ */
 export function getSentinelInfo(info: ParsedInfo) {
   const field = createFieldReader(info, "sentinel");
   return { tilt: field.flag("sentinel_tilt") };
@@ -199,7 +232,10 @@ function parseBoolean(value: string | null, yes: string, no: string): boolean | 
   return value === no ? false : null;
 }
 
-/** A whole number ≥ 0. Redis writes -1 for "never" and "not now", which is null here. */
+/**
+ * Parses a non-negative integer, or returns null. Redis reports -1 for "never" and "not applicable", which
+ * also becomes null.
+ */
 function parseCount(value: string | null | undefined): number | null {
   if (value === null || value === undefined || !/^\d+$/.test(value)) return null;
   const number = Number(value);

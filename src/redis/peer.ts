@@ -5,10 +5,11 @@ import { endianness } from "node:os";
 import { RedisError } from "./redis-error.ts";
 
 /**
- * Checks that the other end of a connection belongs to one of `owners`, before a password is sent. Any local user can listen on the port of
- * a stopped node, and may also hold a certificate from a shared CA. Remote peers and systems without /proc cannot be checked.
+ * Checks that the other end of a connection belongs to one of the trusted UIDs, before a password is sent.
+ * Any local user can listen on the port of a stopped node, and may also hold a certificate from a shared CA.
+ * Remote peers and systems without /proc cannot be checked.
  *
- * @throws RedisError of the kind `stranger`
+ * @throws `RedisError` of the kind `stranger`
  */
 export async function assertTrustedListener(
   stream: unknown,
@@ -22,7 +23,10 @@ export async function assertTrustedListener(
   throw new RedisError("stranger", `logging in to ${host}:${port}`, reason);
 }
 
-/** The user of this machine whose server listens there; null for one of another machine, and where nobody can tell. */
+/**
+ * Connects to a server and returns the UID of the local user who runs it. Returns null if the server is
+ * remote or its owner cannot be determined.
+ */
 export async function findServerUid(server: { host: string; port: number }): Promise<number | null> {
   const socket = connect(server);
   try {
@@ -33,13 +37,16 @@ export async function findServerUid(server: { host: string; port: number }): Pro
   }
 }
 
-/** Of a table that is read: enough for some hundred connections. */
+/** The initial buffer size for reading a socket table. Enough for several hundred connections. */
 const INITIAL_BUFFER_BYTES = 128 * 1024;
 const NEWLINE = 0x0a;
 
 /**
- * A table costs the kernel a walk over all places that it has for connections, free or not: a millisecond or two, which was the dearest
- * part of a connection. So it is read as far as that connection, and the second one for those whom the first does not have.
+ * Returns the UID that owns the other end of a socket, or null if it is unknown.
+ *
+ * To produce a socket table, the kernel scans all of its hash buckets, including empty ones. That takes 1 to
+ * 2 ms and would dominate the cost of connecting. Reading therefore stops at the connection's row, and the
+ * IPv6 table is read only if the IPv4 table has no match.
  */
 async function findPeerUid({
   localAddress,
@@ -60,13 +67,13 @@ async function findPeerUid({
   );
 }
 
-/** The sockets that listen at a port of this machine, whatever their address. */
+/** Returns the UID and inode of each socket that listens on a local port, on any address. */
 export function listPortListeners(port: number): Pick<SocketRow, "uid" | "inode">[] {
   const findListeners = (table: Buffer) =>
     findSocketLines(table, formatHexPort(port), "0000")
       .flatMap((line) => parseSocketRow(line) ?? [])
       .filter(({ isListening }) => isListening);
-  // Linux has all listeners before the first connection.
+  // Linux lists all listening sockets before the first connection.
   const isPastListeners: StopCondition = (table, page) =>
     !page.includes(` ${LISTEN_STATE} `) && findListeners(table).length > 0;
   return [IPV4_TABLE_PATH, IPV6_TABLE_PATH].flatMap((file) =>
@@ -74,14 +81,20 @@ export function listPortListeners(port: number): Pick<SocketRow, "uid" | "inode"
   );
 }
 
-/** Whether what is read of a table so far tells it; `page` is the part that came last. */
+/**
+ * Returns true if the part of a socket table read so far is sufficient. `page` is the most recently read
+ * chunk.
+ */
 type StopCondition = (table: Buffer, page: Buffer) => boolean;
 
 const [IPV4_TABLE_PATH, IPV6_TABLE_PATH] = ["/proc/net/tcp", "/proc/net/tcp6"];
 const readIpv4Table = createBatchedTableReader(IPV4_TABLE_PATH);
 const readIpv6Table = createBatchedTableReader(IPV6_TABLE_PATH);
 
-/** Reads once for all who ask in the same moment, and never before they asked: the rows of their connections must be there. */
+/**
+ * Returns a socket table reader that serves all calls in one event loop iteration with a single read. The
+ * read starts after those calls, so it includes the rows of their connections.
+ */
 function createBatchedTableReader(file: string): (shouldStop: StopCondition) => Promise<Buffer> {
   let nextRead: Promise<Buffer> | null = null;
   let waiting: StopCondition[] = [];
@@ -99,8 +112,12 @@ function createBatchedTableReader(file: string): (shouldStop: StopCondition) => 
 }
 
 /**
- * At once and into one buffer, since the kernel gives a page a time. Anybody can open and close tens of thousands of connections: then
- * `readFile`, which waits for each page or has a buffer for each, took longer than a node has to answer.
+ * Reads a /proc socket table until the stop condition holds. Returns an empty buffer if the file cannot be
+ * read.
+ *
+ * Reads synchronously into one buffer, because the kernel returns one page per read. An attacker can open and
+ * close tens of thousands of connections; `readFile`, which waits or allocates for each page, then took
+ * longer than a node's reply timeout.
  */
 export function readSocketTable(file: string, shouldStop: StopCondition): Buffer {
   let table = Buffer.allocUnsafe(INITIAL_BUFFER_BYTES);
@@ -113,7 +130,8 @@ export function readSocketTable(file: string, shouldStop: StopCondition): Buffer
         length += bytesRead;
         const content = table.subarray(0, length);
         if (bytesRead === 0) return content;
-        // At the end of the buffer a row may be cut, and one without its inode is taken for a listener's.
+        // Stop only after a complete row. A row that is truncated before its inode would be mistaken for a
+        // connection that was not yet accepted.
         if (content.at(-1) === NEWLINE && shouldStop(content, content.subarray(length - bytesRead)))
           return content;
         if (length === table.length) table = Buffer.concat([table], 2 * length);
@@ -126,7 +144,7 @@ export function readSocketTable(file: string, shouldStop: StopCondition): Buffer
   }
 }
 
-/** One end of a TCP connection, as node:net names it. */
+/** One endpoint of a TCP connection, in the format of `node:net`. */
 export interface TcpEndpoint {
   address: string;
   port: number;
@@ -138,21 +156,24 @@ interface SocketRow {
   remote: TcpEndpoint;
   isListening: boolean;
   uid: number;
-  /** 0 for a connection that nobody has accepted yet: it belongs to the listener, and has no user. */
+  /**
+   * `"0"` for a connection that has not been accepted yet. It has no owner of its own and belongs to the
+   * listener.
+   */
   inode: string;
 }
 
 const LISTEN_STATE = "0A";
-/** Of `:18EB `, and of an address in IPv4 and IPv6. */
+/** Lengths in a socket table row: a port with its delimiters (`:18EB `), and an IPv4 or IPv6 address. */
 const PORT_LENGTH = 6;
 const ADDRESS_LENGTHS = [8, 32];
 const WILDCARDS = ["0.0.0.0", "::"];
 
 /**
- * The user who has the other end of a connection from `here` to `there`; null when that is not on this machine, or the kernel leads
- * elsewhere who connects there.
+ * Returns the UID that owns the server end of a connection from `client` to `server`. Returns null if the
+ * server is on another host, or if the kernel redirects the connection elsewhere.
  *
- * @param tables /proc/net/tcp and tcp6
+ * @param tables the contents of /proc/net/tcp and tcp6
  */
 export function findUidInTables(tables: Buffer, client: TcpEndpoint, server: TcpEndpoint): number | null {
   const rows = findSocketLines(tables, formatHexPort(server.port), formatHexPort(client.port)).flatMap(
@@ -180,8 +201,9 @@ export function findUidInTables(tables: Buffer, client: TcpEndpoint, server: Tcp
 }
 
 /**
- * Lines of sockets at a port that listen, or are connected with the other one. As bytes: whoever opens enough connections makes the
- * tables larger than the heap of the steward.
+ * Returns the table lines of the sockets on port `local` that are listening or connected to port `remote`.
+ * Searches the raw bytes, because an attacker who opens enough connections can grow the tables beyond the
+ * supervisor's heap.
  */
 function findSocketLines(tables: Buffer, local: string, remote: string): string[] {
   const lines: string[] = [];
@@ -190,7 +212,7 @@ function findSocketLines(tables: Buffer, local: string, remote: string): string[
     offset !== -1;
     offset = tables.indexOf(`:${local} `, offset + 1)
   ) {
-    // In the column of the other end something else follows.
+    // Skip matches in the remote address column, which is not followed by another address.
     const colon = tables.indexOf(":", offset + 1);
     if (!ADDRESS_LENGTHS.includes(colon - offset - PORT_LENGTH)) continue;
     const remotePort = tables.toString("latin1", colon + 1, colon + 5);
@@ -220,7 +242,7 @@ function parseEndpoint(text: string): TcpEndpoint {
   return { address: parseHexAddress(address), port: parseInt(port, 16) };
 }
 
-/** Words of four bytes, each as this machine keeps numbers. */
+/** Parses a hexadecimal address from a socket table. It consists of 32-bit groups in host byte order. */
 function parseHexAddress(text: string): string {
   const hexGroups = text.match(/.{8}/g) ?? [];
   const bytes = hexGroups.flatMap((hexGroup) => {
@@ -234,7 +256,10 @@ function parseHexAddress(text: string): string {
   return normalizeIpAddress(groups.join(":"));
 }
 
-/** One spelling for each: without a zone, and IPv4 as such. */
+/**
+ * Returns the canonical form of an IP address: without a zone ID, and with an IPv4-mapped address converted
+ * to IPv4.
+ */
 function normalizeIpAddress(address: string): string {
   if (!address.includes(":")) return address;
   const [bare = ""] = address.split("%");

@@ -2,26 +2,32 @@ import { MAX_TIMER_MS } from "../clock.ts";
 import { connect, type ConnectOptions, type RedisConnection } from "./client.ts";
 import { RedisError } from "./redis-error.ts";
 
-/** Enough for one that has come back to life: ms. */
+/** The reduced timeout for an unresponsive node, in ms. Long enough for a node that has recovered. */
 const UNRESPONSIVE_TIMEOUT_MS = 150;
 const FULL_TIMEOUT_INTERVAL_MS = 10_000;
 
 /**
- * Connections kept open between looks, one an address, for whoever looks every second: opening seven of them each
- * time was most of what the steward cost.
+ * Keeps one open connection per address for callers that observe the cluster every second. Without it,
+ * opening seven connections per observation would be most of the supervisor's cost.
  *
- * A connection is forgotten as soon as it ends or is dropped; the next one to ask gets a new one.
+ * A connection leaves the pool when it closes or is dropped, and the next caller gets a new one.
  */
 export class ConnectionPool {
   private readonly connections = new Map<string, RedisConnection>();
-  /** Connections that still owe an answer, and when their node is given its full time again: monotonic ms. */
+  /** Connections with an overdue reply, and when each node next gets the full timeout (monotonic ms). */
   private readonly unresponsive = new Map<string, { connection: RedisConnection; fullTimeoutAt: number }>();
   private isClosed = false;
 
-  /** `onEnd` is told of every kept connection that ends by itself: a hint that its process may have ended. */
+  /**
+   * @param onConnectionLost called when a pooled connection closes unexpectedly, which suggests that its
+   *   server has exited
+   */
   constructor(private readonly onConnectionLost: (host: string, port: number) => void = () => {}) {}
 
-  /** The kept connection to this address, or a new one. `reused` tells which: a reused one may be stale. */
+  /**
+   * Returns the pooled connection to an address, or opens a new one. If `reused` is true, the connection may
+   * be stale.
+   */
   async get(options: ConnectOptions): Promise<{ connection: RedisConnection; reused: boolean }> {
     const key = `${options.host} ${options.port}`;
     const pooled = this.connections.get(key);
@@ -31,43 +37,49 @@ export class ConnectionPool {
       connection.close();
       throw new RedisError("closed", key, "nobody asks any more");
     }
-    // When clients take too much memory (maxmemory-clients) others end first. Before Redis 7 it is unknown, and not needed.
+    // Exempt this connection from `maxmemory-clients` eviction. Before Redis 7, the command does not exist
+    // and is not needed.
     connection.call("CLIENT", "NO-EVICT", "ON").catch(() => {});
     this.connections.set(key, connection);
     connection.onClose(() => {
       const wasPooled = this.connections.get(key) === connection && this.connections.delete(key);
       const wasUnresponsive =
         this.unresponsive.get(key)?.connection === connection && this.unresponsive.delete(key);
-      if (!wasPooled && !wasUnresponsive) return; // dropped by us
+      if (!wasPooled && !wasUnresponsive) return; // The pool itself closed the connection.
       this.onConnectionLost(options.host, options.port);
     });
     return { connection, reused: false };
   }
 
   /**
-   * How long to wait for this address: less while it owes an answer, for one process answers in turn. Otherwise each look
-   * at a cluster with a frozen node would take as long as patience lasts, and so would all that waits for a look.
+   * Returns the timeout to use for an address, in ms. It is reduced while the node has an overdue reply,
+   * because Redis serves requests in order. Otherwise, a frozen node would delay every observation, and
+   * everything that waits for one, by the full timeout.
    */
   getTimeoutMs(host: string, port: number, timeoutMs: number): number {
     const overdue = this.unresponsive.get(`${host} ${port}`);
     if (overdue === undefined) return timeoutMs;
     if (performance.now() < overdue.fullTimeoutAt) return Math.min(timeoutMs, UNRESPONSIVE_TIMEOUT_MS);
-    // The connection itself may be what is broken: a firewall forgets those that it finds idle.
+    // Allow the full timeout periodically, because only the connection may be broken: firewalls drop idle
+    // connections.
     overdue.fullTimeoutAt = performance.now() + FULL_TIMEOUT_INTERVAL_MS;
     return timeoutMs;
   }
 
-  /** Asks no more over a connection that did not answer in time, and hears when it does. */
+  /**
+   * Stops using a connection that timed out, and sends a `PING` on it to detect when the node responds again.
+   */
   markUnresponsive(connection: RedisConnection): void {
     const key = `${connection.host} ${connection.port}`;
     if (this.connections.get(key) === connection) this.connections.delete(key);
     if (this.unresponsive.has(key)) return connection.close();
     this.unresponsive.set(key, { connection, fullTimeoutAt: performance.now() + FULL_TIMEOUT_INTERVAL_MS });
     const onReply = () => this.drop(connection);
-    connection.callWithTimeout(MAX_TIMER_MS, "PING").then(onReply, () => {}); // its end is told to `onEnd`
+    // If the connection closes instead, `onConnectionLost` is called.
+    connection.callWithTimeout(MAX_TIMER_MS, "PING").then(onReply, () => {});
   }
 
-  /** Ends a connection that did not answer as it should. */
+  /** Removes a faulty connection from the pool and closes it. */
   drop(connection: RedisConnection): void {
     const key = `${connection.host} ${connection.port}`;
     if (this.connections.get(key) === connection) this.connections.delete(key);
@@ -75,7 +87,10 @@ export class ConnectionPool {
     connection.close();
   }
 
-  /** For good: a question that is under way would open a connection which nobody closes. */
+  /**
+   * Closes the pool permanently. Connections that are still being opened are closed on completion, so they do
+   * not leak.
+   */
   close(): void {
     this.isClosed = true;
     const overdue = [...this.unresponsive.values()].map(({ connection }) => connection);

@@ -1,30 +1,36 @@
 import { toSingleLine, VedetteError, getErrorCode } from "../errors.ts";
 
-/** Why a node did not give what we asked for. */
+/** The category of a failed request to a node or Sentinel. */
 export type RedisErrorKind =
-  /** Nothing listens there. */
+  /** The connection was refused: no process listens at the address. */
   | "refused"
-  /** No answer within the deadline: hung, or packets are dropped. */
+  /** No reply arrived before the timeout. The server is hung, or packets are dropped. */
   | "timeout"
-  /** It wants a password, or rejects ours. */
+  /** The server requires a password or rejected the given one. */
   | "auth"
-  /** It still reads its data set. */
+  /** The server is still loading its data set. */
   | "loading"
-  /** It shows a certificate that we do not trust, wants another than ours, or speaks no TLS. */
+  /**
+   * The server's certificate is untrusted, the server rejected the client certificate, or it does not use
+   * TLS.
+   */
   | "tls"
-  /** Somebody else of this machine listens there: he was told no password. */
+  /** A process of an untrusted local user listens at the address. No password was sent. */
   | "stranger"
-  /** The connection ended before the answer came. */
+  /** The connection closed before the reply arrived. */
   | "closed"
-  /** Any other error reply: `reply` has its first word, `NOGOODSLAVE`. */
+  /** Any other error reply. `RedisError.reply` holds its first word, such as `NOGOODSLAVE`. */
   | "reply"
   | "other";
 
-/** A failed conversation with one node: `SENTINEL CKQUORUM 127.0.0.1:26379: timed out after 500 ms`. */
+/**
+ * A failed request to one node or Sentinel, with a message such as `SENTINEL CKQUORUM 127.0.0.1:26379: timed
+ * out after 500 ms`.
+ */
 export class RedisError extends VedetteError {
   override readonly name = "RedisError";
   readonly kind: RedisErrorKind;
-  /** The error reply's first word (`NOAUTH`, `READONLY`, …), null when no reply came. */
+  /** The first word of the error reply, such as `NOAUTH` or `READONLY`. Null if the server sent no reply. */
   readonly reply: string | null;
 
   constructor(kind: RedisErrorKind, action: string, reason: string, cause?: unknown) {
@@ -35,19 +41,23 @@ export class RedisError extends VedetteError {
   }
 }
 
-/** Of an error reply before only its first sentence is told: characters. */
+/** An error reply with more characters than this is shortened to its first sentence. */
 const MAX_ERROR_REPLY_LENGTH = 300;
 
-/** The error that a server sends before it was asked anything, which ioredis takes for a mistake of its own. */
+/**
+ * Extracts an error reply that the server sent before any command, which ioredis reports as a command queue
+ * error. Returns null for any other error.
+ */
 export function extractUnsolicitedError(error: unknown): Error | null {
   const match =
     error instanceof Error ? /Command queue state error.* Last error: (.+)$/s.exec(error.message) : null;
   return match?.[1] === undefined ? null : Object.assign(new Error(match[1]), { name: "ReplyError" });
 }
 
-/** Codes of OpenSSL's verification, and of handshakes that one side has given up. */
+/** Matches the error codes of failed OpenSSL certificate verifications and aborted TLS handshakes. */
 const TLS_ERROR_CODE = /^(?:CERT_|SELF_SIGNED_|DEPTH_ZERO_|UNABLE_TO_|ERR_TLS_|ERR_SSL_|EPROTO$)/;
 
+/** Maps a socket, TLS or ioredis error to a `RedisErrorKind`. */
 export function classifyRedisError(error: unknown): RedisErrorKind {
   const code = getErrorCode(error);
   if (code === "ECONNREFUSED") return "refused";
@@ -60,11 +70,12 @@ export function classifyRedisError(error: unknown): RedisErrorKind {
   return error.name === "ReplyError" ? "reply" : "other";
 }
 
+/** Returns a short description of a failed Redis request, for use in a `RedisError` message. */
 export function describeRedisFailure(kind: RedisErrorKind, error: unknown, timeoutMs: number): string {
   if (kind === "refused") return "connection refused";
   if (kind === "timeout") return `timed out after ${timeoutMs} ms`;
   const text = error instanceof Error ? error.message : String(error);
-  // Protected mode explains itself on a whole page.
+  // The protected mode error is a full page of text.
   return text.length > MAX_ERROR_REPLY_LENGTH
     ? text.slice(0, text.indexOf(". ") + 1 || MAX_ERROR_REPLY_LENGTH)
     : text;

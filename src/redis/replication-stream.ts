@@ -5,10 +5,13 @@ import { VedetteError } from "../errors.ts";
 import type { ConnectOptions } from "./client.ts";
 import { assertTrustedListener } from "./peer.ts";
 
-/** Of an answer to what comes before the history: bytes. */
+/** The maximum size of a reply line during the replication handshake, in bytes. */
 const MAX_HANDSHAKE_LINE_BYTES = 64 * 1024;
 
-/** A part of a history of writes, as replicas get it: offsets of its first byte and of the one behind its last. */
+/**
+ * A byte range of a replication stream, from the offset `from` (inclusive) to the offset
+ * `ReplicationRange.until` (exclusive).
+ */
 export interface ReplicationRange {
   replId: string;
   from: number;
@@ -16,11 +19,12 @@ export interface ReplicationRange {
 }
 
 /**
- * Reads from a server's backlog what a replica would get that has all before `from`. It needs no copy of the data, and the
- * server counts the reader among its replicas for as long as it reads.
+ * Streams a range of a server's replication backlog, by requesting a partial resync as a replica would. No
+ * full resync is needed. The server counts the reader as a replica while it reads.
  *
- * @param announced the address under which the server lists the reader in `INFO replication`; null lists it at port 0
- * @throws VedetteError when the server has that part no more, or never had it
+ * @param announced the address under which the server lists the reader in `INFO replication`; null lists it
+ *   at port 0
+ * @throws `VedetteError` if the range is not in the server's backlog
  */
 export async function* readReplicationBacklog(
   options: ConnectOptions,
@@ -30,10 +34,11 @@ export async function* readReplicationBacklog(
   if (until <= from) return;
   const action = `reading the writes of ${options.host}:${options.port} from offset ${from}`;
   const socket = openSocket(options);
-  // Each wait here hears of an error by itself; between two waits nobody does, and it would end the process.
+  // Each `await` below handles socket errors itself. This listener prevents an error between them from
+  // crashing the process.
   socket.on("error", () => {});
   socket.setTimeout(options.timeoutMs, () => socket.destroy(new Error("it does not answer")));
-  // One after the other: PSYNC is refused while an answer is on its way (syncCommand).
+  // Send the handshake commands one at a time: Redis rejects `PSYNC` while a reply is pending (syncCommand).
   const address =
     announced === null ? [] : ["ip-address", announced.host, "listening-port", String(announced.port)];
   const handshake = [
@@ -84,7 +89,10 @@ function openSocket({ host, port, via, tls }: ConnectOptions): Socket {
   return tls ? connectTls({ ...target, ...tls }) : connectPlain(target);
 }
 
-/** A server without a password says so, and lets us in; one that would send a copy of all data is asked for none. */
+/**
+ * Throws unless a handshake reply is acceptable. Tolerates the `AUTH` error of a server without a password.
+ * `PSYNC` must return `+CONTINUE`, so a full resync is never accepted.
+ */
 function assertHandshakeReply(action: string, reply: string, isPsync: boolean): void {
   const isAccepted = isPsync
     ? reply.startsWith("+CONTINUE")
@@ -94,7 +102,7 @@ function assertHandshakeReply(action: string, reply: string, isPsync: boolean): 
   throw new VedetteError(`${action}: ${reason}`);
 }
 
-/** A command as it goes over the wire, and as an append-only file has it. */
+/** Encodes a command in RESP, the format used on the wire and in append-only files. */
 export function encodeRespCommand(argv: readonly (string | Buffer)[]): Buffer {
   const parts = argv.flatMap((arg) => [`$${Buffer.byteLength(arg)}\r\n`, arg, "\r\n"]);
   const all = [`*${argv.length}\r\n`, ...parts];

@@ -12,7 +12,7 @@ import {
 const flattenFields = (fields: Record<string, string>) => Object.entries(fields).flat();
 
 describe("SENTINEL replies", () => {
-  it("believes no address with which a stranger would have people type or read something else", () => {
+  it("rejects host names that could inject text into a terminal or shell command", () => {
     for (const host of ["1.1.1.1\nmymaster is up", "$(reboot)", "a b", "-h", "", "\u001b[2J"]) {
       expect(parseMasterAddress([host, "6379"])).toBeNull();
       expect(parseSentinelReplicas([["ip", host, "port", "6380"]])).toEqual([]);
@@ -23,7 +23,7 @@ describe("SENTINEL replies", () => {
     expect(parseQuorumCheck(new Error("NOQUORUM a\nb"))).toEqual({ ok: false, message: "NOQUORUM a b" });
   });
 
-  it("reads a master", () => {
+  it("parses a master and ignores unknown fields", () => {
     const reply = flattenFields({
       name: "mymaster",
       ip: "127.0.0.1",
@@ -55,7 +55,7 @@ describe("SENTINEL replies", () => {
     });
   });
 
-  it("reads the periods, and nothing where there are none to read", () => {
+  it("parses the timer periods and returns null if they are incomplete or unsupported", () => {
     const reply = flattenFields({
       "INFO-PERIOD": "10000",
       "PING-PERIOD": "250",
@@ -75,7 +75,7 @@ describe("SENTINEL replies", () => {
     expect(parseSentinelPeriods(new Error("ERR Unknown sentinel subcommand 'DEBUG'"))).toBeNull();
   });
 
-  it("reads replicas, also one that has never answered", () => {
+  it("parses replicas, including one that has never replied", () => {
     const replicas = parseSentinelReplicas([
       flattenFields({
         ip: "127.0.0.1",
@@ -107,7 +107,7 @@ describe("SENTINEL replies", () => {
     ]);
   });
 
-  it("reads peers and addresses", () => {
+  it("parses peer Sentinels and master addresses", () => {
     expect(
       parseSentinelPeers([flattenFields({ ip: "::1", port: "26380", runid: "ab", flags: "sentinel" })]),
     ).toEqual([{ host: "::1", port: 26380, runId: "ab", flags: ["sentinel"], lastPingReplyMs: null }]);
@@ -116,7 +116,7 @@ describe("SENTINEL replies", () => {
     expect(parseMasterAddress(["127.0.0.1", "nonsense"])).toBeNull();
   });
 
-  it("tells a quorum's yes, no and no answer apart", () => {
+  it("distinguishes positive, negative and inconclusive CKQUORUM replies", () => {
     const noQuorum = "NOQUORUM 1 usable Sentinels. Not enough available Sentinels to reach the majority";
     expect(parseQuorumCheck("OK 3 usable Sentinels.")).toEqual({
       ok: true,
@@ -133,7 +133,7 @@ describe("SENTINEL replies", () => {
   });
 
   it.each([[null], [new Error("ERR")], [[]], ["OK"], [[1, 2, 3]], [[["ip"]]]])(
-    "is not upset by %j",
+    "does not throw on the malformed reply %j",
     (reply) => {
       expect(() => [
         parseSentinelMaster(reply),

@@ -4,14 +4,17 @@ import { RedisError } from "./redis-error.ts";
 import { parseReportedHost } from "../topology/names.ts";
 
 /**
- * Replies of the SENTINEL command as values. They are flat arrays of names and values; unknown fields are
- * passed over and missing ones are null, because they differ between versions.
+ * Parsers for `SENTINEL` replies, which are flat arrays of names and values. Fields differ between versions,
+ * so unknown fields are ignored and missing ones are null.
  */
 
 export type SentinelMaster = NonNullable<ReturnType<typeof parseSentinelMaster>>;
 export type SentinelReplica = ReturnType<typeof parseSentinelReplicas>[number];
 
-/** SENTINEL MASTER; null for anything that is not such a reply (an error reply, an unknown master). */
+/**
+ * Parses a `SENTINEL MASTER` reply. Returns null for anything else, such as the error reply for an unknown
+ * master.
+ */
 export function parseSentinelMaster(reply: unknown) {
   const fields = parseFlatFields(reply);
   if (fields === null) return null;
@@ -20,28 +23,31 @@ export function parseSentinelMaster(reply: unknown) {
     host: parseReportedHost(fields.get("ip")),
     port: parseInteger(fields.get("port")),
     runId: fields.get("runid") || null,
-    /** `master`, `s_down`, `o_down`, `failover_in_progress`, … */
+    /** Flags such as `master`, `s_down`, `o_down` and `failover_in_progress`. */
     flags: parseFlags(fields),
     configEpoch: parseInteger(fields.get("config-epoch")),
     quorum: parseInteger(fields.get("quorum")),
-    /** How many it knows, dead ones included. */
+    /** The number of replicas that the Sentinel knows, including those that are down. */
     replicas: parseInteger(fields.get("num-slaves")),
     otherSentinels: parseInteger(fields.get("num-other-sentinels")),
     downAfterMs: parseInteger(fields.get("down-after-milliseconds")),
     failoverTimeoutMs: parseInteger(fields.get("failover-timeout")),
     parallelSyncs: parseInteger(fields.get("parallel-syncs")),
-    /** Since the master last answered a PING of this Sentinel: ms. */
+    /** The time since the master last replied to this Sentinel's `PING`, in ms. */
     lastPingReplyMs: parseInteger(fields.get("last-ok-ping-reply")),
-    /** Since the PING that it has not answered yet: ms; 0 when there is none. */
+    /** The age of the unanswered `PING` to the master, in ms; 0 if none is pending. */
     pendingPingMs: parseInteger(fields.get("last-ping-sent")),
   };
 }
 
-/** SENTINEL DEBUG, ms; null where there is none of it (Redis 6.2 answers with an error). */
+/**
+ * Parses the timer periods (ms) in a `SENTINEL DEBUG` reply. Returns null if any is missing, as on Redis 6.2,
+ * which replies with an error.
+ */
 export function parseSentinelPeriods(reply: unknown): SentinelPeriods | null {
   const fields = parseFlatFields(reply);
   if (fields === null) return null;
-  // It spells in capitals what it takes in any case.
+  // Sentinel reports the names in uppercase, although it accepts them in any case.
   const periods = new Map([...fields].map(([name, ms]) => [name.toLowerCase(), parseInteger(ms)]));
   const [ping, info, ask, publish, tilt] = ["ping", "info", "ask", "publish", "tilt"].map(
     (name) => periods.get(`${name}-period`) ?? null,
@@ -50,33 +56,39 @@ export function parseSentinelPeriods(reply: unknown): SentinelPeriods | null {
   return { ping, info, ask, publish, tilt };
 }
 
-/** SENTINEL REPLICAS (or SLAVES). */
+/** Parses a `SENTINEL REPLICAS` (or `SLAVES`) reply. Skips entries without a valid address. */
 export function parseSentinelReplicas(reply: unknown) {
   return parseInstanceList(reply).map(({ host, port, fields }) => ({
     host,
     port,
     runId: fields.get("runid") || null,
     flags: parseFlags(fields),
-    /** Its link to its master, as of the last INFO that the Sentinel read. */
+    /** Whether the replica's link to its master was up in the last `INFO` that the Sentinel read. */
     linkUp: fields.get("master-link-status") === "ok",
     priority: parseInteger(fields.get("slave-priority")),
     offset: parseInteger(fields.get("slave-repl-offset")),
   }));
 }
 
-/** SENTINEL SENTINELS: the other Sentinels it knows. */
+/** Parses a `SENTINEL SENTINELS` reply, which lists the other Sentinels that the queried one knows. */
 export function parseSentinelPeers(reply: unknown) {
   return parseInstanceList(reply).map(({ host, port, fields }) => ({
     host,
     port,
     runId: fields.get("runid") || null,
     flags: parseFlags(fields),
-    /** Since it last answered a PING of the Sentinel that tells of it: ms. Negative where that one's clock was set back. */
+    /**
+     * The time since the peer last replied to the queried Sentinel's `PING`, in ms. Negative if that
+     * Sentinel's clock was set back.
+     */
     lastPingReplyMs: parseInteger(fields.get("last-ok-ping-reply")),
   }));
 }
 
-/** SENTINEL GET-MASTER-ADDR-BY-NAME; null when this Sentinel does not know the name. */
+/**
+ * Parses a `SENTINEL GET-MASTER-ADDR-BY-NAME` reply. Returns null if the Sentinel does not know the master or
+ * the address is invalid.
+ */
 export function parseMasterAddress(reply: unknown): { host: string; port: number } | null {
   if (!Array.isArray(reply) || reply.length !== 2) return null;
   const [host, port] = [parseReportedHost(toText(reply[0])), parseInteger(toText(reply[1]))];
@@ -84,8 +96,8 @@ export function parseMasterAddress(reply: unknown): { host: string; port: number
 }
 
 /**
- * SENTINEL CKQUORUM, which says no with an error reply. `ok` is null when the reply is neither its yes nor
- * its no.
+ * Parses a `SENTINEL CKQUORUM` reply. Sentinel reports a missing quorum as an error reply. `ok` is null if
+ * the reply is inconclusive, such as a permission error.
  */
 export function parseQuorumCheck(reply: unknown): { ok: boolean | null; message: string } {
   if (reply instanceof Error) {
@@ -125,7 +137,7 @@ function parseFlags(fields: Map<string, string>): string[] {
 function toText(value: unknown): string | null {
   if (typeof value === "number") return String(value);
   if (Buffer.isBuffer(value)) return toText(value.toString("utf8"));
-  // At a Sentinel's address somebody else may listen.
+  // The reply is untrusted, because another process may listen at a Sentinel's address.
   return typeof value === "string" ? toSingleLine(value) : null;
 }
 

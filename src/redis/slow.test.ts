@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
 import { parseLatencyHistory, parseLatencyLatest, parseMonitorLine, parseSlowlog } from "./slow.ts";
 
-describe("the slow log", () => {
-  it("is read entry by entry", () => {
+describe("SLOWLOG parsing", () => {
+  it("parses each entry and skips malformed ones", () => {
     const reply = [
       [14, 1_700_000_000, 12_345, ["KEYS", "*"], "127.0.0.1:50000", "worker"],
       [13, 1_700_000_000, 1, ["GET", "a"], "127.0.0.1:50001", ""],
@@ -37,13 +37,13 @@ describe("the slow log", () => {
     ]);
   });
 
-  it.each([null, "OK", [[]]])("that is %j has no entries", (reply) => {
+  it.each([null, "OK", [[]]])("returns no entries for the reply %j", (reply) => {
     expect(parseSlowlog(reply)).toEqual([]);
   });
 });
 
-describe("latency events", () => {
-  it("are read from LATEST and HISTORY", () => {
+describe("LATENCY parsing", () => {
+  it("parses LATENCY LATEST and LATENCY HISTORY replies", () => {
     expect(parseLatencyLatest([["command", 1_700_000_000, 120, 800], ["odd"]])).toEqual([
       { event: "command", time: 1_700_000_000_000, ms: 120 },
     ]);
@@ -59,8 +59,8 @@ describe("latency events", () => {
   });
 });
 
-describe("a line of MONITOR", () => {
-  it("is read with what is escaped in it", () => {
+describe("MONITOR parsing", () => {
+  it("unescapes quotes, backslashes and hexadecimal bytes", () => {
     expect(
       parseMonitorLine(String.raw`1700000000.123456 [2 127.0.0.1:50000] "SET" "k \"q\" \\" "\xc3\xa9\n" ""`),
     ).toEqual({
@@ -71,12 +71,12 @@ describe("a line of MONITOR", () => {
     });
   });
 
-  it("may come from a script, or over a socket", () => {
+  it("parses commands from scripts and IPv6 clients", () => {
     expect(parseMonitorLine('1700000000.5 [0 lua] "get" "a"')?.client).toBe("lua");
     expect(parseMonitorLine('1700000000.5 [0 [::1]:6379] "get" "a"')?.client).toBe("[::1]:6379");
   });
 
-  it("of another form is none", () => {
+  it("returns null for a line in another format", () => {
     expect(parseMonitorLine("(error) NOAUTH Authentication required.")).toBeNull();
   });
 });

@@ -1,21 +1,21 @@
-/** SLOWLOG, LATENCY and MONITOR as values. Whatever has another form than expected is passed over. */
+/** Parsers for `SLOWLOG`, `LATENCY` and `MONITOR` output. Entries in an unexpected format are skipped. */
 
 /** One entry of the slow log. */
 export interface SlowlogEntry {
-  /** Grows by one with every entry, also over SLOWLOG RESET; begins anew when the server restarts. */
+  /** A sequential ID. It continues across `SLOWLOG RESET` and restarts when the server restarts. */
   id: number;
-  /** Wall clock of the server, ms (it keeps whole seconds). */
+  /** The server's wall-clock time in ms, with a resolution of one second. */
   time: number;
   durationMicros: number;
-  /** The command with its arguments; Redis shortens long ones. */
+  /** The command and its arguments. Redis truncates long arguments. */
   command: string[];
-  /** `127.0.0.1:50000`, null before Redis 4. */
+  /** The client's address, such as `127.0.0.1:50000`; null before Redis 4. */
   client: string | null;
-  /** The name that the client gives itself, null when it gives none. */
+  /** The name set with `CLIENT SETNAME`, or null if there is none. */
   clientName: string | null;
 }
 
-/** `SLOWLOG GET`, newest first, as Redis gives it. */
+/** Parses a `SLOWLOG GET` reply, in which the newest entry is first. */
 export function parseSlowlog(reply: unknown): SlowlogEntry[] {
   return toReplyArray(reply).flatMap((entry) => {
     const [id, seconds, micros, command, client, name] = toReplyArray(entry);
@@ -34,15 +34,15 @@ export function parseSlowlog(reply: unknown): SlowlogEntry[] {
   });
 }
 
-/** The most recent sample of one kind of event. */
+/** One latency sample of an event type. */
 export interface LatencySample {
   event: string;
-  /** Wall clock of the server, ms (whole seconds). */
+  /** The server's wall-clock time in ms, with a resolution of one second. */
   time: number;
   ms: number;
 }
 
-/** `LATENCY LATEST`: one sample an event. */
+/** Parses a `LATENCY LATEST` reply into the most recent sample of each event type. */
 export function parseLatencyLatest(reply: unknown): LatencySample[] {
   return toReplyArray(reply).flatMap((entry) => {
     const [event, seconds, ms] = toReplyArray(entry);
@@ -52,7 +52,9 @@ export function parseLatencyLatest(reply: unknown): LatencySample[] {
   });
 }
 
-/** `LATENCY HISTORY event`: one sample a second in which it happened, oldest first. */
+/**
+ * Parses a `LATENCY HISTORY` reply into one sample for each second in which the event occurred, oldest first.
+ */
 export function parseLatencyHistory(event: string, reply: unknown): LatencySample[] {
   return toReplyArray(reply).flatMap((entry) => {
     const [seconds, ms] = toReplyArray(entry);
@@ -60,17 +62,20 @@ export function parseLatencyHistory(event: string, reply: unknown): LatencySampl
   });
 }
 
-/** One command as MONITOR shows it. */
+/** A command as reported by `MONITOR`. */
 export interface MonitoredCommand {
-  /** Wall clock of the server, ms. */
+  /** The server's wall-clock time, in ms. */
   time: number;
   database: number;
-  /** `127.0.0.1:50000`, or `lua`. */
+  /** The client's address, such as `127.0.0.1:50000`, or `lua` for a script. */
   client: string;
   command: string[];
 }
 
-/** `1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "a \"quoted\" value"` */
+/**
+ * Parses a `MONITOR` line, such as `1700000000.123456 [0 127.0.0.1:50000] "SET" "key" "a \"quoted\" value"`.
+ * Returns null for any other format.
+ */
 export function parseMonitorLine(line: string): MonitoredCommand | null {
   const [, seconds, database, client = "", args = ""] = /^(\d+\.\d+) \[(\d+) (\S+)\] (.*)$/.exec(line) ?? [];
   if (seconds === undefined) return null;
@@ -86,7 +91,7 @@ const ESCAPES = new Map([
   ["b", "\b"],
 ]);
 
-/** Undoes sdscatrepr(): every byte that is not printable ASCII stands as `\xHH`. */
+/** Reverses the escaping of sdscatrepr(), which writes non-printable bytes as `\xHH`. */
 function unescapeArgument(arg: string): string {
   const bytes = arg.replaceAll(/\\(x[0-9a-f]{2}|.)/g, (_, code: string) =>
     code.length === 3 ? String.fromCharCode(Number.parseInt(code.slice(1), 16)) : (ESCAPES.get(code) ?? code),
@@ -94,7 +99,7 @@ function unescapeArgument(arg: string): string {
   return Buffer.from(bytes, "latin1").toString("utf8");
 }
 
-/** A reply that is no list is taken as an empty one. */
+/** Returns a Redis reply if it is an array, and otherwise an empty array. */
 export function toReplyArray(value: unknown): unknown[] {
   return Array.isArray(value) ? value : [];
 }

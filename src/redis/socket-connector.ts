@@ -7,22 +7,29 @@ import {
 } from "node:tls";
 import { AbstractConnector } from "ioredis";
 
-/** Where a connection leads. */
+/** The target of a Redis connection and how to reach it. */
 export interface ConnectionTarget {
-  /** The address by which the node is known; the connection carries it. */
+  /** The node's advertised host. The connection reports it even if it connects through `via` or `path`. */
   host: string;
   port: number;
-  /** Where this machine reaches that address, if it is elsewhere: a port that Docker publishes. */
+  /**
+   * The address to connect to if the advertised one is not reachable from this host, such as a port that
+   * Docker publishes.
+   */
   via?: { host: string; port: number };
-  /** A Unix socket, in place of the address. */
+  /** The path of a Unix socket to use instead of the address. */
   path?: string;
-  /** Speaks TLS, with these options of node:tls; `{}` trusts the system's authorities. */
+  /** Enables TLS with these `node:tls` options. `{}` trusts the system's CAs. */
   tls?: ConnectionOptions | null;
 }
 
 const secureContextCache = new WeakMap<ConnectionOptions, SecureContext>();
 
-/** Node.js would read certificates and key anew for each connection, which takes longer than its handshake; clients wait for a dozen in a switchover. */
+/**
+ * Returns the TLS options with a cached secure context. Otherwise, Node.js parses the certificates and key
+ * for every connection. That takes longer than the handshake, and a switchover opens a dozen connections
+ * while clients wait.
+ */
 export function withCachedSecureContext(tls: ConnectionOptions): ConnectionOptions {
   const secureContext = tls.secureContext ?? secureContextCache.get(tls) ?? createSecureContext(tls);
   secureContextCache.set(tls, secureContext);
@@ -30,8 +37,9 @@ export function withCachedSecureContext(tls: ConnectionOptions): ConnectionOptio
 }
 
 /**
- * Opens the socket in the place of ioredis, whose own hears of its first error alone. One that speaks TLS may have a second: it refuses an
- * expired certificate, and then the server complains that nobody goes on (`_emitTLSError` of Node.js). Unheard, that ends the process.
+ * An ioredis connector that handles every socket error, whereas the default connector handles only the first.
+ * A TLS socket can emit two: it rejects an expired certificate, and then the server sends an alert
+ * (`_emitTLSError` in Node.js). An unhandled second error would crash the process.
  */
 export class SocketConnector extends AbstractConnector {
   constructor(

@@ -1,6 +1,9 @@
 import type { RuleWindows } from "./rule-spans.ts";
 
-/** The parts of an alert beside its settings. */
+/**
+ * The PromQL expression and annotations of an alert. Its threshold and duration come from the alert's
+ * settings.
+ */
 export interface AlertTemplate {
   expr: (params: AlertTemplateParams) => string;
   summary: string;
@@ -9,11 +12,14 @@ export interface AlertTemplate {
 
 export interface AlertTemplateParams extends RuleWindows {
   threshold: number;
-  /** The threshold where it is a span of time, as PromQL writes one. */
+  /** The threshold as a PromQL duration, for alerts whose threshold is a time. */
   thresholdDuration: string;
-  /** At least 1. */
+  /** The number of replicas, but at least 1. */
   replicas: number;
   majority: number;
-  /** A full Redis refuses writes and drops no keys: it holds what somebody wants to keep. */
+  /**
+   * True if a node that reaches `maxmemory` rejects writes instead of evicting arbitrary keys, which implies
+   * that it stores durable data.
+   */
   retainsKeys: boolean;
 }

@@ -10,17 +10,17 @@ export interface AlertRule {
   alert: AlertName;
   expr: string;
   severity: AlertSeverity;
-  /** As Prometheus writes it; null: at once. */
+  /** How long the condition must hold, as a Prometheus duration. Null fires immediately. */
   for: string | null;
-  /** One line, with the labels of what it is about. */
+  /** A one-line summary that includes the labels of the affected instance. */
   summary: string;
-  /** The alert's meaning, and what to do first. */
+  /** Explains the alert and the first step to take. */
   description: string;
 }
 
 export const ALERT_TEMPLATES: Record<AlertName, AlertTemplate> = { ...REDIS_ALERTS, ...VEDETTE_ALERTS };
 
-/** The alerts that a topology wants, the gravest first. */
+/** Returns the rules for the alerts that are enabled and apply to the topology, most severe first. */
 export function buildAlertRules(topology: Topology, monitoring: MonitoringSettings): AlertRule[] {
   const spans = createRuleWindows(monitoring);
   const replicas = topology.redis.nodes.length - 1;
@@ -52,7 +52,10 @@ export function buildAlertRules(topology: Topology, monitoring: MonitoringSettin
   });
 }
 
-/** As `profile: store` has it, and Redis itself where nothing is said. */
+/**
+ * Returns true unless the node's eviction policy is `allkeys-*`. This is true for `profile: store` and for
+ * the Redis default.
+ */
 function hasKeyRetainingPolicy(node: RedisNode): boolean {
   return getDirectiveValue(node, "maxmemory-policy")?.startsWith("allkeys-") !== true;
 }

@@ -5,27 +5,39 @@ import { isLoopback } from "../topology/names.ts";
 import type { AlertmanagerSettings } from "../topology/monitoring.ts";
 import { formatPromDuration } from "./rule-spans.ts";
 
-/** Where Alertmanager finds files with secrets: on this machine where the topology says, elsewhere in a container. */
+/**
+ * Maps a secret file from the configuration to the path at which Alertmanager reads it. The two differ in a
+ * container.
+ */
 export type SecretPathResolver = (file: string) => string;
 
-/** A link that is a secret. Alertmanager reads one from a file since 0.26; older ones must have it in their configuration. */
+/**
+ * Returns the Alertmanager setting for a secret URL that is stored in a file. Alertmanager supports
+ * `url_file` since 0.26; older versions need the URL inline.
+ */
 export type SecretUrlResolver = (file: string) => { url: string } | { url_file: string };
 
-/** The proxy on the way to a link, which is in a file where it is a secret: `http_config` of who is told there. */
+/**
+ * Returns a receiver's `http_config` with the HTTP proxy for its URL, if one applies. A secret URL is given
+ * as the file that contains it.
+ */
 export type HttpProxyResolver = (target: { url: string } | { file: string }) => {
   http_config?: { proxy_url: string };
 };
 
-/** As whom people and Prometheus come to Alertmanager. */
+/** The user name with which operators and Prometheus authenticate to Alertmanager. */
 export const ALERTMANAGER_USER = "vedette";
 
-/** The alert of `vedette alerts --test`, and the receiver that it goes to: all people, of its beginning alone. */
+/**
+ * The alert that `vedette alerts --test` sends. Its receiver notifies every configured destination when it
+ * fires, but not when it resolves.
+ */
 export const TEST_ALERT_NAME = "VedetteTest";
 export const TEST_RECEIVER = "test";
 
 /**
- * The web configuration of Alertmanager. Whoever may ask it may silence every alert, and reads in its configuration where alerts
- * go: on a machine with other users that is not for all who can reach the port.
+ * Renders Alertmanager's web configuration, which enables basic authentication. Without it, any local user
+ * who can reach the port could silence alerts and read their destinations.
  */
 export function renderAlertmanagerWebConfig(password: string): string {
   const salt = createHash("sha256").update(`salt ${password}`).digest().subarray(0, 16);
@@ -35,8 +47,8 @@ export function renderAlertmanagerWebConfig(password: string): string {
 }
 
 /**
- * alertmanager.yml: everything but information goes to everybody that the topology names; what is grave is repeated every hour,
- * the rest twice a day. Secrets stay in their files.
+ * Renders `alertmanager.yml`. All alerts except `info` go to every configured destination. Critical alerts
+ * repeat hourly and the others every 12 hours. Secrets are referenced by file where Alertmanager supports it.
  */
 export function renderAlertmanagerConfig(
   settings: AlertmanagerSettings,
@@ -59,7 +71,7 @@ export function renderAlertmanagerConfig(
       ? []
       : [{ ...resolveSecretUrl(settings.webhookFile), ...resolveHttpProxy({ file: settings.webhookFile }) }]),
   ];
-  // In the order of `waysOf`.
+  // Keep the integrations in the order of `listAlertChannels`.
   const createReceiver = (name: string, notifyOptions: { send_resolved: boolean }) => ({
     name,
     ...(webhooks.length > 0 && {
@@ -93,12 +105,13 @@ export function renderAlertmanagerConfig(
           group_wait: "0s",
           group_interval: "10s",
         },
-        // An alert about something that somebody asked for, or that is well again: `vedette alerts` shows it to those who look.
+        // Informational alerts report requested actions or recoveries. They send no notification and appear
+        // only in `vedette alerts`.
         { receiver: "nobody", matchers: ['severity="info"'] },
         { receiver: "people", matchers: ['severity="critical"'], repeat_interval: "1h" },
       ],
     },
-    // A node that is down explains why it has no replicas and no link.
+    // A missing master explains the alerts for down nodes and broken replica links, so suppress those.
     inhibit_rules: [
       {
         source_matchers: ['alertname="RedisNoMaster"'],
@@ -124,7 +137,7 @@ function createEmailConfig(
     to,
     from,
     smarthost,
-    // A relay of this machine has no certificate, and nobody listens on the way to it.
+    // A local mail relay has no certificate, and loopback traffic cannot be intercepted on the network.
     ...(isLoopback(smarthost.replace(/:\d+$/, "")) && { require_tls: false }),
     ...(username !== null && { auth_username: username }),
     ...(passwordFile !== null && { auth_password_file: resolveSecretPath(passwordFile) }),
@@ -143,12 +156,15 @@ function createSlackConfig(
   };
 }
 
-/** 16 rounds, for long passwords that are generated: too little for one that a person has thought of. */
+/**
+ * The bcrypt cost (16 rounds). Sufficient for long generated passwords, but too low for passwords that people
+ * choose.
+ */
 const BCRYPT_COST = "04";
 
 /**
- * A password as Prometheus' programs want it in their web configuration. The salt (16 bytes) comes from the caller, so that the same
- * password gives the same file.
+ * Hashes a password with bcrypt, as the web configurations of Prometheus and Alertmanager require. The caller
+ * supplies the 16-byte salt, so the same password always produces the same file.
  */
 export function hashWithBcrypt(password: string, salt: Uint8Array): string {
   return hashSync(password, `$2b$${BCRYPT_COST}$${encodeBase64([...salt], salt.length)}`);

@@ -11,20 +11,20 @@ const parseTestTopology = (text: string) =>
   parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 const CONFIG_DIR = fileURLToPath(new URL("../../config", import.meta.url));
 
-/** The lines of a rendered file that are not comments. */
+/** Returns the directives of a rendered file, without comments. */
 const listDirectives = (text: string) =>
   parseRedisConf(text).map(({ name, args }) => [name, ...args].join(" "));
 
-describe("the rendered defaults", () => {
+describe("rendered default configuration", () => {
   const bundle = renderNodeConfigFiles(loadTopology(null, "/srv/app").topology);
 
-  it("stand in config/, and nothing else does", async () => {
+  it("matches exactly the .conf files in config/", async () => {
     for (const file of bundle) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
     const conf = readdirSync(CONFIG_DIR).filter((name) => name.endsWith(".conf"));
     expect(conf.toSorted()).toEqual(bundle.map((file) => file.path).toSorted());
   });
 
-  it("stand there with what watches the nodes", async () => {
+  it("matches the monitoring files in config/", async () => {
     const files = await renderMonitoringFiles(loadTopology(null, "/srv/app").topology);
     for (const file of files) await expect(file.content).toMatchFileSnapshot(`${CONFIG_DIR}/${file.path}`);
     expect(files.map(({ path }) => path)).toContain("prometheus.yml");
@@ -32,7 +32,7 @@ describe("the rendered defaults", () => {
     expect(files.map(({ content }) => content).join("")).not.toContain("/srv");
   });
 
-  it("have the seed's names and no path of this machine", () => {
+  it("uses the default file names and no host-specific path", () => {
     expect(bundle.map((file) => file.path).join(" ")).toBe(
       "redis-master.conf redis-slave-1.conf redis-slave-2.conf redis-slave-3.conf " +
         "sentinel-1.conf sentinel-2.conf sentinel-3.conf",
@@ -40,20 +40,20 @@ describe("the rendered defaults", () => {
     expect(bundle.map((file) => file.content).join("")).not.toContain("/srv");
   });
 
-  it("say what they are and what to edit instead", () => {
+  it("starts each file with a header that identifies it and points to vedette.yaml", () => {
     for (const { content } of bundle) {
       expect(content).toMatch(/^# redis-[a-z0-9-]+: (?:redis|sentinel)\.conf of /);
       expect(content).toContain("Edit vedette.yaml and render again");
     }
   });
 
-  it("are the same whether the file is there or not", () => {
+  it("renders the same files for an empty and a missing vedette.yaml", () => {
     expect(renderNodeConfigFiles(parseTestTopology(""))).toEqual(bundle);
   });
 });
 
 describe("redis.conf", () => {
-  it("makes every node but the first a replica of it", () => {
+  it("configures every node except the first as a replica of the first", () => {
     const { nodes } = parseTestTopology("redis: { replicas: 2, port: 7000 }").redis;
     const topology = parseTestTopology("redis: { replicas: 2, port: 7000 }");
     const masters = nodes.map((node) =>
@@ -62,7 +62,7 @@ describe("redis.conf", () => {
     expect(masters).toEqual([[], ["replicaof 127.0.0.1 7000"], ["replicaof 127.0.0.1 7000"]]);
   });
 
-  it("announces an address that was announced, and that only", () => {
+  it("sets replica-announce directives only when `announce` is configured", () => {
     const text = "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: 10.0.0.5\n";
     const lines = listDirectives(
       renderRedisConf(parseTestTopology(text), parseTestTopology(text).redis.nodes[1]!),
@@ -75,7 +75,7 @@ describe("redis.conf", () => {
     );
   });
 
-  it("writes every directive of the node, quoted, also those nobody knows", () => {
+  it("writes and quotes every directive, including unknown ones", () => {
     const text = `redis: { config: { proc-title-template: "{title} # x", new-thing: 'a "b"', save: "" } }`;
     const topology = parseTestTopology(text);
     const file = renderRedisConf(topology, topology.redis.nodes[0]);
@@ -90,7 +90,7 @@ describe("redis.conf", () => {
     );
   });
 
-  it("uses relative paths for people and absolute ones for processes", () => {
+  it("renders relative or absolute paths as requested", () => {
     const topology = parseTestTopology("redis: { nodes: { redis-slave-1: { dataDir: /mnt/x } } }");
     const getDirDirective = (index: number, paths: "relative" | "absolute") => {
       const node = topology.redis.nodes[index];
@@ -103,7 +103,7 @@ describe("redis.conf", () => {
     expect(getDirDirective(1, "relative")).toBe("/mnt/x");
   });
 
-  it("never mentions the password file", () => {
+  it("contains no password directive and no password file path", () => {
     const text = renderNodeConfigFiles(parseTestTopology("security: { passwordFile: hunter2 }"))
       .map((file) => file.content)
       .join("");
@@ -112,7 +112,7 @@ describe("redis.conf", () => {
 });
 
 describe("sentinel.conf", () => {
-  it("watches the initial master with the timings of the topology", () => {
+  it("monitors the initial master with the configured timings", () => {
     const topology = parseTestTopology(
       "name: shop\nredis: { port: 7000 }\nsentinel: { count: 5, downAfter: 1500ms, failoverTimeout: 3s, parallelSyncs: 3 }",
     );
@@ -134,7 +134,7 @@ describe("sentinel.conf", () => {
     ]);
   });
 
-  it("puts what concerns all masters before monitor and what concerns one after it", () => {
+  it("writes global directives before `sentinel monitor` and per-master directives after it", () => {
     const text =
       "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: db.example\nsentinel: { config: { notification-script: /bin/x, maxclients: 50 } }";
     const topology = parseTestTopology(text);

@@ -7,7 +7,10 @@ import { renderProxyFiles, getLocalProxyLayout } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
-/** The files that `vedette render` writes for a cluster of processes. */
+/**
+ * Renders all files that `vedette render` writes for the local runtime: nodes, Sentinels, the proxy and
+ * monitoring.
+ */
 export async function renderLocalFiles(topology: Topology): Promise<RenderedFile[]> {
   return [
     ...renderNodeConfigFiles(topology),
@@ -17,10 +20,11 @@ export async function renderLocalFiles(topology: Topology): Promise<RenderedFile
 }
 
 /**
- * For nodes: `redis-master.conf`, `redis-slave-N.conf`, `sentinel-N.conf`.
+ * Renders the configuration files of the nodes and Sentinels: `redis-master.conf`, `redis-slave-N.conf` and
+ * `sentinel-N.conf`.
  *
- * One file a replica, though the seed has one for all: as real processes they share neither port nor directory,
- * and any directive may be set for one of them alone.
+ * Each replica has its own file, because local processes cannot share a port or directory, and any directive
+ * can be overridden per node.
  */
 export function renderNodeConfigFiles(topology: Topology): RenderedFile[] {
   return [
@@ -35,7 +39,10 @@ export function renderNodeConfigFiles(topology: Topology): RenderedFile[] {
   ];
 }
 
-/** And for what watches them: `prometheus.yml`, `rules.yml`, `alertmanager.yml`, and Grafana's files in `grafana/`. */
+/**
+ * Renders the monitoring configuration: `prometheus.yml`, `rules.yml`, `alertmanager.yml`, and Grafana's
+ * files in `grafana/`.
+ */
 export async function renderMonitoringFiles(topology: Topology): Promise<RenderedFile[]> {
   const { monitoring } = topology;
   if (monitoring === null) return [];
@@ -44,12 +51,12 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
     resolveSecretPath: (file: string) => file,
     resolveSecretUrl: (file: string) => ({ url_file: file }),
     resolveHttpProxy: () => ({}),
-    // Relative to where Grafana is started: only `vedette up` knows a place on this machine.
+    // Use paths relative to Grafana's working directory. Only `vedette up` knows the absolute location.
     grafana: getLocalGrafanaLayout(monitoring, "", null),
   };
   const files = listMonitoringServices(topology).map(async ({ kind }) => {
     const serviceFiles = await renderMonitoringServiceFiles(topology, monitoring, kind, view);
-    // Grafana's own settings name places of this machine.
+    // Omit `grafana.ini`, which contains host-specific paths.
     const portableFiles = serviceFiles.filter(({ path }) => path !== "grafana.ini");
     return portableFiles.map(({ path, content }) => ({
       path: kind === "grafana" ? join(kind, path) : path,
@@ -60,8 +67,9 @@ export async function renderMonitoringFiles(topology: Topology): Promise<Rendere
 }
 
 /**
- * And for the proxy: `haproxy.cfg`, and `servers.state`, which it needs. Paths are relative to where it is started, except those
- * of certificates; its certificate has the key behind it, in one file.
+ * Renders the proxy's `haproxy.cfg` and the `servers.state` file that it requires. Paths are relative to
+ * HAProxy's working directory, except for certificates. HAProxy expects its certificate and key in a single
+ * file.
  */
 function renderLocalProxyFiles(topology: Topology): RenderedFile[] {
   return renderProxyFiles(topology, getLocalProxyLayout(topology.security.tls, ""));

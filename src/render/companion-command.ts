@@ -5,21 +5,26 @@ import type { AuxService, MonitoringService } from "../topology/companions.ts";
 import { getLookbackDeltaMs, formatPromDuration, getScrapeTimeoutMs } from "./rule-spans.ts";
 import { formatHostPort } from "../topology/names.ts";
 
-/** Where a companion's files are and where it listens: absolute paths, on this machine or in its container. */
+/** The listen address and absolute paths of a monitoring service, either on the host or in its container. */
 export interface MonitoringServicePaths {
-  /** host:port */
+  /** The listen address, as `host:port`. */
   listen: string;
-  /** Its configuration. */
+  /** The service's configuration directory. */
   configDir: string;
-  /** The directory of the data that it keeps. */
+  /** The service's data directory. */
   dataDir: string;
-  /** The list of users who may ask Alertmanager: the file that `renderAlertmanagerWeb` gives. */
+  /**
+   * The path of Alertmanager's web configuration, which lists its users. See `renderAlertmanagerWebConfig`.
+   */
   webConfigFile: string;
-  /** The files with which exporters speak TLS to their nodes; null for plain text. */
+  /** The TLS files with which exporters connect to their nodes; null for plaintext. */
   tls: TlsFiles | null;
 }
 
-/** The arguments of a companion's program. Secrets are elsewhere: arguments are seen by everybody. */
+/**
+ * Returns the command-line arguments of a monitoring service. They contain no secrets, because every local
+ * user can read process arguments.
+ */
 export function buildMonitoringServiceArgs(
   topology: Topology,
   monitoring: MonitoringSettings,
@@ -34,7 +39,7 @@ export function buildMonitoringServiceArgs(
       `--storage.path=${paths.dataDir}`,
       `--web.listen-address=${paths.listen}`,
       `--web.config.file=${paths.webConfigFile}`,
-      "--cluster.listen-address=", // it is alone: no gossip, and no port for it
+      "--cluster.listen-address=", // Disable clustering: a single instance needs no gossip port.
       "--log.level=warn",
     ],
     grafana: () => [`--config=${paths.configDir}/grafana.ini`],
@@ -43,8 +48,10 @@ export function buildMonitoringServiceArgs(
 }
 
 /**
- * With one dash: every version takes that. `--append-instance-role-label` (1.82) is left out on purpose: it gives every
- * series another identity at a failover, so that rates begin anew and joins find two partners.
+ * Returns the arguments of `redis_exporter`. Flags use a single dash, which every version accepts.
+ *
+ * `--append-instance-role-label` (1.82) is omitted on purpose. It changes the identity of every series at a
+ * failover, which resets rates and makes joins match twice.
  */
 export function buildExporterArgs(
   { security }: Topology,
@@ -54,23 +61,31 @@ export function buildExporterArgs(
 ): string[] {
   return [
     ...(security.auth === "off" ? [`-redis.addr=${formatExporterRedisUrl(node, tls !== null)}`] : []),
-    // CONFIG GET shows masterauth, and who has that can copy all data: without this it would be refused at every scrape.
+    // Disable `CONFIG GET`, which would be denied at every scrape. The exporter's ACL forbids it because it
+    // reveals `masterauth`, which allows replicating all data.
     ...(security.auth === "acl" ? ["-config-command=-"] : []),
     ...(tls === null ? [] : buildExporterTlsArgs(tls)),
     `-web.listen-address=${listen}`,
-    // Before Prometheus gives up: of a Redis that hangs it hears `redis_up 0` then, and not that the exporter is silent.
+    // Time out before Prometheus does, so that a hung Redis is reported as `redis_up 0` rather than as a
+    // failed exporter.
     `-connection-timeout=${formatPromDuration(0.8 * getScrapeTimeoutMs(monitoring))}`,
     "-log-format=txt",
   ];
 }
 
-/** The node of an exporter. */
+/**
+ * Returns the node that an exporter scrapes.
+ * @throws if the service is not an exporter
+ */
 export function getExporterTarget({ target }: AuxService): ClusterNode {
   if (target === null) throw new Error("an exporter asks a node");
   return target;
 }
 
-/** Prometheus is reloaded by SIGHUP: its lifecycle interface would let anybody on this machine end it. */
+/**
+ * Returns Prometheus's arguments. The lifecycle API stays disabled because any local user could use it to
+ * stop Prometheus; reloads use SIGHUP.
+ */
 function buildPrometheusArgs(
   monitoring: MonitoringSettings,
   { listen, configDir, dataDir }: MonitoringServicePaths,
@@ -92,11 +107,13 @@ function buildExporterTlsArgs({ ca, cert, key }: TlsFiles): string[] {
 }
 
 /**
- * The node that an exporter asks, and how it gets in there. Whoever reaches an exporter may have it ask any other server
- * (`/scrape?target=`), and it would say a password of its own (`-redis.password`) to all of them, or read keys of this node for
- * him. What stands in the address is said at this address alone, and to no request that names a target.
+ * Returns the Redis URL that an exporter scrapes, including its credentials.
  *
- * @param login `user:password`, encoded for a URL; null where nobody asks
+ * Any client of the exporter can point it at another server (`/scrape?target=`). With `-redis.password`, the
+ * exporter would send the password to that server, or read this node's keys for the client. Credentials in
+ * the URL are used only for this address, never for a request that names a target.
+ *
+ * @param credentials URL-encoded `user:password`, or null without authentication
  */
 export function formatExporterRedisUrl(
   node: { host: string; port: number },
@@ -106,10 +123,13 @@ export function formatExporterRedisUrl(
   return `${tls ? "rediss" : "redis"}://${credentials === null ? "" : `${credentials}@`}${formatHostPort(node)}`;
 }
 
-/** As whom an exporter goes to its node: the part of a login before the colon. */
+/** Returns the user name with which an exporter authenticates to its node; empty without ACL users. */
 export function getExporterUserName({ security }: Topology): string {
   return security.auth === "acl" ? "exporter" : "";
 }
 
-/** Where an exporter finds an address with a password in it, which must not stand in its arguments. */
+/**
+ * The environment variable that passes the Redis URL to an exporter. The URL contains a password, so it must
+ * not be an argument.
+ */
 export const EXPORTER_ADDRESS_ENV = "REDIS_ADDR";

@@ -11,13 +11,16 @@ import {
 import { renderGrafanaIni, renderGrafanaProvisioning, type GrafanaLayout } from "./grafana.ts";
 import { renderPrometheusConfig, renderPrometheusRules, type PrometheusTargets } from "./prometheus.ts";
 
-/** `path` is relative to the directory that it is written to, such as a companion's own. */
+/**
+ * A generated file. `path` is relative to the output directory, such as the directory of an auxiliary
+ * service.
+ */
 export interface RenderedFile {
   path: string;
   content: string;
 }
 
-/** How a companion sees the world: from this machine, or from inside its container. */
+/** The addresses and paths that a monitoring service uses, which differ between the host and a container. */
 export interface MonitoringEnvironment {
   targets: PrometheusTargets;
   resolveSecretPath: SecretPathResolver;
@@ -26,7 +29,10 @@ export interface MonitoringEnvironment {
   grafana: GrafanaLayout;
 }
 
-/** The files that a kind of companion reads. The dashboards are loaded on demand: only Grafana needs them. */
+/**
+ * Renders the configuration files for one kind of monitoring service. The dashboard module is imported
+ * lazily, because only Grafana needs it.
+ */
 export async function renderMonitoringServiceFiles(
   topology: Topology,
   monitoring: MonitoringSettings,
@@ -55,7 +61,7 @@ export async function renderMonitoringServiceFiles(
   }
 }
 
-/** Grafana as a process of this machine, with all of its own in `dir`. */
+/** Returns Grafana's address and paths for the local runtime, with all of its files under `dir`. */
 export function getLocalGrafanaLayout(
   { grafana, prometheus }: MonitoringSettings,
   dir: string,

@@ -30,11 +30,11 @@ function renderExporterService(security: string): ExporterService {
   return file.services["redis-exporter-master"] as ExporterService;
 }
 
-describe("an exporter in a container", () => {
+describe("exporter container", () => {
   it.each([
     ["{ auth: password }", "redis://:a%2fb%40c%3a%25d%24e@172.28.0.10:6379"],
     ["{ auth: acl, tls: on }", "rediss://exporter:a%2fb%40c%3a%25d%24e@172.28.0.10:6379"],
-  ])("has a password for its own node alone, where nobody outside sees it: %s", (security, address) => {
+  ])("passes the password only in the node's URL, not in the arguments, with %s", (security, address) => {
     const { entrypoint, command, secrets } = renderExporterService(security);
     expect(command.join(" ")).not.toMatch(/-redis\./);
     const script = String(entrypoint?.[2])
@@ -47,7 +47,7 @@ describe("an exporter in a container", () => {
     expect(lines.join()).not.toContain("a/b@c");
   });
 
-  it("needs no shell where nobody asks for a password", () => {
+  it("uses no shell entrypoint when authentication is off", () => {
     const { entrypoint, command } = renderExporterService("{ auth: off }");
     expect([entrypoint, command[0]]).toEqual([undefined, "-redis.addr=redis://172.28.0.10:6379"]);
   });

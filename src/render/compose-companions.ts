@@ -34,22 +34,27 @@ import {
 } from "./compose-service.ts";
 import { LOCAL_PROMETHEUS_TARGETS, type PrometheusTargets } from "./prometheus.ts";
 
-/** Where a companion's container has its configuration, and what it keeps. */
+/** The configuration directory, data directory and user in each monitoring service's container. */
 const CONTAINER_LAYOUTS: Record<MonitoringService["kind"], { config: string; data: string; user: string }> = {
-  exporter: { config: "", data: "", user: SERVER_USER }, // whom the password's file must let in anyway
+  exporter: { config: "", data: "", user: SERVER_USER }, // This user can already read the password file.
   prometheus: { config: "/etc/vedette", data: "/prometheus", user: "65534:65534" },
   alertmanager: { config: "/etc/vedette", data: "/alertmanager", user: "65534:65534" },
   grafana: { config: "/etc/vedette", data: "/var/lib/grafana", user: "472:0" },
 };
 
-/** The password of exporters where they have a user of their own, as Docker mounts it, and the name of that file beside others. */
+/**
+ * The Docker secret for the password of the `exporter` ACL user: its name, mount path and source file name.
+ */
 export const EXPORTER_SECRET = {
   name: "exporter_password",
   file: "/run/secrets/exporter_password",
   sourceFile: "exporter-secret",
 } as const;
 
-/** The same of who may ask Alertmanager, for itself and for Prometheus. */
+/**
+ * The Docker secrets for Alertmanager's authentication: its web configuration, and the password that
+ * Prometheus uses.
+ */
 export const ALERTMANAGER_SECRETS = {
   web: {
     name: "alertmanager_web",
@@ -63,7 +68,10 @@ export const ALERTMANAGER_SECRETS = {
   },
 } as const;
 
-/** The exporter takes its login with the address alone: made in its container, from the mounted password, each byte as %XX. */
+/**
+ * Returns the shell command that starts an exporter in its container. The credentials must be part of the
+ * Redis URL, so the command builds that URL from the mounted password, percent-encoding every byte.
+ */
 export function buildExporterStartCommand(topology: Topology, exporter: AuxService): string {
   const { file } = hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET;
   const credentials = `${getExporterUserName(topology)}:${buildUrlEncodeExpression(file)}`;
@@ -75,18 +83,27 @@ export function buildExporterStartCommand(topology: Topology, exporter: AuxServi
   return `${EXPORTER_ADDRESS_ENV}="${address}" exec /redis_exporter "$@"`;
 }
 
-/** For a shell: what a file has in its first line, as it may stand in an address. */
+/**
+ * Returns a shell expression that expands to the percent-encoded content of a file, without line breaks, for
+ * use in a URL.
+ */
 export function buildUrlEncodeExpression(file: string): string {
   return `$(tr -d '\\r\\n' <${file} | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')`;
 }
 
-/** Dashboards are the same everywhere, so one copy serves both ways to run Grafana. */
+/**
+ * The directory of the Grafana dashboards. They are identical for the local and Docker runtimes, so both use
+ * one copy.
+ */
 export const DASHBOARDS_DIR = "config/grafana/dashboards";
 const CONTAINER_DASHBOARDS_DIR = "/etc/vedette-dashboards";
 
 export const GRAFANA_SECRET_PATH = "/run/secrets/grafana_password";
 
-/** Grafana refuses an empty password and would take `admin` without one: where none is given, the first start makes one. */
+/**
+ * Starts Grafana, and generates an admin password on the first start if none is mounted. Grafana rejects an
+ * empty password and would otherwise default to `admin`.
+ */
 const GRAFANA_START_COMMAND =
   `file=${GRAFANA_SECRET_PATH}; ` +
   'if [ ! -s "$file" ]; then file=/var/lib/grafana/admin-password; ' +
@@ -94,9 +111,10 @@ const GRAFANA_START_COMMAND =
   'export GF_SECURITY_ADMIN_PASSWORD__FILE="$file"; exec /run.sh';
 
 /**
- * Prometheus' view from its container.
+ * Returns the scrape targets as Prometheus reaches them from its container.
  *
- * @param stewardHost this machine as seen from the nodes' network; null for a steward in a container of its own
+ * @param supervisorHost the host's address on the nodes' network, or null if the supervisor runs in a
+ *   container
  */
 export function getContainerScrapeTargets(
   topology: Topology,
@@ -110,13 +128,13 @@ export function getContainerScrapeTargets(
     getAddress: (service) => `${service.id}:${service.port}`,
     getSupervisorTargets: ({ stewardPort: supervisorPort }) =>
       supervisorHost === null
-        ? // Its name resolves only while it runs: who does without it has no target that is down.
+        ? // The name resolves only while the container runs, so a cluster without a supervisor has no failing target.
           { dns_sd_configs: [{ names: ["steward"], type: "A", port: supervisorPort }] }
         : { static_configs: [{ targets: [`${supervisorHost}:${supervisorPort}`] }] },
   };
 }
 
-/** The service of one companion. */
+/** Returns the Compose service for one monitoring service. */
 export function createMonitoringComposeService(
   topology: Topology,
   monitoring: MonitoringSettings,
@@ -149,7 +167,7 @@ export function createMonitoringComposeService(
   };
 }
 
-/** The settings that all services beside the nodes have. */
+/** Returns the Compose settings that all auxiliary services share. */
 export function createAuxServiceDefaults(
   topology: Topology,
   { id, kind }: ContainerAuxService,
@@ -186,7 +204,7 @@ function listMounts(id: string, kind: MonitoringService["kind"]): string[] {
   ];
 }
 
-/** Volumes of what keeps something. */
+/** Returns the Compose volumes of the monitoring services that store data. */
 export function createMonitoringVolumes(topology: Topology): ComposeMapping {
   const statefulServices = listMonitoringServices(topology).filter(
     ({ kind }) => CONTAINER_LAYOUTS[kind].data !== "",
@@ -215,7 +233,7 @@ function listAlertingSecrets(
   ];
 }
 
-/** The secrets that companions alone mount. */
+/** Returns the Compose secrets that only the monitoring services mount. */
 export function createMonitoringSecrets(topology: Topology, dir: string): ComposeMapping {
   const { monitoring, baseDir } = topology;
   const alertmanager = monitoring?.alertmanager ?? null;
@@ -242,7 +260,7 @@ export function createMonitoringSecrets(topology: Topology, dir: string): Compos
   };
 }
 
-/** Where Alertmanager finds a secret of the topology, in its container. */
+/** Maps a configured Alertmanager secret file to its mount path in the container. */
 export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, file: string): string {
   if (file === alertmanager?.webhookFile) return `/run/secrets/${RECEIVER_SECRET_NAMES.webhook}`;
   const name =
@@ -250,7 +268,7 @@ export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, fi
   return `/run/secrets/${name}`;
 }
 
-/** Grafana as its container has it. */
+/** Returns Grafana's address and paths in its container. */
 export function getContainerGrafanaLayout(topology: Topology, { grafana }: MonitoringSettings) {
   const bridged = usesBridgeNetwork(topology);
   const prometheus = listAuxServices(topology).find(({ kind }) => kind === "prometheus");

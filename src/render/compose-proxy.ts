@@ -14,15 +14,15 @@ import {
 import type { ProxyLayout } from "./haproxy.ts";
 import { buildHaproxyArgs, PROXY_AUTH_FILE, PROXY_STATE_FILE } from "./proxy-files.ts";
 
-/** The secret that the proxy's checks authenticate with, as Docker mounts it. */
+/** The Docker secret with the credentials for the proxy's health checks. */
 const PROXY_AUTH_SECRET = { name: "proxy_auth", file: "/run/secrets/proxy_auth" } as const;
 
-/** Where its container has its configuration. */
+/** The configuration directory in the proxy's container. */
 const CONTAINER_CONFIG_DIR = "/etc/vedette";
-/** Of the official image. */
+/** The user of the official HAProxy image. */
 const HAPROXY_USER = "99:99";
 
-/** The proxy as its container has it. */
+/** Returns the proxy's bind addresses and paths in its container. */
 export function getContainerProxyLayout(topology: Topology): ProxyLayout {
   return {
     bind: usesBridgeNetwork(topology) ? ["0.0.0.0"] : null,
@@ -33,6 +33,7 @@ export function getContainerProxyLayout(topology: Topology): ProxyLayout {
   };
 }
 
+/** Returns the Compose service that runs HAProxy. */
 export function createProxyComposeService(
   topology: Topology,
   service: ContainerAuxService,
@@ -41,13 +42,15 @@ export function createProxyComposeService(
   const needsAuth = isAuthEnabled(topology);
   return {
     ...createAuxServiceDefaults(topology, service, HAPROXY_USER),
-    // A master process, which has a changed configuration read by another worker while the one before it ends its clients' connections.
+    // Master-worker mode: on a reload, a new worker reads the configuration while the old one closes its
+    // client connections.
     entrypoint: ["haproxy", "-W"],
     command: buildHaproxyArgs(CONTAINER_CONFIG_DIR, needsAuth ? PROXY_AUTH_SECRET.file : null).map(
       escapeComposeValue,
     ),
-    // The image's own signal is one at which HAProxy waits for its clients to leave. It leaves the other one to the kernel, which spares
-    // the first process of a container.
+    // The image's default stop signal makes HAProxy wait for its clients to disconnect. HAProxy has no
+    // handler for SIGTERM, and the kernel ignores an unhandled signal for PID 1, so an init process is
+    // needed.
     stop_signal: "SIGTERM",
     init: true,
     ...(needsAuth && { secrets: [PROXY_AUTH_SECRET.name] }),
@@ -59,13 +62,16 @@ export function createProxyComposeService(
   };
 }
 
-/** The secret that it alone mounts. `dir` is where `vedette` writes it. */
+/** Returns the Compose secret that only the proxy mounts. `dir` is where Vedette writes the secret's file. */
 export function createProxySecrets(topology: Topology, dir: string): ComposeMapping {
   if (topology.proxy === null || !isAuthEnabled(topology)) return {};
   return { [PROXY_AUTH_SECRET.name]: { file: `${dir}/tls/${PROXY_ID}/${PROXY_AUTH_FILE}` } };
 }
 
-/** Its arguments where it finds that beside its certificate: both may change while it runs. */
+/**
+ * Returns the proxy's arguments for reading its credentials from the mounted certificate directory, so that
+ * both can change while the container runs.
+ */
 export function buildMountedAuthProxyArgs(): string[] {
   return buildHaproxyArgs(CONTAINER_CONFIG_DIR, `${CONTAINER_TLS_DIR}/${PROXY_AUTH_FILE}`).map(
     escapeComposeValue,

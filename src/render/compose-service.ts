@@ -33,34 +33,48 @@ import {
 
 export type ComposeMapping = Record<string, unknown>;
 
-/** Labels by which the cluster's containers and volumes are found; `owner` has only what `vedette up` has made. */
+/**
+ * The Docker labels that identify the cluster's containers and volumes. Only those created by `vedette up`
+ * have `owner`.
+ */
 export const DOCKER_LABELS = {
   cluster: "io.vedette.cluster",
   node: "io.vedette.node",
   owner: "io.vedette.owner",
 } as const;
 
-/** Where the templates and the start script lie, relative to the Compose file. */
+/** The directory of the configuration templates and the start script, relative to the Compose file. */
 export const COMPOSE_CONFIG_DIR = "config/docker";
 
-/** The password, as Docker mounts it into a container, and the name that the Compose file has for it. */
+/** The Docker secret for the Redis password: its name in the Compose file and its mount path. */
 export const REDIS_PASSWORD_SECRET = { name: "redis_password", file: "/run/secrets/redis_password" } as const;
 
-/** With ACL users: what a node's configuration says of them, which its start script adds to the template. */
+/**
+ * The names of the Docker secrets with the ACL user directives, which the start script appends to a node's
+ * template.
+ */
 const ACL_SECRET_NAMES = { redis: "redis_users", sentinel: "sentinel_users" } as const;
 
-/** Beside a node's certificate, for containers that read at each start how they log in. */
+/**
+ * The credential files in a node's certificate directory, for containers that read their access settings at
+ * each start.
+ */
 export const NODE_CREDENTIAL_FILES = { password: "password", users: "users.conf" } as const;
 
-/** The user that the official images of Redis and Valkey have for the server, and that owns their /data. */
+/** The user that runs the server and owns `/data` in the official Redis and Valkey images. */
 export const SERVER_USER = "999:999";
 
-/** After that the engine kills, which costs nothing where an append-only file is kept. */
+/**
+ * The stop grace period, after which the engine kills the container. With AOF enabled, this loses no data.
+ */
 const STOP_GRACE_PERIOD = "2m";
-/** Without one it costs what was not saved, and saving much data takes long. */
+/**
+ * The stop grace period without AOF. A kill would lose unsaved data, and saving a large data set takes a long
+ * time.
+ */
 const RDB_STOP_GRACE_PERIOD = "20m";
 
-/** The settings that the containers of all nodes have in common. */
+/** Returns the Compose settings that all Redis and Sentinel containers share. */
 export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
   return {
     image: topology.docker.images.redis,
@@ -77,12 +91,15 @@ export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
   };
 }
 
-/** Of each container. Made anew each time: lists that are shared would be written as aliases. */
+/**
+ * Returns the hardening settings for a container. Creates new arrays on each call, because the YAML library
+ * would write shared ones as aliases.
+ */
 export function createHardeningSettings(): ComposeMapping {
   return { read_only: true, tmpfs: ["/tmp"], cap_drop: ["ALL"], security_opt: ["no-new-privileges:true"] };
 }
 
-/** Rotated by the engine. */
+/** Returns a container's Compose logging settings, with log rotation by the engine. */
 export function createComposeLogging({ logs }: Topology): ComposeMapping {
   return {
     driver: "json-file",
@@ -93,7 +110,10 @@ export function createComposeLogging({ logs }: Topology): ComposeMapping {
   };
 }
 
-/** The environment that all nodes of a kind have in common; `nodes` as they are inside. */
+/**
+ * Returns the environment variables that have the same value for all `nodes`. The nodes must come from the
+ * container topology.
+ */
 export function getSharedNodeEnv(topology: Topology, nodes: readonly ClusterNode[]): ComposeMapping {
   const [first = {}, ...others] = nodes.map((node) => buildNodeEnv(topology, node));
   const sharedEntries = Object.entries(first).filter(([name, value]) =>
@@ -102,7 +122,10 @@ export function getSharedNodeEnv(topology: Topology, nodes: readonly ClusterNode
   return Object.fromEntries(sharedEntries);
 }
 
-/** One node's service. `index` counts the nodes of its kind; `node` is as it is inside. */
+/**
+ * Returns the Compose service for one node. `index` is its position among the nodes of its kind, and `node`
+ * must come from the container topology.
+ */
 export function createNodeComposeService(
   topology: Topology,
   { node, index, bind, dir }: { node: ClusterNode; index: number; bind: readonly string[]; dir: string },
@@ -132,13 +155,16 @@ export function createNodeComposeService(
   };
 }
 
-/** The Compose secrets of nodes: the password, and with ACL users theirs. `dir` is where `vedette` writes them. */
+/**
+ * Returns the Compose secrets of the nodes: the password and, with ACLs, the user files. `dir` is where
+ * Vedette writes those files.
+ */
 export function createNodeSecrets(
   topology: Topology,
   passwordFile: string | null,
   dir: string,
 ): ComposeMapping {
-  // All of a kind have the same.
+  // All nodes of one kind have the same users.
   const firstOfEachKind = hasAclUsers(topology) ? [topology.redis.nodes[0], topology.sentinel.nodes[0]] : [];
   return {
     ...(passwordFile !== null && { [REDIS_PASSWORD_SECRET.name]: { file: passwordFile } }),
@@ -151,20 +177,28 @@ export function createNodeSecrets(
   };
 }
 
+/** Returns true if the cluster requires authentication, with either a shared password or ACL users. */
 export function isAuthEnabled({ security }: Topology): boolean {
   return security.auth !== "off";
 }
 
+/** Returns true if the cluster authenticates with ACL users. */
 export function hasAclUsers({ security }: Topology): boolean {
   return security.auth === "acl";
 }
 
-/** The directory with a node's certificate, or with `client`, Vedette's own. */
+/**
+ * Returns the volume mount for a certificate directory, or nothing without TLS. The directory is named after
+ * a node, or `client` for Vedette's own certificate.
+ */
 export function listTlsMounts({ security }: Topology, certName: string, dir: string): string[] {
   return security.tls === null ? [] : [`${dir}/tls/${certName}:${CONTAINER_TLS_DIR}:ro,z`];
 }
 
-/** As whom, and with what, the programs of a container go to nodes. */
+/**
+ * Returns the environment variables that point a container's processes to the password and TLS files for
+ * connecting to nodes.
+ */
 export function buildAccessEnv(topology: Topology): Record<string, string> {
   return {
     ...(isAuthEnabled(topology) && { SECRET_FILE: REDIS_PASSWORD_SECRET.file }),
@@ -172,7 +206,10 @@ export function buildAccessEnv(topology: Topology): Record<string, string> {
   };
 }
 
-/** The same for containers that read it from a file, with those that are not theirs now empty. */
+/**
+ * Returns the access variables for a container that reads them from a file at each start. Unused variables
+ * are set to empty to override earlier values.
+ */
 export function buildAccessFileEnv(topology: Topology): Record<string, string> {
   const emptyValues = {
     SECRET_FILE: "",
@@ -193,19 +230,27 @@ export function buildAccessFileEnv(topology: Topology): Record<string, string> {
   };
 }
 
+/** Returns the key of a node's data volume in the Compose file. */
 export function getVolumeKey(node: ClusterNode): string {
   return `${node.id}-data`;
 }
 
+/** Returns the Compose definition of a node's data volume. */
 export function createNodeVolume(topology: Topology, node: ClusterNode): ComposeMapping {
   return { name: getVolumeName(topology.name, node.id), labels: createNodeLabels(topology, node) };
 }
 
+/**
+ * Returns the file name of a node's configuration template, such as `redis-master.conf` or `sentinel-1.conf`.
+ */
 export function getNodeConfigFileName(node: ClusterNode): string {
   return `${node.id.replace(/^redis-sentinel/, "sentinel")}.conf`;
 }
 
-/** The variables that a file other than `vedette up`'s own passes to the start script. Compose takes `$` for a variable. */
+/**
+ * Returns the variables that the base Compose file passes to a node's start script, with `$` escaped to
+ * prevent interpolation.
+ */
 function buildNodeEnv(topology: Topology, node: ClusterNode): Record<string, string> {
   const values = {
     ...buildContainerStartEnv(topology, node),
@@ -217,14 +262,17 @@ function buildNodeEnv(topology: Topology, node: ClusterNode): Record<string, str
   return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, escapeComposeValue(value)]));
 }
 
-/** A port of a container, published where a `bind` says. */
+/** Returns a Compose port mapping that publishes a container port on the address of a `bind` entry. */
 export function formatPublishedPort(bindEntry: string, port: number): string {
   const address = parseBindEntry(bindEntry);
   const host = isWildcardAddress(address) ? (address.includes(":") ? "::" : "0.0.0.0") : address;
   return `${formatHostPort({ host, port })}:${port}`;
 }
 
-/** The password of redis-cli is in its environment: everybody may read arguments. */
+/**
+ * Returns a node's Compose health check. The password is passed to `redis-cli` in the environment, because
+ * every local user can read process arguments.
+ */
 function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMapping {
   const options = [
     ...(hasAclUsers(topology) ? ["--user", "operator"] : []),
@@ -237,7 +285,7 @@ function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMappin
       auth,
       options,
     }),
-    // Each starts a process in the container, which costs the engine far more than Redis' answer.
+    // Each check starts a process in the container, which costs far more than the `PING` itself.
     interval: "10s",
     timeout: "3s",
     retries: 2,
@@ -245,7 +293,7 @@ function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMappin
   };
 }
 
-/** The same for a node that reads at each start how it logs in. */
+/** Returns the health check command for a node that reads its access settings from a file at each start. */
 export function buildFileBasedHealthTest(topology: Topology, node: ClusterNode): string[] {
   return buildHealthTest(topology, node, {
     prelude:
@@ -259,7 +307,10 @@ export function buildFileBasedHealthTest(topology: Topology, node: ClusterNode):
   });
 }
 
-/** Fails on NOAUTH, on LOADING and without a server: the exit code of redis-cli does not tell them from PONG. */
+/**
+ * Returns a health check command that requires the reply `PONG`. The exit code of `redis-cli` does not
+ * distinguish it from errors such as `NOAUTH` or `LOADING`.
+ */
 function buildHealthTest(
   topology: Topology,
   node: ClusterNode,
@@ -273,8 +324,9 @@ function buildHealthTest(
 }
 
 /**
- * In the machine's own network somebody else may have the port while the start script still waits: he would be told the password. The
- * container's first process does not tell, which is the engine's init.
+ * Returns a shell guard that fails while the start script is still waiting. With host networking, another
+ * process could hold the port during that time and would receive the password. The guard uses the PID file,
+ * because PID 1 is the engine's init process.
  */
 function buildServerStartedGuard(topology: Topology): string {
   return usesBridgeNetwork(topology)
@@ -282,7 +334,10 @@ function buildServerStartedGuard(topology: Topology): string {
     : `grep -qvx sh "/proc/$$(cut -d' ' -f1 ${CONTAINER_PID_FILE})/comm" && `;
 }
 
-/** Above maxmemory by what a save and the buffers need: at the container's own limit the kernel kills it. */
+/**
+ * Returns a Redis container's CPU and memory limits. The default memory limit exceeds `maxmemory` to allow
+ * for saves and buffers, because the kernel kills the process at that limit.
+ */
 function createResourceLimits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): ComposeMapping {
   const memory = memoryBytes ?? getDefaultMemoryLimit(getMaxMemory(node));
   return {
@@ -295,7 +350,7 @@ function createNodeLabels(topology: Topology, node: ClusterNode): ComposeMapping
   return { [DOCKER_LABELS.cluster]: topology.name, [DOCKER_LABELS.node]: node.id };
 }
 
-/** Compose takes a dollar for its own variables. */
+/** Escapes `$` so that Compose does not interpolate it as a variable. */
 export function escapeComposeValue(text: string): string {
   return text.replaceAll("$", "$$$$");
 }

@@ -13,15 +13,18 @@ import {
   type ComposeMapping,
 } from "./compose-service.ts";
 
-/** Of our own making: `docker build -t vedette-steward:local .` in a checkout. */
+/** The supervisor's image. Build it in a checkout with `docker build -t vedette-steward:local .`. */
 export const SUPERVISOR_IMAGE = "vedette-steward:local";
 
-/** The user that the official images of Node.js have. */
+/** The unprivileged user of the official Node.js images. */
 const SUPERVISOR_USER = "1000:1000";
 
 /**
- * A steward for those who use Compose alone, started by `docker compose --profile steward up -d`. It has no socket of the
- * engine, so it cannot see a process end: it watches, repairs settings, spreads decisions and records.
+ * Returns the supervisor's Compose service, for users of plain Compose. Start it with
+ * `docker compose --profile steward up -d`.
+ *
+ * It has no Docker socket, so it cannot detect process exits. It monitors the cluster, repairs settings,
+ * propagates failover decisions and records history.
  */
 export function createSupervisorComposeService(topology: Topology, dir: string): ComposeMapping {
   const { name, file } = topology;

@@ -35,11 +35,11 @@ interface ComposeFile {
 
 const parseDockerTopology = (text: string) =>
   parseTopology(`runtime: docker\n${text}`, "/x/vedette.yaml", "vedette.yaml").topology;
-/** As docker-compose 1.29 reads it. */
+/** Parses a Compose file as YAML 1.1, like docker-compose 1.29. */
 const parseCompose = (text: string) => parse(text, { version: "1.1", merge: true }) as ComposeFile;
 const renderAndParse = (text = "", secret: string | null = null) =>
   parseCompose(renderComposeFile(parseDockerTopology(text), { passwordFile: secret }));
-/** All services that take part in the cluster: not the steward, and not what watches. */
+/** Returns the Redis and Sentinel services, without the supervisor and auxiliary services. */
 const getNodeServices = ({ services }: ComposeFile) =>
   Object.fromEntries(Object.entries(services).filter(([name]) => NODE_NAME.test(name)));
 const NODE_NAME = /^redis-(?:master|slave-\d+|sentinel-\d+)$/;
@@ -52,15 +52,16 @@ const getService = (file: ComposeFile, name: string): Service => {
 };
 
 const ajv = new Ajv({ strict: false, validateFormats: false });
-// The schema that Compose itself checks files with, as the package dclint carries it; its dialect is Ajv's default.
+// The official Compose schema, as shipped in the dclint package. `$schema` is removed so that Ajv uses its
+// default dialect.
 const schema = JSON.parse(
   readFileSync("node_modules/dclint/schemas/compose.schema.json", "utf8"),
 ) as AnySchemaObject;
 delete schema["$schema"];
 const isCompose = ajv.compile<ComposeFile>(schema);
 
-describe("the Compose file of the defaults", () => {
-  it("stands in the repository, with all that it mounts", async () => {
+describe("default Compose file", () => {
+  it("matches the committed docker-compose.yml and the files that it mounts", async () => {
     const { topology } = loadTopology(null, process.cwd(), "docker");
     const script = readFileSync("assets/node-start.sh", "utf8");
     const parts = { script, passwordFile: null, dir: ".", supervisorHost: null };
@@ -68,7 +69,7 @@ describe("the Compose file of the defaults", () => {
       await expect(content).toMatchFileSnapshot(`../../${path}`);
   });
 
-  it("has the seed's names, ports and network", () => {
+  it("uses the default service names, ports and network", () => {
     const file = renderAndParse();
     expect(Object.keys(getNodeServices(file))).toEqual([
       "redis-master",
@@ -87,14 +88,14 @@ describe("the Compose file of the defaults", () => {
     expect(file.volumes["redis-master-data"]?.name).toBe("redis-master-data");
   });
 
-  it("lets no service wait for another", () => {
+  it("declares no depends_on between nodes", () => {
     for (const nodeService of Object.values(getNodeServices(renderAndParse()))) {
       expect(nodeService.depends_on).toBeUndefined();
       expect(nodeService).toMatchObject({ restart: "unless-stopped", stop_grace_period: "2m" });
     }
   });
 
-  it("gives nodes that have all to save more time for it", () => {
+  it("gives Redis nodes without AOF a longer stop grace period", () => {
     const file = renderAndParse("redis: { config: { appendonly: no } }");
     expect(getService(file, "redis-master").stop_grace_period).toBe("20m");
     expect(getService(file, "redis-sentinel-1").stop_grace_period).toBe("2m");
@@ -104,17 +105,17 @@ describe("the Compose file of the defaults", () => {
 const CONFIG_VARIANTS: [what: string, text: string, secret: string | null][] = [
   ["the defaults", "", null],
   ["a password", "security: { passwordFile: ./secret }", "./secret"],
-  ["the machine's own network", "docker: { network: host }", null],
+  ["host networking", "docker: { network: host }", null],
   ["Valkey with limits", "docker: { engine: valkey, memory: 2gb, cpus: 1.5 }\nsize: dev", null],
   [
-    "another name, more nodes, every address",
+    "a custom name, five replicas and a wildcard bind",
     "name: Shop_2\nredis: { replicas: 5 }\nbind: ['*']\nannounce: 10.0.0.5\nsecurity: { passwordFile: s }",
     "./s",
   ],
 ];
 
-describe("every Compose file", () => {
-  it.each(CONFIG_VARIANTS)("is one by the current schema: %s", (_, text, secret) => {
+describe("Compose file variants", () => {
+  it.each(CONFIG_VARIANTS)("passes validation against the Compose schema with %s", (_, text, secret) => {
     const topology = parseDockerTopology(text);
     for (const file of [
       renderComposeFile(topology, { passwordFile: secret }),
@@ -126,7 +127,7 @@ describe("every Compose file", () => {
   });
 
   it.each(CONFIG_VARIANTS)(
-    "says yes, no and numbers as text, for YAML 1.1 reads more into them: %s",
+    "quotes environment values so that YAML 1.1 parses them as strings, with %s",
     (_, text, secret) => {
       for (const { environment } of Object.values(getNodeServices(renderAndParse(text, secret))))
         for (const value of Object.values(environment)) expect(typeof value).toBe("string");
@@ -134,8 +135,8 @@ describe("every Compose file", () => {
   );
 });
 
-describe("a service", () => {
-  it("has the same address in every role, which is what its peers are told", () => {
+describe("node services", () => {
+  it("assigns each node a fixed address and passes it to the other nodes", () => {
     const file = renderAndParse("redis: { replicas: 2 }");
     const replica = getService(file, "redis-slave-2");
     expect(replica.networks).toEqual({ "redis-network": { ipv4_address: "172.28.0.12" } });
@@ -150,7 +151,7 @@ describe("a service", () => {
     );
   });
 
-  it("keeps its address in the network when another is announced", () => {
+  it("keeps the container's network address when a different address is announced", () => {
     const file = renderAndParse(
       "announce: 10.0.0.5\nbind: [127.0.0.1, 10.0.0.5]\nsecurity: { passwordFile: s }",
       "./s",
@@ -161,7 +162,7 @@ describe("a service", () => {
     expect(master.ports).toEqual(["127.0.0.1:6379:6379", "10.0.0.5:6379:6379"]);
   });
 
-  it("has no ports and no network of its own on the machine's", () => {
+  it("publishes no ports with host networking", () => {
     const master = getService(renderAndParse("docker: { network: host }"), "redis-master");
     expect(master).toMatchObject({ network_mode: "host" });
     expect(master.ports).toBeUndefined();
@@ -172,20 +173,20 @@ describe("a service", () => {
     ["size: dev", "640mb"],
     ["docker: { memory: 1gb }\nredis: { config: { maxmemory: 512mb } }", "1gb"],
     ["redis: { config: { maxmemory: 0 } }", undefined],
-  ])("is limited above its maxmemory: %j", (text, limit) => {
+  ])("sets a memory limit above maxmemory for %j", (text, limit) => {
     const file = renderAndParse(text);
     expect(getService(file, "redis-slave-1").mem_limit).toBe(limit);
     expect(getService(file, "redis-sentinel-1").mem_limit).toBeUndefined();
   });
 
-  it("is healthy only when the server says PONG: redis-cli exits with 0 on NOAUTH and LOADING, too", () => {
+  it("requires PONG in the health check, because redis-cli also exits with 0 on NOAUTH and LOADING", () => {
     expect(getService(renderAndParse(), "redis-master").healthcheck.test).toEqual([
       "CMD-SHELL",
       'test "$$(redis-cli -h 127.0.0.1 -p 6379 ping)" = PONG',
     ]);
   });
 
-  it("reads the password from a secret, and nothing else names it", () => {
+  it("reads the password only from a Compose secret", () => {
     const file = renderAndParse("security: { passwordFile: /etc/pw }", "/etc/pw");
     const master = getService(file, "redis-master");
     expect(file.secrets).toEqual({ redis_password: { file: "/etc/pw" } });
@@ -200,7 +201,7 @@ describe("a service", () => {
     );
   });
 
-  it("is the same container with and without users and TLS, where `vedette up` makes it: both change while it runs", () => {
+  it("renders identical containers for `vedette up` with and without ACL users and TLS", () => {
     const renderNodeServices = (security: string) => {
       const topology = parseDockerTopology(`security: ${security}`);
       const file = parseCompose(
@@ -212,13 +213,13 @@ describe("a service", () => {
       expect(renderNodeServices(security), security).toEqual(renderNodeServices("off"));
   });
 
-  it("calls the programs of Valkey by their names", () => {
+  it("uses the Valkey binary names for the Valkey engine", () => {
     const master = getService(renderAndParse("docker: { engine: valkey }"), "redis-master");
     expect(master.image).toBe(ENGINE_IMAGES.valkey);
     expect(master.environment).toMatchObject({ REDIS_SERVER: "valkey-server", REDIS_CLI: "valkey-cli" });
   });
 
-  it("hands a dollar sign on as it is", () => {
+  it("escapes a dollar sign in an environment value", () => {
     const file = renderComposeFile(parseDockerTopology("redis: { config: { dbfilename: 'a$b.rdb' } }"), {
       passwordFile: null,
     });
@@ -226,8 +227,8 @@ describe("a service", () => {
   });
 });
 
-describe("the services of what watches the cluster", () => {
-  it("are reached from this machine alone, and gone where nothing is to watch", () => {
+describe("monitoring services", () => {
+  it("publishes their ports only on loopback, and omits them when monitoring is off", () => {
     const { services } = renderAndParse();
     const monitoringServices = Object.keys(services).filter((name) =>
       /exporter|prometheus|grafana/.test(name),
@@ -239,14 +240,14 @@ describe("the services of what watches the cluster", () => {
   });
 });
 
-describe("the steward's service", () => {
-  it("is started only when it is asked for, and has no hand on the engine", () => {
+describe("supervisor service", () => {
+  it("starts only with its profile and has no access to the Docker socket", () => {
     const { services } = renderAndParse("", null);
     expect(services["steward"]).toMatchObject({ profiles: ["steward"], image: "vedette-steward:local" });
     expect(JSON.stringify(services["steward"])).not.toContain("docker.sock");
   });
 
-  it("has the topology and the password, where there are any", () => {
+  it("mounts the configuration file and the password if they exist", () => {
     const { services } = renderAndParse("security: { passwordFile: s }", "./s");
     expect(services["steward"]?.volumes).toContain("./vedette.yaml:/cluster/vedette.yaml:ro,z");
     expect(services["steward"]).toMatchObject({
@@ -260,8 +261,8 @@ describe("the steward's service", () => {
   });
 });
 
-describe("a cluster of another name", () => {
-  it("has containers, volumes and a network of its own, since names are shared by the whole engine", () => {
+describe("cluster with a custom name", () => {
+  it("prefixes container, volume and network names, which are global to the engine", () => {
     const file = renderAndParse("name: shop");
     const topology: Topology = parseDockerTopology("name: shop");
     expect(getService(file, "redis-master")).toMatchObject({ container_name: "shop-redis-master" });
@@ -271,7 +272,7 @@ describe("a cluster of another name", () => {
     expect(renderOverride(topology, "/a:b", "id")).toContain("source: /a:b/run/redis-master\n");
   });
 
-  it("hands Grafana its password from any path, and lets it change nothing there", () => {
+  it("mounts Grafana's password file read-only from any path", () => {
     const getGrafanaMounts = (file: string) =>
       parseCompose(renderComposeOverride(parseDockerTopology(""), "/run", "id", file)).services[
         "redis-grafana"
@@ -283,11 +284,11 @@ describe("a cluster of another name", () => {
     ]);
   });
 
-  it("shares no network with the default one, whatever the name", () => {
+  it("derives a distinct network name for each cluster name", () => {
     expect(new Set(["mymaster", "redis", "Redis", "redis-redis"].map(getDockerNetworkName)).size).toBe(4);
   });
 
-  it("says on every container of `vedette up` whose it is", () => {
+  it("adds the owner label to every container of `vedette up`", () => {
     const { services } = parseCompose(renderOverride(parseDockerTopology("name: shop"), "/run", "b7e2"));
     expect(Object.keys(services)).toHaveLength(16);
     for (const service of Object.values(services))

@@ -31,23 +31,24 @@ import { buildMountedAuthProxyArgs, createProxySecrets, createProxyComposeServic
 import { createSupervisorComposeService } from "./compose-steward.ts";
 
 export interface ComposeRenderOptions {
-  /** Where the password file lies, relative to the Compose file; null for a cluster without one. */
+  /** The path of the password file, relative to the Compose file; null if the cluster has no password. */
   passwordFile: string | null;
-  /** Where users and certificates lie, relative to it. */
+  /** The directory with the ACL user files and certificates, relative to the Compose file. */
   dir?: string;
   /**
-   * Nodes learn at each start how they log in at others, from the files of `renderComposeOverride`: it may change while they run, and their
-   * containers stay.
+   * If true, nodes read their access settings at each start from the files that `renderComposeOverride`
+   * mounts. The settings can then change without recreating the containers.
    */
   accessFromFiles?: boolean;
 }
 
 /**
- * The Compose file of a cluster, for `vedette up` as for plain `docker compose up -d`: understood by Compose 2 and by
- * docker-compose 1.29.
+ * Renders the cluster's Compose file, for both `vedette up` and plain `docker compose up -d`. It is
+ * compatible with Compose 2 and docker-compose 1.29.
  *
- * There is no `version` (Compose 2 warns of it), no top-level `name` (1.29 refuses it), and no `depends_on` between
- * Redis and Sentinel: each waits for the others by itself, in whichever order an engine brings them back.
+ * It has no `version` (Compose 2 warns about it) and no top-level `name` (1.29 rejects it). There is no
+ * `depends_on` between Redis and Sentinel: each node waits for the others itself, in whatever order the
+ * engine restarts them.
  */
 export function renderComposeFile(
   topology: Topology,
@@ -104,7 +105,10 @@ export function renderComposeFile(
   return doc.toString({ lineWidth: 0 });
 }
 
-/** Whose containers are the same however one logs in. */
+/**
+ * Returns a copy of the topology with authentication and TLS disabled, so that container definitions do not
+ * depend on the access settings.
+ */
 export function withoutAccessSettings(topology: Topology): Topology {
   return { ...topology, security: { ...topology.security, auth: "off", password: null, tls: null } };
 }
@@ -125,12 +129,15 @@ function createAuxServiceEntries(
 }
 
 /**
- * The override that `vedette up` puts over that file: whose the containers are, and two directories of each node on this machine. Through one its
- * start is held back or forced, says why it waits, and learns where the others are; in the other is what lets it in there.
+ * Renders the override file that `vedette up` applies on top of the Compose file. It labels the containers
+ * with their owner and mounts two host directories into each node.
  *
- * @param dir absolute path of the directory with `run/NODE` and `tls/NODE`
- * @param owner the identity of the state directory
- * @param grafanaPassword absolute path of the file with it
+ * The run directory holds or forces a node's start, reports why it is waiting, and lists the other nodes'
+ * addresses. The TLS directory contains the node's credentials.
+ *
+ * @param dir the absolute path of the directory that contains `run/NODE` and `tls/NODE`
+ * @param owner the ID of the state directory
+ * @param grafanaPasswordFile the absolute path of Grafana's password file
  */
 export function renderComposeOverride(
   topology: Topology,
@@ -179,10 +186,13 @@ export function renderComposeOverride(
   return new Document({ services }, { ...YAML_1_1, aliasDuplicateObjects: false }).toString({ lineWidth: 0 });
 }
 
-/** The YAML version that docker-compose 1.29 reads: there `yes` without quotes is true. */
+/** docker-compose 1.29 parses YAML 1.1, in which an unquoted `yes` is a boolean. */
 const YAML_1_1 = { version: "1.1" } as const;
 
-/** The short form alone can have SELinux let the container in; it cannot tell colons in a path from its own. */
+/**
+ * Returns a Compose bind mount. Prefers the short syntax, the only one that supports SELinux relabeling, but
+ * it cannot express a path that contains a colon.
+ */
 function createBindMount(file: string, target: string, readOnly = false): unknown {
   const source = escapeComposeValue(file);
   if (source.includes(":")) return { type: "bind", source, target, ...(readOnly && { read_only: true }) };
@@ -198,7 +208,7 @@ function createNetwork(topology: Topology): ComposeMapping {
   };
 }
 
-/** The library numbers its anchors; people read names. */
+/** Replaces the numbered anchors that the YAML library generates with readable names. */
 function renameAnchors(doc: Document, keys: readonly string[]): void {
   const names = new Map<string, string>();
   for (const key of keys) {

@@ -5,26 +5,35 @@ import type { ConfLine } from "../topology/conf-lines.ts";
 import { CONTAINER_TLS_FILES } from "../topology/container-view.ts";
 import { getTlsFiles, type TlsFiles } from "../topology/security.ts";
 
-/** The layout that redis.conf and sentinel.conf have in common: a header, then titled sections with notes above their lines; and their first lines. */
+/**
+ * The layout that redis.conf and sentinel.conf share (a header, then titled sections with commented
+ * directives), and their common leading directives.
+ */
 
 export const createConfLine = (name: string, ...args: string[]): ConfLine => ({ name, args });
 
 /**
- * `absolute` for working copies, whose process may start anywhere; `relative` for files that people share;
- * `container` for a process that sees its volume alone.
+ * Selects how paths are rendered: `absolute` for working copies, whose process may start in any directory;
+ * `relative` for files that are shared between users; `container` for a process that sees only its volume.
  */
 export interface ConfRenderOptions {
   paths?: "relative" | "absolute" | "container";
 }
 
-/** A path as it is written: below the topology's directory it can be relative, elsewhere never. */
+/**
+ * Returns a path as it is written to a configuration file. In `relative` mode, only paths under the project
+ * directory become relative.
+ */
 export function formatConfPath(topology: Topology, absolute: string, options: ConfRenderOptions): string {
   if (options.paths === "absolute" || options.paths === "container") return absolute;
   const relative = path.relative(topology.baseDir, absolute);
   return relative === ".." || relative.startsWith("../") ? absolute : relative || ".";
 }
 
-/** Why the file is not to be edited, and what to edit instead. */
+/**
+ * Returns the header comment of a generated configuration file, which directs edits to `vedette.yaml`
+ * instead.
+ */
 export function renderConfHeader(topology: Topology, title: string, { paths }: ConfRenderOptions): string[] {
   const file = topology.file === null ? "vedette.yaml" : path.basename(topology.file);
   return [
@@ -40,7 +49,10 @@ export function renderConfHeader(topology: Topology, title: string, { paths }: C
   ];
 }
 
-/** Puts lines into the sections that list their names; the rest goes to the one that lists none. */
+/**
+ * Renders a configuration file with its directives grouped into sections and preceded by their comments. A
+ * directive that no section lists goes to the section with an empty name list.
+ */
 export function renderConfSections(
   headerLines: string[],
   lines: ConfLine[],
@@ -70,14 +82,17 @@ export function renderConfSections(
 export const TLS_DIRECTIVE_NAMES =
   "tls-port tls-replication tls-cert-file tls-key-file tls-ca-cert-file tls-auth-clients";
 
-/** Of the opening. */
+/** Comments for the directives that `listCommonConfLines` returns. */
 const COMMON_COMMENTS: Record<string, string> = {
   "tls-port":
     "Nothing is said in plain text: the plain port is 0, and replicas and Sentinels speak TLS as well.",
   daemonize: "Vedette starts and supervises the process.",
 };
 
-/** With what both begin: where a node listens, and that it stays in the foreground. */
+/**
+ * Returns the directives that start both redis.conf and sentinel.conf: bind addresses, ports, TLS and
+ * `daemonize no`.
+ */
 export function listCommonConfLines(
   topology: Topology,
   node: ClusterNode,
@@ -90,12 +105,13 @@ export function listCommonConfLines(
   ];
 }
 
-/** `tls-auth-clients`. */
+/** Maps the client certificate setting to the value of `tls-auth-clients`. */
 export const TLS_AUTH_CLIENTS_VALUES = { off: "no", optional: "optional", required: "yes" } as const;
 
 /**
- * Where a node listens. With TLS the plain port is 0: one that stayed open would be the way in for everybody (T15), and
- * without `tls-replication` replicas and Sentinels would look for it.
+ * Returns a node's port and TLS directives. With TLS, the plaintext port is 0, because any client could
+ * otherwise use it to bypass TLS (T15). Replicas and Sentinels then need `tls-replication`, or they would
+ * connect in plaintext.
  */
 function listPortLines(topology: Topology, node: ClusterNode, options: ConfRenderOptions): ConfLine[] {
   const { tls } = topology.security;

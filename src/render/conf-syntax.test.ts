@@ -4,7 +4,10 @@ import { VedetteError } from "../errors.ts";
 import { splitArguments, parseRedisConf } from "../topology/conf-lines.ts";
 import { formatConfLine, quoteConfArgument } from "./conf-syntax.ts";
 
-/** Text with the characters that matter here far more often than by chance. NUL cannot stand in a C string. */
+/**
+ * Generates text with a high share of quotes, whitespace and control characters. Excludes NUL, which a C
+ * string cannot contain.
+ */
 const trickyText = fc
   .array(
     fc.oneof(
@@ -17,7 +20,7 @@ const trickyText = fc
   )
   .map((pieces) => pieces.join("").replaceAll("\0", ""));
 
-describe("quote", () => {
+describe("argument quoting", () => {
   it.each([
     ["plain", "plain"],
     ["256mb", "256mb"],
@@ -33,9 +36,9 @@ describe("quote", () => {
     ["two\nlines", '"two\\nlines"'],
     ["\u0001", '"\\x01"'],
     ["\u007f", '"\\x7f"'],
-  ])("%j", (arg, expected) => expect(quoteConfArgument(arg)).toBe(expected));
+  ])("quotes %j as Redis expects", (arg, expected) => expect(quoteConfArgument(arg)).toBe(expected));
 
-  it("is read back by Redis' splitting, whatever the arguments", () => {
+  it("round-trips arbitrary arguments through Redis's argument splitting", () => {
     fc.assert(
       fc.property(fc.array(trickyText, { minLength: 1, maxLength: 5 }), (args) => {
         const line = formatConfLine({ name: "user", args });
@@ -46,7 +49,7 @@ describe("quote", () => {
     );
   });
 
-  it("is read back from a file of several lines", () => {
+  it("round-trips a file with several directives", () => {
     const directive = fc.record({
       name: fc.constantFrom("save", "user", "sentinel"),
       args: fc.array(trickyText, { maxLength: 4 }),
@@ -60,7 +63,7 @@ describe("quote", () => {
   });
 });
 
-describe("splitArguments, as sdssplitargs", () => {
+describe("argument splitting, compatible with sdssplitargs", () => {
   it.each<[string, string[] | null]>([
     ["  a  b\tc  ", ["a", "b", "c"]],
     ["", []],
@@ -76,11 +79,11 @@ describe("splitArguments, as sdssplitargs", () => {
     [`"a\\`, null],
     [`a "" ''`, ["a", "", ""]],
     ["a\0b c", ["a"]],
-  ])("%j", (text, expected) => expect(splitArguments(text)).toEqual(expected));
+  ])("splits %j as Redis does", (text, expected) => expect(splitArguments(text)).toEqual(expected));
 });
 
-describe("parseConf", () => {
-  it("skips comments and blank lines, lowers names, keeps line numbers and trailing hashes", () => {
+describe("configuration parsing", () => {
+  it("skips comments and blank lines, lowercases names, and keeps line numbers and trailing # text", () => {
     expect(
       parseRedisConf('# c\r\n\n  PORT 6379\r\n\t# d\nappendfsync no # max\nsentinel monitor "m" ::1 1 2\n'),
     ).toEqual([
@@ -90,7 +93,7 @@ describe("parseConf", () => {
     ]);
   });
 
-  it("names the line that Redis would refuse", () => {
+  it("reports the number of a line with unbalanced quotes", () => {
     expect(() => parseRedisConf('a b\nc "d\n')).toThrow(VedetteError);
     expect(() => parseRedisConf('a b\nc "d\n')).toThrow("line 2 has unbalanced quotes");
   });

@@ -1,6 +1,6 @@
 import type { ConfLine } from "../topology/conf-lines.ts";
 
-/** The syntax of redis.conf and sentinel.conf, written as Redis does. */
+/** Writes directives in the syntax of redis.conf and sentinel.conf, with the same quoting as Redis. */
 
 const UNQUOTED_ARGUMENT =
   /^[A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}-][A-Za-z0-9_.,:;/@%+=*~&|^$?!<>()[\]{}#-]*$/;
@@ -14,7 +14,10 @@ const SHORT_ESCAPES: Record<string, string> = {
   "\u0007": "\\a",
 };
 
-/** `arg` as one word: plain where Redis reads it so, else in double quotes with escapes. */
+/**
+ * Formats one argument of a Redis configuration directive. Adds double quotes and escapes only if Redis would
+ * otherwise parse it differently.
+ */
 export function quoteConfArgument(arg: string): string {
   if (UNQUOTED_ARGUMENT.test(arg)) return arg;
   const escaped = arg.replaceAll(
@@ -24,13 +27,16 @@ export function quoteConfArgument(arg: string): string {
   return `"${escaped}"`;
 }
 
-/** A byte as `\xHH`. Control characters beyond ASCII are several bytes, and harmless as they are. */
+/**
+ * Escapes an ASCII control character as `\xHH`. Other control characters take several bytes and need no
+ * escaping.
+ */
 function escapeAsHex(character: string): string {
   if (character > "\u007f") return character;
   return `\\x${character.charCodeAt(0).toString(16).padStart(2, "0")}`;
 }
 
-/** A directive as a line of a configuration file, without the line end. */
+/** Formats a directive as a line of a Redis configuration file, without a trailing newline. */
 export function formatConfLine({ name, args }: ConfLine): string {
   return [name, ...args.map(quoteConfArgument)].join(" ");
 }

@@ -16,19 +16,25 @@ import { renderProxyFiles } from "./proxy-files.ts";
 import { renderRedisConf } from "./redis-conf.ts";
 import { renderSentinelConf } from "./sentinel-conf.ts";
 
-/** The parts that the bundle is made with. */
+/** The options for rendering the files of the Docker runtime. */
 interface DockerRenderOptions extends ComposeRenderOptions {
-  /** The text of assets/node-start.sh. */
+  /** The contents of `assets/node-start.sh`. */
   script: string;
-  /** Where Prometheus finds this machine, on which the steward runs; null when that is in a container, too. */
+  /**
+   * The address at which Prometheus reaches the supervisor on the host, or null if the supervisor also runs
+   * in a container.
+   */
   supervisorHost: string | null;
-  /** Absent where nothing is started from here. */
+  /**
+   * Selects the HTTP proxy for Alertmanager's receivers. Omitted if the files are only rendered and no
+   * container is started.
+   */
   resolveHttpProxy?: HttpProxyResolver;
 }
 
 /**
- * The files that a machine with Docker and without Vedette needs: the Compose file, and beside it the templates, the script that
- * starts each node, and what the companions read.
+ * Renders the files that a host needs to run the cluster with Docker and without Vedette: the Compose file,
+ * the node templates, the start script and the auxiliary services' configuration.
  */
 export async function renderDockerFiles(
   topology: Topology,
@@ -50,14 +56,20 @@ export async function renderDockerFiles(
   ];
 }
 
-/** The template of a node's working copy; `topology` and `node` as they are inside. */
+/**
+ * Renders the configuration template of a node in a container. `topology` and `node` must come from the
+ * container topology.
+ */
 export function renderContainerNodeConf(topology: Topology, node: ClusterNode): string {
   return node.kind === "redis"
     ? renderRedisConf(topology, node, { paths: "container" })
     : renderSentinelConf(topology, node, { paths: "container" });
 }
 
-/** The files that a companion reads in its container; the names of its own files. */
+/**
+ * Renders the files that an auxiliary service reads in its container. Paths are relative to the service's
+ * configuration directory.
+ */
 export async function renderContainerServiceFiles(
   topology: Topology,
   kind: ContainerAuxService["kind"],

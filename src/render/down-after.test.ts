@@ -1,20 +1,25 @@
 import { describe, expect, it } from "vitest";
 import { getEffectiveDownAfterMs, withDownAfter } from "./down-after.ts";
 
-describe("the down-after that is wanted now", () => {
+describe("effective down-after", () => {
   const pause = { since: 1_000_000, until: 1_600_000 };
   it.each([
-    ["no pause", null, 1_200_000, 5000],
-    ["in a pause: as long as the whole of it", pause, 1_000_000, 600_000],
-    ["until its last millisecond", pause, 1_599_999, 600_000],
-    ["after it", pause, 1_600_000, 5000],
-    ["never less than without", { since: 1_000_000, until: 1_001_000 }, 1_000_500, 5000],
+    ["returns the base value without a pause", null, 1_200_000, 5000],
+    ["returns the full pause duration during a pause", pause, 1_000_000, 600_000],
+    ["returns the pause duration in the last millisecond of the pause", pause, 1_599_999, 600_000],
+    ["returns the base value after the pause", pause, 1_600_000, 5000],
+    [
+      "returns the base value if the pause is shorter",
+      { since: 1_000_000, until: 1_001_000 },
+      1_000_500,
+      5000,
+    ],
   ])("%s", (_, span, now, ms) => {
     expect(getEffectiveDownAfterMs(5000, span, now)).toBe(ms);
   });
 });
 
-describe("a sentinel.conf with a down-after", () => {
+describe("setting down-after in sentinel.conf", () => {
   const conf = [
     "port 26379",
     "sentinel monitor shop 127.0.0.1 6379 2",
@@ -24,17 +29,17 @@ describe("a sentinel.conf with a down-after", () => {
     "",
   ].join("\n");
 
-  it("changes the one line of this master and nothing else", () => {
+  it("changes only the line of the given master", () => {
     expect(withDownAfter(conf, "shop", 5000)).toBe(conf.replace("shop 1800000", "shop 5000"));
     const quoted = conf.replace("milliseconds shop", 'milliseconds "shop"');
     expect(withDownAfter(quoted, "shop", 5000)).toBe(quoted.replace("1800000", "5000"));
   });
 
-  it("is the same text when nothing changes", () => {
+  it("returns the same text when the value is unchanged", () => {
     expect(withDownAfter(conf, "shop", 1_800_000)).toBe(conf);
   });
 
-  it("adds the line that Sentinel leaves out for its own default, behind the monitor line", () => {
+  it("appends the directive after the monitor line when Sentinel has omitted it", () => {
     const without = "sentinel monitor shop 127.0.0.1 6379 2\n";
     expect(withDownAfter(without, "shop", 5000)).toBe(
       `${without}sentinel down-after-milliseconds shop 5000\n`,

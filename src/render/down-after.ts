@@ -1,10 +1,11 @@
 import { isWindowActive, type TimeWindow } from "../topology/span.ts";
 
 /**
- * The down-after that every Sentinel should have now: ms. `baseMs` is what it should have without a pause.
+ * Returns the `down-after-milliseconds` that every Sentinel should currently have. `baseMs` is the value
+ * without a failover pause.
  *
- * As long as the whole pause, from its beginning: a master that dies in its first second has then not been silent
- * for long enough before its last one, and Sentinels that nobody puts back act one pause length later at most.
+ * During a pause, the value is the pause's full duration. A master that fails at the start is then not marked
+ * down before the pause is over, and Sentinels that are never reset act at most one pause duration late.
  */
 export function getEffectiveDownAfterMs(baseMs: number, pause: TimeWindow | null, now: number): number {
   if (pause === null || !isWindowActive(pause, now)) return baseMs;
@@ -12,8 +13,9 @@ export function getEffectiveDownAfterMs(baseMs: number, pause: TimeWindow | null
 }
 
 /**
- * A sentinel.conf with this down-after for this master. SENTINEL SET writes its value into the file, so a Sentinel
- * that was down when a pause began or ended would come back with the wrong one.
+ * Returns the text of a sentinel.conf with `down-after-milliseconds` set for one master. `SENTINEL SET`
+ * persists the value in the file, so a Sentinel that was down when a pause started or expired would otherwise
+ * restart with the wrong value.
  */
 export function withDownAfter(conf: string, master: string, ms: number): string {
   const isDownAfterLine = (line: string): boolean => {
@@ -23,6 +25,7 @@ export function withDownAfter(conf: string, master: string, ms: number): string 
   const replace = (line: string): string =>
     isDownAfterLine(line) ? line.trim().replace(/\S+$/, String(ms)) : line;
   if (conf.split("\n").some(isDownAfterLine)) return conf.split("\n").map(replace).join("\n");
-  // Sentinel leaves out what equals its own default (30 s) when it rewrites the file; it must follow the monitor line.
+  // Sentinel omits the directive when it equals the default (30 s). Append it, because it must follow the
+  // `monitor` line.
   return `${conf.replace(/\n*$/, "\n")}sentinel down-after-milliseconds ${master} ${ms}\n`;
 }

@@ -1,18 +1,18 @@
 import { stringify } from "yaml";
 
-/** Where Grafana finds what, in its own words. */
+/** Grafana's listen address, paths and Prometheus URL, as seen by the Grafana process. */
 export interface GrafanaLayout {
   host: string;
   port: number;
   data: string;
   provisioning: string;
   dashboards: string;
-  /** Null where the environment names it. */
+  /** The admin password file, or null if an environment variable specifies it. */
   passwordFile: string | null;
   prometheusUrl: string;
 }
 
-/** grafana.ini. Nothing is sent anywhere, and nobody looks without a password. */
+/** Renders `grafana.ini`, with telemetry, update checks and sign-up disabled. Access requires a password. */
 export function renderGrafanaIni(layout: GrafanaLayout): string {
   return `; Rendered from the topology file: changes are made there.
 [server]
@@ -39,7 +39,7 @@ level = warn
 `;
 }
 
-/** Where its figures and its dashboards come from. */
+/** Renders Grafana's provisioning files for the Prometheus data source and the dashboards. */
 export function renderGrafanaProvisioning(layout: GrafanaLayout): { path: string; content: string }[] {
   const source = {
     name: "Prometheus",

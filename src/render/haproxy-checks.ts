@@ -3,27 +3,42 @@ import { isIpAddress } from "../topology/names.ts";
 import { PROXY_CLIENT_NAME, type ProxySettings } from "../topology/proxy.ts";
 import { SWITCH_MASTER_CHANNEL } from "../topology/users.ts";
 
-// How the proxy finds out who is master, in lines of haproxy.cfg, and where it looks for nodes. docs/decisions/proxy.md has the reasons.
+// Builds the haproxy.cfg health checks that identify the master, and the list of servers to check. See
+// docs/decisions/proxy.md for the rationale.
 
-/** In the environment of the configuration alone, never of another process: what the checks authenticate with. */
+/**
+ * The variable with the `AUTH` command that the health checks send. It is set only within HAProxy's
+ * configuration, never in another process's environment.
+ */
 export const HAPROXY_AUTH_ENV = "VEDETTE_AUTH";
-/** Nothing shorter is an answer to INFO but an error: HAProxy then waits for more until its patience ends. */
+/**
+ * The minimum size of an `INFO` reply, in bytes. Only an error is shorter, and HAProxy then waits for more
+ * data until the check times out.
+ */
 const MIN_INFO_REPLY_BYTES = 80;
 
+/** Returns the name of the HAProxy backend that polls a node or Sentinel and stores its reply. */
 export function getProbeBackendName({ id }: ClusterNode): string {
   return `asks-${id}`;
 }
 
+/**
+ * Returns the name of the HAProxy backend that stays connected to a node or Sentinel to detect changes
+ * between polls.
+ */
 export function getWatchBackendName({ id }: ClusterNode): string {
   return `hears-${id}`;
 }
 
-/** The variable with what it has answered last. */
+/** Returns the name of the HAProxy variable that holds a node's last reply. */
 function getReplyVariable({ id }: ClusterNode): string {
   return `proc.${id.replaceAll("-", "_").replace(":", ".")}`;
 }
 
-/** Asks a node for its role, a Sentinel for the master. With `min-recv` an error counts at once; without, HAProxy would wait for more of it. */
+/**
+ * Returns the HAProxy check that queries a node's role, or a Sentinel's master address, and stores the reply.
+ * With `min-recv`, an error reply fails the check immediately; otherwise HAProxy would wait for more data.
+ */
 export function buildProbeCheck({ name }: Topology, node: ClusterNode, isAuthEnabled: boolean): string[] {
   const [command, minBytes, expected] =
     node.kind === "redis"
@@ -42,13 +57,15 @@ export function buildProbeCheck({ name }: Topology, node: ClusterNode, isAuthEna
 }
 
 /**
- * Asks the same, and then stays until the answer is out of date, so that nobody waits for the next round of checks: a Sentinel tells of
- * another master, and a node's clients are ended when its role changes (sentinelSendSlaveOf). It decides nothing, and may miss a change.
+ * Returns the HAProxy check that refreshes a stored reply without waiting for the next poll. It runs
+ * `buildProbeCheck` and then blocks until the reply is outdated: a Sentinel announces a new master, or a
+ * node's clients are killed because its role changes (sentinelSendSlaveOf). Its own status affects no
+ * routing, and it may miss a change.
  */
 export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEnabled: boolean): string[] {
   const waitForChange =
     node.kind === "redis"
-      ? // More than will ever come: HAProxy looks at what it has when the connection ends.
+      ? // Expect more bytes than will ever arrive, so that HAProxy evaluates the reply only when the connection closes.
         ['tcp-check expect min-recv 1000 string "+OK"']
       : [
           'tcp-check expect min-recv 3 string "+OK"',
@@ -61,18 +78,25 @@ export function buildWatchCheck(topology: Topology, node: ClusterNode, isAuthEna
     String.raw`tcp-check send "CLIENT SETNAME ${PROXY_CLIENT_NAME}\r\n"`,
     ...waitForChange,
     "timeout check 1m",
-    // Only on its way up is a server checked at `fastinter` after a success; a short `inter` would bound the handshake, too.
+    // HAProxy uses `fastinter` after a success only while a server is rising, so it never finishes rising. A
+    // short `inter` would also limit the handshake time.
     "default-server rise 1000000000 fastinter 5ms downinter 500ms",
   ];
 }
 
-/** A condition: it answers, and with these words. */
+/**
+ * Returns an HAProxy condition that is true if a node is reachable and its last reply contains all given
+ * substrings.
+ */
 function buildReplyCondition(node: ClusterNode, ...substrings: string[]): string {
   const matches = substrings.map((substring) => `{ var(${getReplyVariable(node)}) -m sub "${substring}" }`);
   return [`{ nbsrv(${getProbeBackendName(node)}) gt 0 }`, ...matches].join(" ");
 }
 
-/** Answers `/master/NODE` and `/replicas/NODE` with 200 where clients of that backend may be led there. */
+/**
+ * Returns the rules of the `gate` frontend. It responds to `/master/NODE` and `/replicas/NODE` with 200 if
+ * that backend may route clients to the node, and otherwise with 503.
+ */
 export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes: number): string[] {
   const encodeBulkString = (text: string) => String.raw`\$${Buffer.byteLength(text)}\r\n${text}\r\n`;
   const buildNodeRules = (node: RedisNode) => {
@@ -93,7 +117,10 @@ export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes
   return rules.map((rule) => `http-request ${rule}`);
 }
 
-/** Has the servers of a backend be up while `gate` says so. It does not leave the process, and so may come often. */
+/**
+ * Returns the check that keeps a client backend's servers up only while the `gate` frontend admits them. The
+ * request stays within HAProxy, so it can run frequently.
+ */
 export function buildAdmissionCheck(socket: string): string[] {
   return [
     "option tcp-check",
@@ -105,13 +132,15 @@ export function buildAdmissionCheck(socket: string): string[] {
 }
 
 /**
- * How every server is at the start: down. HAProxy takes all of them for up until a check has failed, and would send the
- * first clients anywhere. The file's form is that of `show servers state`; a check that has not been made has status 1.
+ * Renders HAProxy's server state file, in which every server starts as down. By default, HAProxy assumes that
+ * a server is up until a check fails, and would route the first clients to any node.
+ *
+ * The format is that of `show servers state`. Check status 1 means that no check has run yet.
  */
 export function renderHaproxyServerStates(topology: Topology, { readPort }: ProxySettings): string {
   const proxied = toProxiedTopology(topology);
   const { redis, security } = proxied;
-  const ssl = security.tls === null ? 0 : 1; // wins over the configuration's
+  const ssl = security.tls === null ? 0 : 1; // This value overrides the configuration's `ssl` setting.
   const backends: [string, readonly ClusterNode[]][] = [
     ["master", redis.nodes],
     ...(readPort === null ? [] : [["replicas", redis.nodes] as [string, readonly ClusterNode[]]]),
@@ -148,24 +177,36 @@ const STATE_FIELDS =
   "bk_f_forced_id srv_f_forced_id srv_fqdn srv_port srvrecord srv_use_ssl srv_check_port srv_check_addr srv_agent_addr " +
   "srv_agent_port";
 
-/** srv_op_state to srv_f_forced_id: stopped, not in maintenance, weight 1, checks configured and enabled. */
+/**
+ * The fields from `srv_op_state` to `srv_f_forced_id`: stopped, not in maintenance, weight 1, checks
+ * configured and enabled.
+ */
 const DOWN_STATE_VALUES = [0, 0, 1, 1, 0, 1, 0, 0, 6, 0, 0, 0];
 
 /** Suffix of the external master's name. It cannot collide, because node names have no colon. */
 const EXTERNAL_MASTER_SUFFIX = ":there";
 
-/** Certificates that are made have the node's name; HAProxy compares names, and no addresses. */
+/**
+ * Returns the `verifyhost` option for a server. Generated certificates contain the node's name. User-provided
+ * ones are verified against the host name, unless it is an IP address, which HAProxy cannot match.
+ */
 export function formatVerifyHostOption({ security }: Topology, { id, host }: ClusterNode): string {
   if (security.tls?.own == null) return ` verifyhost ${id.replace(EXTERNAL_MASTER_SUFFIX, "")}`;
   return isIpAddress(host) ? "" : ` verifyhost ${host}`;
 }
 
-/** The topology with all places in which the proxy looks for nodes. */
+/**
+ * Returns the topology with every node that the proxy checks, including an external master during an
+ * adoption.
+ */
 export function toProxiedTopology(topology: Topology): Topology {
   return { ...topology, ...topology.proxied };
 }
 
-/** Has the proxy look at a server that is adopted, too: the Sentinels may name it. */
+/**
+ * Returns the proxy's node list extended by an external master, which the Sentinels may report as master
+ * during an adoption.
+ */
 export function addExternalMasterToProxy(
   topology: Topology,
   { host, port }: Pick<ClusterNode, "host" | "port">,

@@ -53,36 +53,36 @@ function createPasswords(password: string): UserPasswords {
 }
 
 describe("haproxy.cfg", () => {
-  it("lets a node be master only with its own word and that of a majority of the Sentinels", () => {
+  it("treats a node as master only if the node and a majority of the Sentinels agree", () => {
     const text = renderConfig(createTopology("sentinel: { count: 5, quorum: 2 }"));
     expect(getSection(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
     const rules = getMasterRules(text, "redis-slave-1");
-    // Three of five: with the quorum, two nodes could be named at the same time.
+    // Three of five. With only the quorum of two, two nodes could qualify at the same time.
     expect(rules.pop()).toMatch(/status 200 .*asks-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
     expect(new Set(rules).size).toBe(5);
     for (const vote of rules) expect(vote).toContain(String.raw`"\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
   });
 
-  it("asks no Sentinel while none runs, and the nodes as ever", () => {
+  it("requires no Sentinel votes while the Sentinels are stopped, but still checks the node's role", () => {
     const text = renderConfig(createTopology("sentinel: { count: 5 }"));
     const withoutVotes = withoutSentinelVotes(text);
     expect(getMasterRules(withoutVotes, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
     expect(getSection(withoutVotes, "backend master")).toEqual(getSection(text, "backend master"));
   });
 
-  it("never sends writes elsewhere, and ends the sessions of a server that is not up", () => {
+  it("has no backup server for writes and closes the sessions of a server that is marked down", () => {
     const master = getSection(renderConfig(createTopology()), "backend master");
     expect(master.join("\n")).not.toContain("backup");
     expect(master.join("\n")).toContain("on-marked-down shutdown-sessions");
     expect(master).toContain("tcp-request content reject if { nbsrv(master) gt 1 }");
   });
 
-  it("is as patient with a silent master as the Sentinels are", () => {
+  it("derives the check timeout from the Sentinels' failure detection time", () => {
     expect(renderConfig(createTopology())).toContain("timeout check 2500ms");
     expect(renderConfig(createTopology("failover: fast"))).toContain("timeout check 500ms");
   });
 
-  it("has the ports that are wanted", () => {
+  it("listens only on the configured ports and addresses", () => {
     const text = renderConfig(
       createTopology("proxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"),
     );
@@ -97,7 +97,7 @@ describe("haproxy.cfg", () => {
     expect(text).not.toMatch(/frontend (read|stats)|backend replicas/);
   });
 
-  it("asks of its clients the certificate that nodes would ask for", () => {
+  it("applies the nodes' client certificate policy to its own clients", () => {
     const getBindLine = (clients: string) =>
       getSection(
         renderConfig(createTopology(`security: { tls: on, auth: acl, clientCertificates: ${clients} }`), {
@@ -113,7 +113,7 @@ describe("haproxy.cfg", () => {
     expect(getBindLine("off")).toBe('bind 127.0.0.1:6400 ssl crt "/t/own.pem"');
   });
 
-  it("checks the certificate of every node and Sentinel against its name", () => {
+  it("verifies the certificate of every node and Sentinel against its name", () => {
     const text = renderConfig(createTopology("security: { tls: on }"), { ...PLAINTEXT_LAYOUT, tls: TLS });
     const servers = text.split("\n").filter((line) => line.startsWith("  server "));
     expect(servers).toHaveLength(4 + 4 + 7 + 7);
@@ -121,7 +121,7 @@ describe("haproxy.cfg", () => {
       expect(line).toMatch(/server (\S+) .* ssl verify required ca-file "\/t\/ca.crt" .* verifyhost \1$/);
   });
 
-  it("holds no password", () => {
+  it("keeps the password out of haproxy.cfg, in a separate file", () => {
     const topology = createTopology("security: { auth: acl }");
     const text = renderConfig(topology);
     expect(text).toContain('tcp-check send-binary "${VEDETTE_AUTH}"');
@@ -132,7 +132,7 @@ describe("haproxy.cfg", () => {
     );
   });
 
-  it.skipIf(HAPROXY === null)("is taken by HAProxy, whatever it says", () => {
+  it.skipIf(HAPROXY === null)("passes `haproxy -c` for several topologies", () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-haproxy-"));
     try {
       for (const topology of [
@@ -164,8 +164,8 @@ describe("haproxy.cfg", () => {
   });
 });
 
-describe("the state in which servers start", () => {
-  it("is down for each, in every backend", () => {
+describe("initial server state file", () => {
+  it("marks every server in every backend as down", () => {
     const topology = createTopology();
     if (topology.proxy === null) throw new Error("no proxy");
     const rows = renderHaproxyServerStates(topology, topology.proxy)

@@ -23,33 +23,52 @@ import {
 const HEADER =
   "# Rendered from the topology file: changes are made there. docs/proxy.md tells what everything is.";
 
-/** Where the proxy's files are and where it listens, on this machine or in its container. */
+/** The proxy's bind addresses and file paths, either on the host or in its container. */
 export interface ProxyLayout {
-  /** Where it takes clients, in place of what the topology says: all addresses of its container. */
+  /**
+   * Overrides the configured bind addresses, e.g. to listen on all addresses of a container. Null uses the
+   * configured ones.
+   */
   bind: string[] | null;
-  /** Paths of PEM files: `own` is its certificate, with the key within or beside it; null for plain text. */
+  /**
+   * The paths of the CA certificate and of the proxy's certificate, whose key is in the same or an adjacent
+   * PEM file. Null for plaintext.
+   */
   tls: { ca: string; cert: string } | null;
-  /** Path of the socket on which it asks itself; short, for a socket's path may not be longer than 100 bytes. */
+  /**
+   * The path of the Unix socket through which HAProxy queries its own `gate` frontend. Must be short: socket
+   * paths are limited to about 100 bytes.
+   */
   admissionSocket: string;
-  /** Path of what `renderServerStates` gives. */
+  /** The path of the server state file; see `renderHaproxyServerStates`. */
   stateFile: string;
 }
 
-/** The share of a server's client limit that proxied clients may take: the rest is for replicas, Sentinels and checks. */
+/**
+ * The fraction of a node's `maxclients` that proxied clients may use. The rest is reserved for replicas,
+ * Sentinels and health checks.
+ */
 const PROXIED_CLIENT_RATIO = 0.9;
-/** In its environment where its start could tell: the clients for which it has files, and some left (assets/companion-start.sh). */
+/**
+ * The environment variable with the proxy's client limit. `assets/companion-start.sh` derives it, with a
+ * margin, from the open file limit if there is one.
+ */
 const MAX_CLIENTS_ENV = "VEDETTE_PLACES";
-/** How long somebody may be connected without a word. */
+/** How long a new client may stay connected without sending data. */
 const FIRST_BYTE_TIMEOUT = "5s";
-/** A proxy that is told to take no new clients (SIGUSR1) asks nobody any more whether theirs is still the master. */
+/**
+ * Limits the duration of a graceful stop (SIGUSR1). A stopping HAProxy runs no health checks, so its
+ * remaining clients could stay connected to a former master.
+ */
 export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
 
 /**
- * haproxy.cfg. docs/decisions/proxy.md has the reasons.
+ * Renders `haproxy.cfg`. See docs/decisions/proxy.md for the rationale.
  *
- * One check asks each node and each Sentinel, and keeps the answer; another one renews it at a change. `gate` says by these answers whether a node is master: in its own words
- * and in those of a majority of the Sentinels. The backends of clients ask `gate` alone, and often: as soon as either is not true any more
- * the node goes down there, and its sessions with it.
+ * One health check per node and Sentinel queries it and stores the reply; a second check refreshes that reply
+ * as soon as something changes. The `gate` frontend treats a node as master only if the node itself and a
+ * majority of the Sentinels report it as master. The client backends poll only `gate`, at a short interval.
+ * When either condition fails, the node is marked down and its sessions are closed.
  */
 export function renderHaproxyConfig(
   cluster: Topology,
@@ -63,9 +82,10 @@ export function renderHaproxyConfig(
     renderDefaultsSection(topology, proxy),
     renderAdmissionFrontend(topology, layout, getSentinelMajority(cluster)),
     ...renderFrontends(topology, proxy, layout),
-    // First, for HAProxy begins with the checks in this order: a node is master at its first one only when these are done.
+    // List these first. HAProxy starts checks in file order, and a master passes its first check only if
+    // these have already run.
     ...listAllNodes(topology).map((node) => renderProbeBackend(topology, proxy, node, layout, isAuthEnabled)),
-    // Two at once: for the moment until the one before has asked `gate` again. Then neither.
+    // Two masters can be up until the old one's next `gate` check. Reject connections during that time.
     renderClientBackend("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, layout),
     ...(proxy.readPort === null
       ? []
@@ -83,13 +103,14 @@ function renderGlobalSection({ tls, stateFile }: ProxyLayout): string {
   return renderSection("global", [
     "log stdout format iso daemon notice",
     HAPROXY_HARD_STOP,
-    // Nobody is led anywhere before the first checks, which HAProxy would spread over a whole `proxy.check`.
+    // No client is routed before the first checks, which HAProxy would otherwise stagger over a full
+    // `proxy.check` interval.
     "max-spread-checks 500ms",
     `server-state-file ${quotePath(stateFile)}`,
     ...(tls === null
       ? []
       : [
-          "ssl-load-extra-del-ext", // tls.key beside tls.crt
+          "ssl-load-extra-del-ext", // Load tls.key from the directory of tls.crt.
           "ssl-default-bind-options ssl-min-ver TLSv1.2",
           "ssl-default-server-options ssl-min-ver TLSv1.2",
         ]),
@@ -101,12 +122,13 @@ function renderDefaultsSection(topology: Topology, { checkMs }: ProxySettings): 
     "mode tcp",
     "load-server-state-from-file global",
     "timeout connect 2s",
-    "retries 0", // at the same server: the client had better come again, and be led elsewhere
+    "retries 0", // A retry would use the same server. A client that reconnects can be routed to another.
     "timeout queue 5s",
-    // A client that has connected must say something within this time: a TLS handshake, and what `newcomers` waits for.
+    // A new client must complete the TLS handshake and send its first bytes (see `listIdleClientRules`)
+    // within this time.
     `timeout client ${FIRST_BYTE_TIMEOUT}`,
     "timeout server 7d",
-    // From then on a client may be silent for as long as it likes: the network's own keepalive finds those that are gone.
+    // Established connections may stay idle. TCP keepalive detects dead clients.
     "timeout tunnel 7d",
     "timeout client-fin 10s",
     "timeout server-fin 10s",
@@ -115,7 +137,8 @@ function renderDefaultsSection(topology: Topology, { checkMs }: ProxySettings): 
     "clitcpka-intvl 10s",
     "clitcpka-cnt 3",
     `timeout check ${getProxyCheckTimeoutMs(topology.sentinel)}ms`,
-    // Two in a row, the second at once: one lost packet must not throw everybody out.
+    // Require two consecutive failures, with a quick second check, so that one lost packet does not
+    // disconnect all clients.
     `default-server check inter ${checkMs}ms fastinter ${Math.min(100, checkMs)}ms fall 2 rise 1 init-addr libc,none`,
   ]);
 }
@@ -131,8 +154,8 @@ function renderAdmissionFrontend(topology: Topology, layout: ProxyLayout, requir
 }
 
 /**
- * One client too many is turned away, and nothing else happens: without this the proxy's own checks find no place at `gate`, and
- * everybody is thrown out.
+ * Returns the rules that reject clients above the connection limit. Without them, clients could use up the
+ * connections that the proxy's own `gate` checks need, and every session would be closed.
  */
 function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
   const countReadClients =
@@ -147,9 +170,11 @@ function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
 }
 
 /**
- * A client speaks first, and with authentication it cannot do without: who is silent would only take the place of another. That
- * costs no node a connection. There is no limit for each address: all applications of a machine, or behind one router, have the
- * same.
+ * Returns the rules that reject a client that sends no data, before it uses a connection to a node. With
+ * authentication, a real client always sends a command immediately.
+ *
+ * There is no per-address limit, because all applications on one host or behind one NAT gateway share an
+ * address.
  */
 function listIdleClientRules({ security, proxiesBothWays }: Topology): string[] {
   if (security.auth === "off" && !proxiesBothWays) return [];
@@ -169,7 +194,8 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
     if (tls === "" || !topology.proxiesBothWays)
       return [renderSection(head, [...listBindLines(proxy.bind, port, tls), ...rules, ...routes])];
-    // A port speaks TLS or does not. So a client that begins with a handshake (0x16) is led to this same frontend once more, by a socket that does.
+    // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
+    // (0x16) back to this frontend through a TLS Unix socket.
     const socket = `unix@${layout.admissionSocket}.${name}`;
     const bindLines = [...listBindLines(proxy.bind, port, ""), `bind ${socket} mode 600${tls}`];
     const tlsRoute = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
@@ -195,7 +221,10 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
   ];
 }
 
-/** A client that must show a certificate to a node must show it here: to the node the proxy shows its own. */
+/**
+ * Returns the TLS options of a `bind` line. The proxy enforces the nodes' client certificate policy itself,
+ * because the nodes see only the proxy's certificate.
+ */
 function formatBindTlsOptions(topology: Topology, { tls }: ProxyLayout, isClientPort: boolean): string {
   const settings = isClientPort ? getProxyTls(topology) : topology.security.tls;
   if (tls === null || settings === null) return "";
@@ -228,7 +257,8 @@ function renderProbeBackend(
   return renderSection(`backend ${getProbeBackendName(node)}`, [
     "log global",
     ...buildProbeCheck(topology, node, isAuthEnabled),
-    // A server that began a moment after it was asked would count as down for a whole `proxy.check`, also once it is master.
+    // Recheck a down server sooner. Otherwise, one that starts just after a check would stay down for a full
+    // `proxy.check` interval, even as master.
     `default-server downinter ${Math.min(500, checkMs)}ms`,
     formatServerLine(topology, node, layout),
   ]);

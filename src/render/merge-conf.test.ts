@@ -4,8 +4,8 @@ import { applyConfChanges, diffConfTemplates } from "./merge-conf.ts";
 const installed =
   "# header\nport 6380\nmaxmemory 256mb\nsave 3600 1\nsave 300 100\nreplicaof 127.0.0.1 6379\n";
 
-describe("confChanges", () => {
-  it("names what was added, changed and removed, and nothing else", () => {
+describe("comparing templates", () => {
+  it("lists only added, changed and removed directives", () => {
     const next = "# other header\nport 6380\nmaxmemory 1gb\nappendfsync always\nreplicaof 127.0.0.1 6379\n";
     expect(diffConfTemplates(installed, next)).toEqual([
       { name: "maxmemory", from: ["maxmemory 256mb"], to: ["maxmemory 1gb"] },
@@ -14,7 +14,7 @@ describe("confChanges", () => {
     ]);
   });
 
-  it("never carries over whom a node followed at first", () => {
+  it("ignores changes to the initial master's address", () => {
     expect(diffConfTemplates(installed, installed.replace("6379", "7777"))).toEqual([]);
     expect(
       diffConfTemplates("sentinel monitor m 127.0.0.1 1 2\n", "sentinel monitor m 127.0.0.1 2 2\n"),
@@ -22,8 +22,8 @@ describe("confChanges", () => {
   });
 });
 
-describe("applyChanges", () => {
-  it("keeps what Redis rewrote and replaces only what changed", () => {
+describe("applying changes to a working copy", () => {
+  it("keeps the lines that Redis rewrote and replaces only changed directives", () => {
     const live =
       "port 6380\nmaxmemory 256mb\nsave 3600 1\nsave 300 100\nreplicaof 127.0.0.1 6381\nuser default on\n\n";
     const changes = diffConfTemplates(installed, installed.replace("256mb", "1gb"));
@@ -32,7 +32,7 @@ describe("applyChanges", () => {
     );
   });
 
-  it("tells apart the subcommands of sentinel", () => {
+  it("treats each `sentinel` subcommand as a separate directive", () => {
     const before = "sentinel down-after-milliseconds m 5000\nsentinel parallel-syncs m 1\n";
     const live = "sentinel monitor m 127.0.0.1 6381 2\nsentinel config-epoch m 3\n" + before;
     const merged = applyConfChanges(live, diffConfTemplates(before, before.replace("5000", "8000")));
@@ -41,7 +41,7 @@ describe("applyChanges", () => {
     expect(merged).not.toContain("5000");
   });
 
-  it("drops the hashed old password of a user line when the password changes, and no other user", () => {
+  it("removes the default user's old password hash when the password changes, and keeps other users", () => {
     const live = 'requirepass old\nUSER "default" on #0123 ~*\nuser app on #4567\n';
     const merged = applyConfChanges(live, diffConfTemplates("requirepass old\n", "requirepass new\n"));
     expect(merged).toBe("user app on #4567\nrequirepass new\n");
@@ -49,19 +49,19 @@ describe("applyChanges", () => {
     expect(samePassword).toContain("#0123");
   });
 
-  it("leaves a default user of the topology's own in charge", () => {
+  it("keeps a default user that the template defines when the password changes", () => {
     const defaultUser = "user default on ~app:* +@read >x\n";
     const changes = diffConfTemplates(`requirepass old\n${defaultUser}`, `requirepass new\n${defaultUser}`);
     expect(applyConfChanges(`requirepass old\n${defaultUser}`, changes)).toContain("user default on ~app:*");
   });
 
-  it("changes one user and leaves those that were made while it ran", () => {
+  it("updates one user and keeps users that were created at runtime", () => {
     const changes = diffConfTemplates("user app on +get >x\n", "user app on +set >x\n");
     const merged = applyConfChanges("user app on +get #1\nuser other on +get\n", changes);
     expect(merged).toBe("user other on +get\nuser app on +set >x\n");
   });
 
-  it("changes the quorum and leaves the master to Sentinel", () => {
+  it("changes the quorum and keeps the master address that Sentinel wrote", () => {
     const before = "sentinel monitor m 127.0.0.1 1 2\n";
     const changes = diffConfTemplates(before, "sentinel monitor m 127.0.0.1 1 3\n");
     expect(changes).toEqual([

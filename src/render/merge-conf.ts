@@ -1,29 +1,33 @@
 /**
- * Three-way merge of a configuration that its owner rewrites.
+ * One changed directive in a three-way merge of a Redis or Sentinel configuration.
  *
- * Redis and Sentinel rewrite their working copies (CONFIG REWRITE, Sentinel's state), reorder lines and strip
- * comments, so a copy is never compared with its template. What is compared are two templates, the one that was
- * installed and the one that the topology gives now; only directives that differ between them are carried over.
+ * Redis and Sentinel rewrite their working copies (`CONFIG REWRITE`, Sentinel's state), reorder lines and
+ * strip comments, so a working copy is never compared with its template. Instead, the installed template is
+ * compared with the newly rendered one, and only the directives that differ are applied.
  */
 export interface ConfChange {
   /**
-   * The directive, `maxmemory`, or with what it is about: `sentinel down-after-milliseconds`, `user default`.
-   * `sentinel quorum` is the end of `sentinel monitor`, whose other words belong to Sentinel.
+   * The directive's name, such as `maxmemory`, including its subject where it has one:
+   * `sentinel down-after-milliseconds`, `user default`. `sentinel quorum` stands for the last argument of
+   * `sentinel monitor`, whose other arguments Sentinel manages.
    */
   name: string;
-  /** Whole lines before and after; empty = not there. */
+  /** The directive's complete lines before and after the change. Empty if the directive is absent. */
   from: string[];
   to: string[];
 }
 
-/** Lines of a template that only say where a node started; afterwards they belong to Redis and Sentinel. */
+/**
+ * Directives that set only a node's initial state. Redis and Sentinel manage them afterward, so they are
+ * never merged.
+ */
 const BOOTSTRAP_DIRECTIVES = new Set(["replicaof", "slaveof", "sentinel monitor", "sentinel myid"]);
 
 const DEFAULT_USER = "user default";
 const QUORUM = "sentinel quorum";
 const MONITOR_LINE = /^sentinel\s+monitor\s+(\S+)\s.*\s(\d+)$/i;
 
-/** The changes from the installed template to the new one. */
+/** Returns the directives that differ between the installed configuration template and the new one. */
 export function diffConfTemplates(installed: string, next: string): ConfChange[] {
   const before = groupByDirective(installed);
   const after = groupByDirective(next);
@@ -32,13 +36,16 @@ export function diffConfTemplates(installed: string, next: string): ConfChange[]
     .filter((name) => !BOOTSTRAP_DIRECTIVES.has(name))
     .map((name) => ({ name, from: before.get(name) ?? [], to: after.get(name) ?? [] }))
     .filter((change) => change.from.join("\n") !== change.to.join("\n"));
-  // CONFIG REWRITE keeps the password a second time, as a hash in a `user default` line, which Redis reads after
-  // `requirepass`: left there it would bring the old password back.
+  // `CONFIG REWRITE` also stores the password as a hash in a `user default` line, which Redis reads after
+  // `requirepass`. Remove that line, or it would restore the old password.
   const hasStaleHash = changes.some(({ name }) => name === "requirepass") && !names.has(DEFAULT_USER);
   return hasStaleHash ? [...changes, { name: DEFAULT_USER, from: [], to: [] }] : changes;
 }
 
-/** The working copy with `changes` applied; everything else stays as its owner wrote it. */
+/**
+ * Applies template changes to the text of a working copy, and preserves all other lines as Redis or Sentinel
+ * wrote them.
+ */
 export function applyConfChanges(live: string, changes: readonly ConfChange[]): string {
   const changed = new Set(changes.map((change) => change.name));
   const kept = live.split("\n").filter((line) => !changed.has(parseDirectiveName(line) ?? ""));
@@ -67,7 +74,10 @@ function groupByDirective(text: string): Map<string, string[]> {
   return groups;
 }
 
-/** The directive that a line sets: `maxmemory`, `sentinel auth-pass`, `user app`; null for a comment. */
+/**
+ * Returns the directive that a configuration line sets, such as `maxmemory`, `sentinel auth-pass` or
+ * `user app`. Returns null for a comment or blank line.
+ */
 export function parseDirectiveName(line: string): string | null {
   const tokens = line.trim().split(/\s+/);
   const first = tokens[0]?.toLowerCase() ?? "";

@@ -7,13 +7,13 @@ import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager.ts";
 import { buildRecordingRules } from "./recording-rules.ts";
 import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-spans.ts";
 
-/** Where Prometheus finds what it asks: on this machine, or from inside a container. */
+/** Resolves the addresses and paths that Prometheus uses, which differ between the host and a container. */
 export interface PrometheusTargets {
-  /** host:port of a companion. */
+  /** Returns the `host:port` of an auxiliary service. */
   getAddress: (service: AuxService) => string;
-  /** The scrape targets of the steward, in Prometheus' own form. */
+  /** Returns the target settings of the supervisor's scrape job, in Prometheus's format. */
   getSupervisorTargets: (monitoring: MonitoringSettings) => Record<string, unknown>;
-  /** The file with Alertmanager's password, relative to its configuration. */
+  /** The path of Alertmanager's password file, either absolute or relative to `prometheus.yml`. */
   alertmanagerPasswordFile: string;
 }
 
@@ -29,8 +29,9 @@ const HEADER =
   " Rendered from the topology file: changes are made there. docs/monitoring.md tells what everything is.";
 
 /**
- * prometheus.yml: one job for the Redis nodes, one for the Sentinels, one for the steward. `instance` is a node's name,
- * which is an address and never a role: who is master is in `redis_instance_info` and `redis:is_master`.
+ * Renders `prometheus.yml`, with scrape jobs for the Redis nodes, the Sentinels and the supervisor. The
+ * `instance` label is a node's name and never indicates its role; use `redis_instance_info` or
+ * `redis:is_master` for that.
  */
 export function renderPrometheusConfig(
   topology: Topology,
@@ -87,10 +88,10 @@ export function renderPrometheusConfig(
   });
 }
 
-/** Of rules: those of docs/monitoring.md. */
+/** The name of the Prometheus rule group with the alerts that docs/monitoring.md describes. */
 export const ALERT_GROUP = "redis-alerts";
 
-/** rules.yml: what is worked out, and what is told. */
+/** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */
 export function renderPrometheusRules(topology: Topology, monitoring: MonitoringSettings): string {
   return toYamlWithHeader({
     groups: [
@@ -120,6 +121,7 @@ export function renderPrometheusRules(topology: Topology, monitoring: Monitoring
   });
 }
 
+/** Converts an alert rule to Prometheus's rule file format and adds its runbook URL. */
 export function toPrometheusAlertRule(rule: AlertRule, { runbooks }: MonitoringSettings) {
   return {
     alert: rule.alert,
@@ -138,7 +140,10 @@ function createClusterLabelRule({ name }: Topology) {
   return { target_label: "cluster", replacement: name };
 }
 
-/** Addresses are what Redis tells; people know nodes by name. Roles are nowhere written down. */
+/**
+ * Returns a relabeling rule that adds a node's name to series in which Redis identifies it by address. The
+ * rule does not depend on the node's role.
+ */
 function createNodeNameRule({ id, host, port }: RedisNode, label: "replica" | "master_node") {
   const address = host.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`);
   const matcher =

@@ -8,14 +8,20 @@ import { getTlsFiles, type TlsSettings } from "../topology/security.ts";
 import { PROXY_ID } from "../topology/proxy.ts";
 
 export const PROXY_CONFIG_FILE = "haproxy.cfg";
-/** How its servers are before they are checked. */
+/** The file with the state of the proxy's servers before their first health check. */
 export const PROXY_STATE_FILE = "servers.state";
-/** The file with the credentials that its checks authenticate with: apart from the configuration, which anybody may see. */
+/**
+ * The file with the credentials for the proxy's health checks. It is separate so that the main configuration
+ * contains no secrets.
+ */
 export const PROXY_AUTH_FILE = "auth.cfg";
-/** Its certificate with the key behind it. */
+/** The file with the proxy's certificate, followed by its private key. */
 export const PROXY_PEM_FILE = "tls.pem";
 
-/** The files that the proxy reads, except the secret ones. */
+/**
+ * Renders the proxy's configuration and server state files, which contain no secrets. Returns nothing if the
+ * proxy is disabled.
+ */
 export function renderProxyFiles(topology: Topology, layout: ProxyLayout): RenderedFile[] {
   const { proxy, security } = topology;
   if (proxy === null) return [];
@@ -29,34 +35,37 @@ export function renderProxyFiles(topology: Topology, layout: ProxyLayout): Rende
 }
 
 /**
- * haproxy.cfg for a time in which no Sentinel runs: it leads to the node that says it is master. Nobody can promote another one
- * until they are back.
+ * Returns a variant of `haproxy.cfg` for while all Sentinels are stopped, which routes to the node that
+ * reports itself as master. This is safe because no failover can occur until the Sentinels return.
  */
 export function withoutSentinelVotes(config: string): string {
   return config.replaceAll(/(return status 200 .*) ge \d+/g, "$1 ge 0");
 }
 
-/** The proxy as a process of this machine, which is started in `dir` and has its files there. */
+/** Returns the proxy's paths for the local runtime, where it runs in `dir` and keeps its files there. */
 export function getLocalProxyLayout(tls: TlsSettings | null, dir: string): ProxyLayout {
   return {
     bind: null,
     tls: tls === null ? null : { ca: getTlsFiles(tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },
-    admissionSocket: "gate.sock", // relative: a path may be too long for a socket
+    admissionSocket: "gate.sock", // Relative, because an absolute path may exceed the socket path limit.
     stateFile: join(dir, PROXY_STATE_FILE),
   };
 }
 
 /**
- * The arguments of HAProxy, in the foreground.
+ * Returns the arguments that run HAProxy in the foreground.
  *
- * @param dir of its files
- * @param auth path of the file with what its checks authenticate with, read before all else; null without one
+ * @param dir the directory that contains `haproxy.cfg`
+ * @param authFile the path of the credentials file, which is loaded first; null without authentication
  */
 export function buildHaproxyArgs(dir: string, authFile: string | null): string[] {
   return ["-db", ...(authFile === null ? [] : ["-f", authFile]), "-f", `${dir}/${PROXY_CONFIG_FILE}`];
 }
 
-/** A file of its own, which nobody else may read: the configuration itself can be shown. */
+/**
+ * Renders the HAProxy file that holds the health checks' credentials. It must be kept private; `haproxy.cfg`
+ * itself can be shared.
+ */
 export function renderProxyAuth({ security }: Topology, passwords: UserPasswords | null): string {
   if (passwords === null) return "global\n";
   const { exporter } = passwords;
@@ -65,6 +74,6 @@ export function renderProxyAuth({ security }: Topology, passwords: UserPasswords
     `*${argv.length}\r\n`,
     ...argv.map((arg) => `$${Buffer.byteLength(arg)}\r\n${arg}\r\n`),
   ].join("");
-  // In hexadecimal, which needs no quoting whatever the password is.
+  // Hexadecimal encoding needs no quoting for any password.
   return `global\n  setenv ${HAPROXY_AUTH_ENV} ${Buffer.from(command).toString("hex")}\n`;
 }

@@ -2,17 +2,20 @@ import { createRuleWindows } from "./rule-spans.ts";
 import type { MonitoringSettings } from "../topology/monitoring.ts";
 import { buildReplicatedCommandsRegex } from "./write-commands.ts";
 
-/** A series that Prometheus works out for everybody else. */
+/** A Prometheus recording rule, which precomputes a series for alerts and dashboards. */
 export interface RecordingRule {
   record: string;
   expr: string;
-  /** For docs/monitoring.md: what it is, with its unit. */
+  /** Describes the series and its unit in docs/monitoring.md. */
   help: string;
 }
 
 const JOBS = { redis: "redis", sentinel: "redis-sentinel" } as const;
 
-/** There is an exporter, and so `up`, for every node that the topology has. */
+/**
+ * Returns the PromQL for the number of nodes of a kind that should be running. Without the supervisor's
+ * metric, it counts `up` series, because every configured node has an exporter.
+ */
 function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   return (
     `(sum by (cluster) (vedette_node_wanted{job="vedette", kind="${kind}"})\n` +
@@ -20,7 +23,7 @@ function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   );
 }
 
-/** In the order in which they need each other. */
+/** Returns the Prometheus recording rules in dependency order. */
 export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
   const { window } = createRuleWindows(monitoring);
   const hits = `rate(redis_keyspace_hits_total{job="redis"}[${window(300)}])`;
@@ -97,10 +100,10 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
 }
 
 /**
- * How many clients each data node takes. The exporter reads it from CONFIG, which an exporter with a user of its own may not
- * ask (it shows passwords): the steward, which reads INFO, tells it as well.
+ * Returns the PromQL for each Redis node's `maxclients`. The exporter reads it with `CONFIG`, which its ACL
+ * user is denied because that reveals passwords. The supervisor therefore also exports it, from `INFO`.
  *
- * @param filter further label matchers of both, with a comma in front
+ * @param filter additional label matchers for both metrics, with a leading comma
  */
 export function buildMaxClientsExpr(filter = ""): string {
   const fromSupervisor = `label_replace(vedette_max_clients{job="vedette"${filter}}, "instance", "$1", "node", "(.+)")`;

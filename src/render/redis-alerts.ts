@@ -2,16 +2,19 @@ import type { AlertName } from "../topology/alerts.ts";
 import type { AlertTemplate } from "./alert-recipe.ts";
 import { buildMaxClientsExpr } from "./recording-rules.ts";
 
-/** Master moves that Sentinels tell of; a master that has another address, or a config epoch that grew. */
+/**
+ * Returns the PromQL that detects a master change from Sentinel metrics: the config epoch changed, or more
+ * than one master address was reported in the window.
+ */
 const buildMasterChangedExpr = (window: string): string =>
   `(max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[${window}])) > 0\n` +
   `  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[${window}]))) > 1)`;
 
-/** Series of nodes that were stopped on request. Without a steward nobody knows of any. */
+/** Selects the nodes that an operator stopped. Empty without a supervisor, which exports this metric. */
 const STOPPED_NODES_EXPR =
   'label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
 
-/** Of what nodes and Sentinels tell of themselves. */
+/** The alert templates that are based on metrics from Redis nodes and Sentinels. */
 export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
   RedisNoMaster: {
     expr: () => '(max by (cluster) (up{job="redis"}) * 0) unless on (cluster) (redis:is_master == 1)',
@@ -26,8 +29,8 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "More than one node says it is master, for longer than a failover takes. The Sentinels demote the old one as soon as they reach it: look at `vedette sentinel-status`.",
   },
   RedisSentinelQuorumLost: {
-    // The best opinion, not the worst: one Sentinel that is cut off says NOQUORUM while the others are well. And with no
-    // Sentinel left there is no opinion at all.
+    // Use the best result, because one partitioned Sentinel reports NOQUORUM while the others are healthy.
+    // The second condition covers the case in which no Sentinel is left to report.
     expr: ({ majority: majorityCount }) =>
       'max by (cluster) (redis_sentinel_master_ckquorum_status{job="redis-sentinel"}) == 0\n' +
       `or sum by (cluster) (redis_up{job="redis-sentinel"}) < ${majorityCount}`,
@@ -155,9 +158,9 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "maxclients is reached. Find who holds the connections: `CLIENT LIST`. While not one is free the exporter is refused as well, and RedisNodeDown fires instead.",
   },
   RedisFailoverHappened: {
-    // The steward tells failovers from planned switchovers, also those of before its start. Without it every move of the
-    // master counts. Its counter alone would not do: of a failover before the first scrape it is 1 from the beginning, and
-    // nothing increases.
+    // The supervisor's metrics distinguish failovers from planned switchovers, including those from before it
+    // started. Without the supervisor, every master change counts. The counter alone is not enough: after a
+    // failover before the first scrape, it starts at 1 and never increases.
     expr: ({ window, windowSeconds }) =>
       `sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(600)}])) > 0\n` +
       `or max by (cluster) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
@@ -167,7 +170,8 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "The old master failed and the Sentinels moved on. Nothing is to be done for the service; find out what happened: `vedette history`.",
   },
   RedisFailoverStorm: {
-    // Not changes() of the config epoch: moves that come faster than scrapes are one to it, and they are the worst.
+    // Do not use changes() on the config epoch: it counts several failovers between two scrapes as one, and
+    // those are the worst case.
     expr: ({ window, threshold }) =>
       `round(sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(3600)}]))) >= ${threshold}`,
     summary: "the master of {{ $labels.cluster }} failed {{ $value }} times",
@@ -175,7 +179,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
       "Each move costs clients a moment and may cost writes. Machines are overloaded, the network flaps, or down-after is too short for what happens here.",
   },
   RedisNodeRestarted: {
-    // Not resets(): it sees nothing of a node that was down for longer than it looks back.
+    // Do not use resets(): it misses a node that was down for longer than the query window.
     expr: ({ window, windowSeconds }) =>
       `redis_uptime_in_seconds < ${windowSeconds(300)}\n` +
       `and redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[${window(3600)}])`,

@@ -11,10 +11,11 @@ import {
 } from "./conf-file.ts";
 
 /**
- * The redis.conf of a node, for its first start.
+ * Renders the redis.conf for a node's first start.
  *
- * It has no password (the runtime adds that to working copies), no `logfile` and no `pidfile` (the runtime
- * knows the process), and names the initial master; who is master later is decided at each start.
+ * It has no password, which the runtime adds to the working copy, and no `logfile` or `pidfile`, because the
+ * runtime manages the process. It refers to the initial master; the current master is determined at each
+ * start.
  */
 export function renderRedisConf(
   topology: Topology,
@@ -27,7 +28,7 @@ export function renderRedisConf(
   return renderConfSections(renderConfHeader(topology, title, options), lines, SECTIONS, DIRECTIVE_COMMENTS);
 }
 
-/** The same as plain directives, in the order of the file. */
+/** Returns the directives of a node's redis.conf, without comments or sections. */
 export function listRedisConfLines(
   topology: Topology,
   node: RedisNode,

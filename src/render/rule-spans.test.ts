@@ -10,14 +10,14 @@ function createMonitoring(pace: number, scrapeInterval = "15s") {
   return monitoring;
 }
 
-it("a pace shortens looks as it does holds, down to what exporters may be asked", () => {
+it("shortens the scrape interval with monitoring.pace, down to the minimum", () => {
   expect([1, 0.05, 0.01, 10].map((pace) => getScrapeIntervalMs(createMonitoring(pace)))).toEqual([
     15_000, 750, 500, 15_000,
   ]);
   expect(getScrapeIntervalMs(createMonitoring(0.01, "250ms"))).toBe(250);
 });
 
-it.each([1, 0.05, 0.01])("at a pace of %s no single look pages anybody", (pace) => {
+it.each([1, 0.05, 0.01])("requires at least two scrapes before a delayed alert fires at pace %s", (pace) => {
   const monitoring = createMonitoring(pace);
   const delayedAlerts = Object.values(ALERT_DEFAULTS).filter(({ forMs }) => forMs > 0);
   for (const { forMs } of delayedAlerts)

@@ -13,8 +13,8 @@ import {
 } from "./conf-file.ts";
 
 /**
- * The sentinel.conf of a Sentinel, for its first start. From then on it rewrites its own working copy, which
- * holds what it has learned and must never be replaced by this.
+ * Renders the sentinel.conf for a Sentinel's first start. The Sentinel then stores its state in its working
+ * copy, which must never be replaced with this file.
  */
 export function renderSentinelConf(
   topology: Topology,
@@ -26,7 +26,7 @@ export function renderSentinelConf(
   return renderConfSections(renderConfHeader(topology, title, options), lines, SECTIONS, DIRECTIVE_COMMENTS);
 }
 
-/** The same as plain directives, in the order of the file. */
+/** Returns the directives of a Sentinel's sentinel.conf, without comments or sections. */
 export function listSentinelConfLines(
   topology: Topology,
   node: SentinelNode,
@@ -61,12 +61,15 @@ function formatWorkingDir(topology: Topology, node: SentinelNode, options: ConfR
   return formatConfPath(topology, getSentinelDir(topology, node), options);
 }
 
-/** A Sentinel's working directory. */
+/** Returns a Sentinel's working directory in the state directory. */
 export function getSentinelDir(topology: Topology, node: SentinelNode): string {
   return path.join(topology.stateDir, "sentinel", node.id);
 }
 
-/** `sentinel KEY <master> …` can only follow `sentinel monitor <master>`. */
+/**
+ * Returns true for a directive of the form `sentinel KEY <master> …`, which must come after
+ * `sentinel monitor <master>`.
+ */
 function isPerMasterDirective(directive: Directive, master: string): boolean {
   return directive.args.length > 2 && directive.args[1] === master;
 }

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { formatRestartHold } from "./start-facts.ts";
 
-it("a hold is one line, whatever its reason has, and ends no sooner than it was to", () => {
+it("formats a restart hold as one line and rounds its expiry up", () => {
   expect(formatRestartHold(1_001, "asked\nfor a\r\n\tfailover")).toBe("2 asked for a failover\n");
 });

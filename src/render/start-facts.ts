@@ -12,7 +12,7 @@ import { shellQuote } from "./shell-word.ts";
 import { CONTAINER_NODE_DIR } from "../topology/container-view.ts";
 import type { ServerEngine } from "../topology/docker.ts";
 
-/** Where one node's files and programs are, for the process that starts it. */
+/** The paths of the files and binaries that a node's start script uses. */
 interface NodeStartPaths {
   conf: string;
   pid: string;
@@ -23,7 +23,7 @@ interface NodeStartPaths {
   force: string;
 }
 
-/** The facts that assets/node-start.sh needs, as environment variables. */
+/** Returns the environment variables that `assets/node-start.sh` needs to start a node. */
 export function buildNodeStartEnv(
   topology: Topology,
   node: ClusterNode,
@@ -42,13 +42,22 @@ export function buildNodeStartEnv(
     : { ...common, ...buildSafeStartEnv(topology, node, paths) };
 }
 
-/** The pid file in a container or a pod. Its first word is the server's process, or that of the script that has yet to become it. */
+/**
+ * The PID file in a container or pod. Its first field is the PID of the server, or of the start script before
+ * it executes the server.
+ */
 export const CONTAINER_PID_FILE = "/tmp/node.pid";
 
-/** Docker and the kubelet restart a dead master at once; a steward on a busy machine needs this long to hold it back, or to ask for a failover: s. */
+/**
+ * The restart delay for a node in a container, in seconds. Docker and the kubelet restart a dead master
+ * immediately, and a supervisor on a busy host needs this time to set a restart hold or request a failover.
+ */
 export const RESTART_GRACE_SECONDS = "1";
 
-/** As `startFacts`, in a container or a pod; `topology` and `node` as they are inside. */
+/**
+ * Returns the environment for `assets/node-start.sh` in a container or pod. `topology` and `node` must have
+ * the addresses and paths that apply inside it.
+ */
 export function buildContainerStartEnv(topology: Topology, node: ClusterNode): Record<string, string> {
   const { engine } = topology.docker;
   return buildNodeStartEnv(topology, node, {
@@ -62,18 +71,21 @@ export function buildContainerStartEnv(topology: Topology, node: ClusterNode): R
   });
 }
 
-/** The programs of an image are called after the engine. */
+/** Returns the name of a binary in the engine's image, such as `valkey-cli` for `redis-cli`. */
 export function getEngineBinaryName(engine: ServerEngine, binary: string): string {
   return binary.replace(/^redis-/, `${engine}-`);
 }
 
-/** Where the others are and with what they let a node in: of containers, whose environment stays as it was when they were made. */
+/**
+ * Renders a shell file with the other nodes' addresses and the access settings. Containers read it at each
+ * start, because their environment is fixed at creation.
+ */
 export function renderPeerEnvFile(topology: Topology, accessEnv: Record<string, string>): string {
   const hostNetwork = !usesBridgeNetwork(topology) && { SINGLE_HOST: "yes" };
   return renderShellVariables({ ...buildPeerAddressEnv(topology), ...hostNetwork, ...accessEnv });
 }
 
-/** Facts as a file that a shell sources. */
+/** Renders variables as assignments that a shell can source. */
 export function renderShellVariables(variables: Record<string, string>): string {
   return Object.entries(variables)
     .map(([name, value]) => `${name}=${shellQuote(value)}\n`)
@@ -119,17 +131,20 @@ function buildSafeStartEnv(
   };
 }
 
-/** With what redis-cli speaks TLS, for the start script. */
+/** Returns the environment variables with the TLS files that the start script passes to `redis-cli`. */
 export function buildTlsEnv({ ca, cert, key }: TlsFiles): Record<string, string> {
   return { TLS_CA: ca, TLS_CERT: cert, TLS_KEY: key };
 }
 
-/** The same as arguments, of redis-cli and of redis-benchmark. */
+/** Returns the TLS arguments for `redis-cli` and `redis-benchmark`. */
 export function buildRedisCliTlsArgs({ ca, cert, key }: TlsFiles): string[] {
   return ["--tls", "--cacert", ca, "--cert", cert, "--key", key];
 }
 
-/** An address on which the node can be asked from its own machine. */
+/**
+ * Returns an address at which a node is reachable from its own host: its first bind address, or loopback for
+ * a wildcard.
+ */
 export function getLocalConnectHost(node: ClusterNode): string {
   const first = (node.bind[0] ?? node.host).replace(/^-/, "");
   if (first === "*" || first === "0.0.0.0") return "127.0.0.1";
@@ -139,11 +154,14 @@ export function getLocalConnectHost(node: ClusterNode): string {
 /** Returns whether the content of a hold file (null if there is none) is in effect at `nowMs`. Mirrors `held` in assets/node-start.sh. */
 export function isHoldActive(line: string | null, nowMs: number): boolean {
   const remainingMs = Number.parseInt(line ?? "", 10) * 1000 - nowMs;
-  // No hold is taken for an hour, so the clock has been set back.
+  // A restart hold never lasts an hour, so a larger value means that the clock was set back.
   return remainingMs > 0 && remainingMs < 3_600_000;
 }
 
-/** A hold as assets/node-start.sh reads it. */
+/**
+ * Formats a restart hold as `assets/node-start.sh` reads it: the expiry in Unix seconds, rounded up, and the
+ * reason on the same line.
+ */
 export function formatRestartHold(untilMs: number, reason: string): string {
   return `${Math.ceil(untilMs / 1000)} ${reason.replace(/\s+/g, " ")}\n`;
 }

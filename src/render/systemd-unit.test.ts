@@ -21,21 +21,21 @@ const renderUnitAt = (file: string, overrides: Partial<SystemdUnitOptions> = {},
   renderSystemdUnit(parseTopologyAt(file, text), { ...options, ...overrides });
 const getUnitValue = (unit: string, key: string) => new RegExp(`^${key}=(.*)$`, "m").exec(unit)?.[1];
 
-describe("the systemd unit", () => {
-  it("reads well", async () => {
+describe("systemd unit", () => {
+  it("matches the golden file", async () => {
     await expect(renderUnitAt("/srv/app/vedette.yaml")).toMatchFileSnapshot(
       "../../test/golden/vedette-shop.service",
     );
   });
 
-  it("of a cluster in containers comes up after Docker, if that is there", () => {
+  it("depends on docker.service only for the Docker runtime", () => {
     const unit = renderUnitAt("/srv/app/vedette.yaml", {}, "name: shop\nruntime: docker\n");
     expect(getUnitValue(unit, "Requires")).toBe("docker.service");
     expect(unit).toContain("\nAfter=docker.service\n");
     expect(renderUnitAt("/srv/app/vedette.yaml")).not.toContain("docker");
   });
 
-  it("is named after the cluster and says whose it is", () => {
+  it("is named after the cluster and identifies its project in the first line", () => {
     const topology = parseTopologyAt("/srv/app/vedette.yaml");
     expect(getSystemdUnitName(topology)).toBe("vedette-shop.service");
     expect(renderUnitAt("/srv/app/vedette.yaml").split("\n")[0]).toBe(formatUnitOwnerComment(topology));
@@ -44,22 +44,23 @@ describe("the systemd unit", () => {
     );
   });
 
-  it("tells what it starts, whatever its path is", () => {
+  it("parses the Node.js and Vedette paths back from the unit, even with special characters", () => {
     const odd = { node: String.raw`/opt/my "node" 100%$A\x`, vedette: "/srv/$HOME/50%/vedette.js" };
     expect(parseUnitExecutables(renderUnitAt("/srv/app/vedette.yaml", odd))).toEqual([odd.node, odd.vedette]);
     expect(parseUnitExecutables("[Unit]\n")).toEqual([]);
   });
 
-  it("carries paths with blanks, quotes, percent signs, dollars and backslashes", () => {
+  it("escapes paths with spaces, quotes, percent signs, dollar signs and backslashes", () => {
     const unit = renderUnitAt(String.raw`/srv/my "app" 100% $HOME\x/vedette.yaml`);
     expect(getUnitValue(unit, "ExecStart")).toBe(
       String.raw`"/opt/node/bin/node" "/srv/app/node_modules/vedette/dist/vedette.js" "-f" "/srv/my \"app\" 100%% $$HOME\\x/vedette.yaml" "up"`,
     );
-    // WorkingDirectory takes the rest of the line as it is: no quotes, no variables, but specifiers.
+    // `WorkingDirectory` takes the rest of the line literally, without quotes or variables, but expands
+    // specifiers.
     expect(getUnitValue(unit, "WorkingDirectory")).toBe(String.raw`/srv/my "app" 100%% $HOME\x`);
   });
 
-  it("keeps a variable's sign in the path of the program itself", () => {
+  it("does not escape a dollar sign in the executable's path", () => {
     expect(getUnitValue(renderUnitAt("/srv/vedette.yaml", { node: "/opt/$x/node" }), "ExecStart")).toMatch(
       /^"\/opt\/\$x\/node" /,
     );
@@ -70,7 +71,7 @@ describe("the systemd unit", () => {
     ["7 vedette-shop.service stop running\n8 other.service restart waiting", "down"],
     ["7 vedette-shop.service restart running\n6 docker.service restart waiting", "down"],
     ["", "down"],
-  ])("with the jobs %j stops by `%s`", (jobs, command) => {
+  ])("given the systemd jobs %j, stops with `%s`", (jobs, command) => {
     const line =
       getUnitValue(
         renderUnitAt("/srv/vedette.yaml", { node: "echo" }, "name: shop\nruntime: docker\n"),
@@ -85,17 +86,17 @@ describe("the systemd unit", () => {
     );
   });
 
-  it("refuses a path that would end the line", () => {
+  it("rejects a path that contains a newline", () => {
     expect(() => renderUnitAt("/srv/a\nExecStart=/bin/evil/vedette.yaml")).toThrow(/control character/);
   });
 
-  it("leaves the stopping to `down`, whatever happens to one process", () => {
+  it("does not let systemd kill processes or stop the unit after an OOM kill", () => {
     const unit = renderUnitAt("/srv/app/vedette.yaml");
     expect(getUnitValue(unit, "KillMode")).toBe("process");
     expect(getUnitValue(unit, "OOMPolicy")).toBe("continue");
   });
 
-  it("waits for the network when other machines can reach the cluster", () => {
+  it("waits for network-online.target when a node binds to a non-loopback address", () => {
     expect(getUnitValue(renderUnitAt("/srv/app/vedette.yaml"), "After")).toBe("network.target");
     const exposed = "name: shop\nbind: 127.0.0.1 10.0.0.5\nsecurity:\n  passwordFile: secret\n";
     expect(getUnitValue(renderUnitAt("/srv/app/vedette.yaml", {}, exposed), "After")).toBe(
@@ -103,7 +104,7 @@ describe("the systemd unit", () => {
     );
   });
 
-  it("of a user names neither a user nor the system's targets", () => {
+  it("omits User= and system targets from a user unit", () => {
     const unit = renderUnitAt("/srv/app/vedette.yaml", { user: null });
     expect(getUnitValue(unit, "User")).toBeUndefined();
     expect(getUnitValue(unit, "After")).toBeUndefined();

@@ -2,31 +2,35 @@ import { UsageError } from "../errors.ts";
 import { isLoopback } from "../topology/names.ts";
 import { listAllNodes, type Topology } from "../topology/model.ts";
 
-/** The facts that a unit is made from, beside the topology. All paths are absolute. */
+/** The inputs for rendering a systemd unit, in addition to the topology. All paths are absolute. */
 export interface SystemdUnitOptions {
-  /** The `node` that runs Vedette, and Vedette itself. */
+  /** The paths of the Node.js binary and of Vedette's entry script. */
   node: string;
   vedette: string;
-  /** Where redis-server and redis-cli are: systemd's own PATH is short. */
+  /**
+   * The directories that contain `redis-server` and `redis-cli`, which systemd's default PATH may not
+   * include.
+   */
   path: readonly string[];
-  /** The user who owns the cluster's state; null in a user's own unit, which runs as that user. */
+  /** The user who owns the cluster's state. Null for a user unit, which already runs as that user. */
   user: string | null;
 }
 
 const SYSTEM_PATH = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
 
+/** Returns the name of the cluster's systemd unit, such as `vedette-shop.service`. */
 export function getSystemdUnitName(topology: Topology): string {
   return `vedette-${topology.name}.service`;
 }
 
-/** The line by which a unit says whose it is. */
+/** Returns the comment line that identifies the cluster and project to which a systemd unit belongs. */
 export function formatUnitOwnerComment(topology: Topology): string {
   return `# The cluster ${topology.name} of ${topology.file ?? topology.baseDir}`;
 }
 
 /**
- * A unit that runs `up` at boot and `down` at shutdown, and otherwise leaves the processes alone: they are
- * supervised by the steward, and outlive it, `up` and an upgrade of either.
+ * Renders a systemd unit that runs `up` at boot and `down` at shutdown. systemd does not manage the
+ * processes: Vedette's supervisor does, and they outlive the supervisor, `up`, and an upgrade of either.
  */
 export function renderSystemdUnit(topology: Topology, options: SystemdUnitOptions): string {
   const { file, baseDir, stateDir } = topology;
@@ -34,7 +38,7 @@ export function renderSystemdUnit(topology: Topology, options: SystemdUnitOption
   const formatVedetteCommand = (...args: string[]) => formatUnitCommand(options.node, ...baseArgs, ...args);
   const isSystemUnit = options.user !== null;
   const usesNetwork = listAllNodes(topology).some(({ host, bind }) => ![host, ...bind].every(isLoopback));
-  // Addresses of the network must be there before Redis can bind them.
+  // Network addresses must be configured before Redis can bind to them.
   const network = usesNetwork
     ? ["Wants=network-online.target", "After=network-online.target"]
     : ["After=network.target"];
@@ -82,8 +86,9 @@ export function renderSystemdUnit(topology: Topology, options: SystemdUnitOption
 }
 
 /**
- * systemd has no command for a restart: it stops and starts, and only its list of jobs tells that a start will follow. Where Docker is
- * restarted, and this unit with it, containers have to end all the same.
+ * Returns the `ExecStop` script, which runs a rolling restart if the unit is being restarted, and otherwise
+ * `down`. systemd restarts a unit by stopping and starting it, so only its job list shows that a start will
+ * follow. If Docker is also restarting, the containers must stop anyway.
  */
 function buildStopScript(topology: Topology, isSystemUnit: boolean): string {
   const jobs = `systemctl ${isSystemUnit ? "" : "--user "}list-jobs --no-legend --full`;
@@ -91,19 +96,22 @@ function buildStopScript(topology: Topology, isSystemUnit: boolean): string {
   return `${noDockerJobGuard}${jobs} ${getSystemdUnitName(topology)} | grep -q ' restart ' && exec "$@" restart --yes; exec "$@" down`;
 }
 
-/** No variable is looked for in the program's own path, so `$` stands for itself there. */
+/**
+ * Formats a command line for a systemd unit. `$` is escaped only in the arguments, because systemd does not
+ * expand variables in the executable's path.
+ */
 export function formatUnitCommand(executable: string, ...args: string[]): string {
   return [quoteForUnit(executable), ...args.map((arg) => quoteForUnit(arg).replaceAll("$", "$$$$"))].join(
     " ",
   );
 }
 
-/** A word of a unit file: in quotes, where `\` escapes, with `%` (specifiers) doubled. */
+/** Quotes a value for a unit file: escapes `\` and `"`, and doubles `%`, which starts a specifier. */
 function quoteForUnit(value: string): string {
   return `"${escapeSpecifiers(value).replaceAll("\\", "\\\\").replaceAll('"', '\\"')}"`;
 }
 
-/** The paths of what a unit of ours starts: Node.js, and Vedette. */
+/** Returns the paths of Node.js and Vedette from the `ExecStart` line of a generated unit. */
 export function parseUnitExecutables(text: string): string[] {
   const [, start = ""] = /^ExecStart=(.*)$/m.exec(text) ?? [];
   const args = [...start.matchAll(/"((?:[^"\\]|\\.)*)"/g)].map(([, arg = ""]) => arg);

@@ -4,11 +4,14 @@ import type { AlertTemplate } from "./alert-recipe.ts";
 const LAST_BACKUP = 'max by (cluster) (vedette_backup_last_success_timestamp_seconds{job="vedette"})';
 const BACKUP_PERIOD = 'max by (cluster) (vedette_backup_period_seconds{job="vedette"})';
 
-/** A cluster that was watched for as long as a backup may be old, and has none. */
+/**
+ * Returns the PromQL for a cluster that has no backup although it has been monitored for the maximum backup
+ * age.
+ */
 const buildNoBackupExpr = (maxAge: string) =>
   `max by (cluster) (max_over_time(up{job="vedette"}[1h] offset ${maxAge})) unless on (cluster) ${LAST_BACKUP}`;
 
-/** Of what only the steward knows. */
+/** The alert templates that are based on the supervisor's metrics. */
 export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, AlertTemplate> = {
   VedetteWritesDropped: {
     expr: () => 'max by (cluster, node) (vedette_findings{job="vedette", code="WRITES_DROPPED"}) > 0',
@@ -31,7 +34,7 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       "More than was meant to be would be lost, should the data have to come back now. `vedette status` says why; `vedette backup` makes one at once, `vedette backup archive` adds to the archive.",
   },
   VedetteBackupOld: {
-    // A cache without a schedule has nothing that anybody would restore.
+    // A cache without a backup schedule holds no data that needs restoring.
     expr: ({ threshold, thresholdDuration, retainsKeys }) =>
       [
         `time() - ${LAST_BACKUP} > 2 * ${BACKUP_PERIOD}`,

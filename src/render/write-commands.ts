@@ -1,9 +1,9 @@
 /**
- * Commands that a master sends on to its replicas, as the exporter labels them. A replica counts them as processed
- * like those of its clients, so that a plain sum over a cluster counts every write once for each node.
+ * The commands that a master propagates to its replicas, as the exporter labels them. A replica counts them
+ * like client commands, so a plain sum over the cluster would count every write once per node.
  *
- * Every command that Redis 7.0 flags as `write`, and what frames them on the replication link; a live test compares
- * this with what a server says.
+ * The list has every command that Redis 7.0 flags as `write`; a live test compares it with a real server.
+ * `REPLICATION_LINK_COMMANDS` has the other commands on the replication link.
  */
 export const WRITE_COMMANDS: readonly string[] = [
   "append bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin copy decr decrby del",
@@ -29,7 +29,10 @@ const REPLICATION_LINK_COMMANDS = [
   "script|flush",
 ];
 
-/** A regular expression for the label `cmd`, as it stands within quotes in PromQL. */
+/**
+ * Returns a regular expression for the `cmd` label that matches all replicated commands, escaped for a quoted
+ * PromQL string.
+ */
 export function buildReplicatedCommandsRegex(): string {
   return [...WRITE_COMMANDS, ...REPLICATION_LINK_COMMANDS]
     .map((name) => name.replaceAll("|", String.raw`\\|`))

@@ -11,9 +11,10 @@ import {
 } from "../topology/users.ts";
 
 /**
- * The lines of a node's configuration that say who may come in, and as whom it goes to others. Empty without authentication.
+ * Renders the directives that define a node's users and the credentials that it uses with other nodes.
+ * Returns none if authentication is off.
  *
- * Every data node gets `masterauth`: the first master cannot rejoin as a replica without it.
+ * Every data node gets `masterauth`, because the initial master needs it to rejoin as a replica.
  */
 export function renderAuthLines(
   topology: Topology,
@@ -42,7 +43,7 @@ export function listTopologyUsers(
   return lines.filter(({ name }) => name === "user").map(({ args }) => args);
 }
 
-/** The user of those who give a password alone; `requirepass` knows one only. */
+/** Renders the `default` user with two passwords, because `requirepass` accepts only one. */
 function renderDualPasswordUser(password: string, alternate: string): ConfLine {
   const rules = [
     "on",
@@ -66,12 +67,13 @@ function renderSharedPasswordLines({ name }: Topology, { kind }: ClusterNode, pa
 }
 
 /**
- * Off, so that nobody comes in as it, but with all rights at data nodes: their append-only file is loaded as this user, and
- * what it may not do within a transaction or a script is left out of the data (execCommand checks again).
+ * ACL rules that disable the `default` user. On data nodes the user keeps all permissions: Redis loads the
+ * AOF as this user, and would skip the commands in a transaction or script that it may not run (`execCommand`
+ * checks the ACL again).
  */
 const DISABLED_DEFAULT_USER_RULES = { redis: ["off", "resetpass", "~*", "&*", "+@all"], sentinel: ["off"] };
 
-/** The users of a data node or a Sentinel, by the hashes of their passwords; `default` is off. */
+/** Renders the ACL users of a data node or Sentinel with hashed passwords. The `default` user is disabled. */
 function renderUserLines(
   topology: Topology,
   kind: ClusterNode["kind"],
@@ -108,7 +110,7 @@ function renderLoginLines({ name }: Topology, { kind }: ClusterNode, passwords: 
   ];
 }
 
-/** A password as an ACL rule that does not tell it. */
+/** Returns the ACL rule that sets a password by its SHA-256 hash, so that the password is not exposed. */
 export function formatPasswordHashRule(password: string): string {
   return `#${createHash("sha256").update(password).digest("hex")}`;
 }

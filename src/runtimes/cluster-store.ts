@@ -2,89 +2,116 @@ import type * as z from "zod";
 import type { HistoryEvent } from "./history.ts";
 import type { OperationKind, OperationStatus } from "../cluster/snapshot.ts";
 
-/** An exclusive claim on the cluster. `token` grows with every claim that was ever made. */
+/** An exclusive lock on the cluster. `token` increases with every acquisition. */
 export interface Lock {
   readonly token: number;
   release(): Promise<void>;
 }
 
-/** The right to change the cluster. */
+/** The operation lease, which its holder needs to change the cluster. */
 export interface Lease extends Lock {
   /**
-   * Runs `work`, which changes nothing and waits for the cluster: meanwhile the steward may repair what it is waited for.
-   * Resolves once nobody does so any more.
+   * Runs `work`, which must only wait for the cluster and not change it. Meanwhile the supervisor may repair
+   * the cluster. Resolves after `work` and any such repair have finished.
    */
   whileWaiting<T>(work: () => Promise<T>): Promise<T>;
 }
 
-/** While somebody waits for the lease. */
+/** Options for waiting until the operation lease is free. */
 export interface LeaseWaitOptions {
-  /** Told once for whom, and for what work of his, when it takes longer. */
+  /** Called once if the wait is not brief, with a description of the lease holder and its operation. */
   onWait?: (holder: string) => void;
-  /** Ends the waiting with its reason. */
+  /** Aborts the wait with the signal's reason. */
   signal?: AbortSignal;
 }
 
-/** Works of which one at a time may be under way, whatever operation holds the lease. */
+/** Tasks that run independently of the operation lease. Only one task of each kind may run at a time. */
 export type ExclusiveTask = "backup" | "archive" | "benchmark" | "lost-writes";
 
-/** Something that is written down for whoever works on the cluster next, declared by the room that it belongs to. */
+/**
+ * Describes a piece of state that is persisted for the next process that works on the cluster. The module
+ * that owns the state declares it.
+ */
 export interface StateRecord<T> {
-  /** Its path below the state directory, without `.json`. */
+  /** The record's path relative to the state directory, without `.json`. */
   name: string;
   schema: z.ZodType<T>;
-  /** Of one that guards data: reading it throws when it is damaged. Any other is taken for none then. */
+  /**
+   * Set for a record that protects data: reading it throws if it is corrupt, with this description and
+   * suggested next step. Any other corrupt record is treated as missing.
+   */
   critical?: { description: string; next: string };
 }
 
-/** Bytes that are too many for a note, and may be users' data: the writes that a failover has dropped. */
+/**
+ * Binary data that is too large for a state record and may contain user data, such as the writes lost in a
+ * failover.
+ */
 export interface StoredBlob {
   exists(): Promise<boolean>;
-  /** Fails where there are none. */
+  /** Streams the content. Fails if the blob does not exist. */
   read(): AsyncIterable<Buffer>;
-  /** Takes the place of those before once `chunks` has ended; until then, and when it throws, they stay. `synced`: as of a note. */
+  /**
+   * Replaces the content atomically once `chunks` ends. If `chunks` throws, the old content remains. With
+   * `synced`, the write survives a power failure.
+   */
   write(chunks: AsyncIterable<Buffer>, options?: { synced: boolean }): Promise<void>;
   delete(): Promise<void>;
 }
 
 /**
- * The state shared by all who work on a cluster, wherever its nodes run: who may change it, and notes of what is under way. Notes are
- * JSON, so that they may be kept anywhere.
+ * The state shared by all processes that work on a cluster, regardless of the runtime: the lease, locks, and
+ * records of work in progress. State records are JSON, so any backend can store them.
  */
 export interface ClusterStore {
-  /** Takes the cluster's operation lease, or throws naming who has it. What ends by itself is waited for: the steward's repairs, and a `new-way`. */
+  /**
+   * Acquires the cluster's operation lease, or throws an error that names the holder. Waits for holders that
+   * finish by themselves: the supervisor's repairs and an access migration (`new-way`).
+   */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
-  /** The operation that holds the lease now, or null. */
+  /** Returns the operation that currently holds the lease, or null. */
   getOperation(): Promise<OperationStatus | null>;
   /**
-   * Claims the one place of a work that goes on beside operations (a long backup must not keep the steward from
-   * restarting nodes), or throws naming who has it.
+   * Acquires the lock of a task that runs alongside operations, or throws an error that names the holder.
+   * Such tasks do not take the lease, because a long backup must not prevent the supervisor from restarting
+   * nodes.
    */
   acquireLock(task: ExclusiveTask): Promise<Lock>;
-  /** Null when there is none. */
+  /** Returns the value of a state record, or null if it does not exist. */
   read<T>(record: StateRecord<T>): Promise<T | null>;
   /**
-   * Null: there is none any more. `synced` (the default): it outlives a power cut that comes right after.
+   * Writes a state record, or deletes it if `value` is null. With `synced` (the default), the write survives
+   * an immediate power failure.
    */
   write<T>(record: StateRecord<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
-  /** Writes down what `change` makes of a note, for those that several may change at once: nobody else changes it in between. */
+  /**
+   * Atomically replaces a state record with the result of the callback. Use it for records that several
+   * processes may update concurrently.
+   */
   update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void>;
-  /** The names of the notes in a folder, without that of the folder: for those of which there may be any number. */
+  /** Returns the names of the state records in a folder, without the folder prefix. */
   listRecords(folder: string): Promise<string[]>;
-  /** @param name their path below the state directory */
+  /**
+   * Returns a handle to a blob.
+   *
+   * @param name the blob's path relative to the state directory
+   */
   getBlob(name: string): StoredBlob;
-  /** Adds to the history. */
+  /** Appends an event to the history. */
   appendEvent(event: HistoryEvent): Promise<void>;
-  /** The history, oldest first. */
+  /** Returns the full history, oldest first. */
   readHistory(): Promise<HistoryEvent[]>;
-  /** A reader of the history's end, for faces that follow it: all of it may be long. */
+  /**
+   * Returns a reader for interfaces that follow new events and should not load the full history, which may be
+   * long.
+   */
   followHistory(): HistoryReader;
 }
 
-/** A place in the history. Events are oldest first, whoever has told them. */
+/** A cursor into the history. Returns events from all writers, oldest first. */
 export interface HistoryReader {
-  /** The last `count` events at most; from now on `fresh` gives those that follow them. */
+  /** Returns up to `count` of the latest events and moves the cursor to the end of the history. */
   tail(count: number): Promise<HistoryEvent[]>;
-  /** The events since the last call of either. */
+  /** Returns the events appended since the last call to either method. */
   readNew(): Promise<HistoryEvent[]>;
 }

@@ -2,49 +2,52 @@ import type { AuxServiceStatus } from "../cluster/snapshot.ts";
 import type { AuxServiceKind } from "../topology/companions.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** A change of the topology that a running companion has yet to take over. */
+/** A configuration change that a running auxiliary service has not applied yet. */
 export interface AuxServiceChange {
   id: NodeId;
   how: "reload" | "restart";
-  /** Why it could not listen once it has ended: somebody else has the port that it is to have now. */
+  /** The reason why the service could not listen after a restart: another process uses its new port. */
   blocked?: string;
 }
 
 /**
- * Where companions (exporters, Prometheus, Alertmanager, Grafana) run. None of them takes part in the cluster: whatever
- * fails here, the cluster goes on. They end through the runtime's own `stop`, like nodes.
+ * Runs auxiliary services (exporters, Prometheus, Alertmanager, Grafana). They are not cluster members, so
+ * their failure does not affect the cluster. Like nodes, they are stopped through the runtime's `stop`
+ * method.
  */
 export interface AuxServiceHost {
-  /** Looks at the process of every companion that the topology wants. */
+  /** Returns the process status of every auxiliary service in the topology. */
   inspect(): Promise<AuxServiceStatus[]>;
-  /** The changes for which running companions would have to reload, or be started again. */
+  /** Returns the changes that require a running auxiliary service to reload or restart. */
   getPendingChanges(): Promise<AuxServiceChange[]>;
-  /** Brings their files to what the topology says; those that run do not notice. */
+  /** Updates the services' files to match the topology. Running services are not affected. */
   prepare(): Promise<void>;
-  /** Starts one unless it runs; it must have been prepared. */
+  /** Starts an auxiliary service unless it is already running. Call `AuxServiceHost.prepare` first. */
   start(id: NodeId): Promise<{ pid: number; already: boolean }>;
-  /** Has a running one read its configuration again. */
+  /** Makes a running auxiliary service reload its configuration. */
   reload(id: NodeId): Promise<void>;
-  /** The action that makes a running companion take other passwords and certificates. */
+  /** Returns the action that makes a running auxiliary service pick up new passwords and certificates. */
   getRenewalAction(kind: AuxServiceKind): AuxServiceChange["how"];
   /**
-   * Has the proxy take nobody any more, and leave those that it has where they are for some seconds, whatever becomes of the Sentinels.
-   * Another one may be started meanwhile. Does nothing where there is no room for two.
+   * Makes the proxy stop accepting connections and keep the existing ones for a few seconds, regardless of
+   * the Sentinels' state. A new proxy may be started meanwhile. Does nothing if the runtime cannot run two
+   * proxies at once.
    */
   drainProxy(): Promise<void>;
   /**
-   * Has the proxy keep its clients while no Sentinel runs. Where it can read another configuration it also leads new ones to the node that
-   * says it is master; elsewhere it retires. Ends with `reload`, or `start`.
+   * Makes the proxy keep its connections while no Sentinel runs. If the proxy can reload its configuration,
+   * it also routes new connections to the node that reports itself as master. Otherwise it drains. Reloading
+   * or starting the proxy ends this mode.
    */
   holdProxy(): Promise<void>;
   /**
-   * Moves a part of what a stopped one keeps out of its sight, and returns where to; null when there is none of that name,
-   * or the companion runs.
+   * Moves a file or directory out of a stopped service's data and returns its new location. Returns null if
+   * `part` does not exist or the service is running.
    */
   setAside(id: NodeId, part: string): Promise<string | null>;
 }
 
-/** For a place that runs none. */
+/** The host for runtimes that run no auxiliary services. */
 export const NO_AUX_SERVICES: AuxServiceHost = {
   inspect: async () => [],
   getPendingChanges: async () => [],

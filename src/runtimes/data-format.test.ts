@@ -6,7 +6,7 @@ const DIR = "/data/appendonlydir";
 const MANIFEST = `${DIR}/appendonly.aof.manifest`;
 const BASE = "file appendonly.aof.2.base.rdb seq 2 type b\nfile appendonly.aof.2.incr.aof seq 2 type i\n";
 
-/** As Redis and Valkey begin an RDB: a length stands in front of each word. */
+/** Builds the start of an RDB file as Redis and Valkey write it, with length-prefixed strings. */
 const buildRdbHeader = (format: string, field = "redis-ver", version = "7.4.1") =>
   `${format}\xfa${String.fromCodePoint(field.length)}${field}${String.fromCodePoint(version.length)}${version}\xfa\x0aredis-bits\xc0@`;
 
@@ -43,8 +43,11 @@ it.each([
   ],
   [AOF, { "/data/dump.rdb": buildRdbHeader("REDIS0012") }, null],
   ["dir /data\n", {}, null],
-])("%j with %j", (conf, files: Record<string, string>, expected) => {
-  const found = detectDataFormat(conf, { readHead: (path) => files[path] ?? "" });
-  if (expected === null) expect(found).toBeNull();
-  else expect(found).toMatchObject(expected);
-});
+])(
+  "detects the data format for configuration %j and files %j",
+  (conf, files: Record<string, string>, expected) => {
+    const found = detectDataFormat(conf, { readHead: (path) => files[path] ?? "" });
+    if (expected === null) expect(found).toBeNull();
+    else expect(found).toMatchObject(expected);
+  },
+);

@@ -1,23 +1,31 @@
 import { parseRedisConf } from "../topology/conf-lines.ts";
 import { getDataLocation, type DataFileProbes } from "./unread-data.ts";
 
-/** So much of a file tells: of an RDB who wrote it, of a manifest the base, which is its first line. */
+/**
+ * The number of bytes to read from the start of a file. That is enough for the server version in an RDB file,
+ * and for the base file in the first line of an AOF manifest.
+ */
 export const FILE_HEAD_BYTES = 1_024;
 
-/** In what a node's data is written. A server ends on a format that it does not know, or does not see the data at all. */
+/**
+ * The on-disk format of a node's data. A server that does not support the format exits or does not find the
+ * data.
+ */
 export interface DataFormat {
-  /** The first nine bytes of an RDB, such as `REDIS0012`; null for data without one. */
+  /** The first nine bytes of the RDB file, such as `REDIS0012`. Null if the data has no RDB part. */
   rdb: string | null;
-  /** The version of the server that wrote the RDB, such as `7.4.1`; null when it does not tell. */
+  /**
+   * The version of the server that wrote the RDB file, such as `7.4.1`. Null if the file does not record it.
+   */
   by: string | null;
-  /** An append-only file in parts with a manifest, which no Redis before 7 looks for. */
+  /** True for a multi-part AOF with a manifest, which Redis versions before 7 ignore. */
   inParts: boolean;
 }
 
 /**
- * In what the data is written that a node reads first; null where there is none.
+ * Detects the format of the file that a node loads first. Returns null if the node has no data.
  *
- * @param last the configuration with which it last ran
+ * @param lastConf the configuration that the node last ran with
  */
 export function detectDataFormat(
   lastConf: string,

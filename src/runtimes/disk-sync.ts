@@ -1,6 +1,8 @@
 import { open } from "node:fs/promises";
 
-/** The content of a file, or the names in a directory: until they are on the disk, a power cut may undo them. */
+/**
+ * Flushes a file's content or a directory's entries to disk (fsync), so that they survive a power failure.
+ */
 export async function syncToDisk(path: string): Promise<void> {
   const file = await open(path, "r");
   try {

@@ -1,32 +1,35 @@
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from "node:fs";
 import { tryOrNull } from "../errors.ts";
 
-/** Null whatever keeps it from being read: for files of the kernel, which another one has not, or not for us, and for mere hints. */
+/**
+ * Reads a text file, or returns null on any error. Use it for optional hints and for kernel files that may be
+ * missing or unreadable.
+ */
 export function tryReadText(path: string): string | null {
   return tryOrNull(() => readFileSync(path, "utf8"));
 }
 
-/** The same for where a link leads. */
+/** Returns the target of a symbolic link, or null on any error. */
 export function tryReadLink(path: string): string | null {
   return tryOrNull(() => readlinkSync(path));
 }
 
-/** The names in a directory; none, whatever keeps it from being read. */
+/** Returns the entry names of a directory, or an empty list on any error. */
 export function tryReadDir(dir: string): string[] {
   return tryOrNull(() => readdirSync(dir)) ?? [];
 }
 
-/** Null for no text, and for one that is no JSON. */
+/** Parses JSON. Returns null if `text` is null or invalid. */
 export function tryParseJson(text: string | null): unknown {
   return text === null ? null : tryOrNull((): unknown => JSON.parse(text));
 }
 
-/** Those of a mapping that was read; none of anything else. */
+/** Returns a shallow copy of a parsed object, or an empty object for any other value. */
 export function toPlainObject(value: unknown): Record<string, unknown> {
   return typeof value === "object" && value !== null ? { ...value } : {};
 }
 
-/** Has a file open for as long as `use` takes. */
+/** Opens a file, calls `use` with its descriptor, and closes the file. */
 export function withOpenFile<T>(path: string, use: (fd: number) => T, flags: string | number = "r"): T {
   const fd = openSync(path, flags);
   try {
@@ -36,7 +39,7 @@ export function withOpenFile<T>(path: string, use: (fd: number) => T, flags: str
   }
 }
 
-/** Fewer than `length` where the file ends before. */
+/** Reads `length` bytes at an offset, or fewer if the file ends first. */
 export function readBytesAt(fd: number, offset: number, length: number): Buffer {
   const bytes = Buffer.alloc(Math.max(0, length));
   let filled = 0;

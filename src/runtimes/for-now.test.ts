@@ -14,7 +14,7 @@ const NO_OVERRIDES: TemporaryOverrides = {
   legacyAccess: null,
 };
 
-it("a Sentinel that starts while the application is shut out refuses it, and nobody else", () => {
+it("disables only the application user on a Sentinel that starts while that user is blocked", () => {
   const conf = "user default off\nuser app on #12 +ping\nuser application on #34\n";
   const render = (overrides: TemporaryOverrides) =>
     applyTemporaryOverrides(topology, sentinel, conf, overrides);
@@ -25,7 +25,7 @@ it("a Sentinel that starts while the application is shut out refuses it, and nob
   expect(render({ ...NO_OVERRIDES, now: 100_000, sentinelBlock: staleBlock })).toContain("\nuser app on ");
 });
 
-it("a node that exited during a switchover starts with its configured ping period", () => {
+it("restores the configured ping period of a node that exited during a switchover", () => {
   const conf = "port 6379\nrepl-ping-replica-period 3600\nhz 10\n";
   expect(applyTemporaryOverrides(topology, { ...node, directives: [] }, conf, NO_OVERRIDES)).toBe(
     "port 6379\nhz 10\n",
@@ -37,7 +37,7 @@ it("a node that exited during a switchover starts with its configured ping perio
   );
 });
 
-it("a node that starts while the application may run no scripts has its user without them", () => {
+it("denies scripting to the application user on a node that starts while scripts are disabled", () => {
   const conf = "user default off\nuser app on #12 +@all\nuser backup on #34 +eval\n";
   expect(applyTemporaryOverrides(topology, node, conf, NO_OVERRIDES)).toBe(conf);
   expect(applyTemporaryOverrides(topology, node, conf, { ...NO_OVERRIDES, scriptsDisabled: true })).toBe(
@@ -45,7 +45,7 @@ it("a node that starts while the application may run no scripts has its user wit
   );
 });
 
-it("a node that was killed since the application held all of them starts without it, and no other node", () => {
+it("disables the application user only on nodes that were killed because the application blocked all nodes", () => {
   const conf = "user default off\nuser app on #12 +@all\nuser backup on #34 +eval\n";
   const render = (nodes: string[], now = 2000) =>
     applyTemporaryOverrides(topology, node, conf, {

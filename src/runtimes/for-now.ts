@@ -12,29 +12,38 @@ import {
 } from "./notes.ts";
 import { LEGACY_ACCESS_RECORD, withLegacyUsers, type LegacyAccess } from "./old-way.ts";
 
-/** The state that holds for now, whatever the topology says. It is in no template: nobody has to take it for a change of the topology. */
+/**
+ * Temporary state that overrides the topology. It is not part of the configuration templates, so that it is
+ * not mistaken for a topology change.
+ */
 export interface TemporaryOverrides {
-  /** Wall clock ms. */
+  /** The current time (Unix ms). */
   now: number;
   pause: PauseRecord | null;
-  /** The application may not ask Sentinels. */
+  /** Set while the application user is blocked on the Sentinels. */
   sentinelBlock: SentinelBlock | null;
-  /** Nor data nodes. */
+  /** Set while the application user is blocked on data nodes. */
   dataNodeBlock: DataNodeBlock | null;
-  /** The application may run none. */
+  /** True if the application user may not run scripts. */
   scriptsDisabled: boolean;
-  /** The clients that may come in as before. */
+  /** The legacy access that clients may still use. */
   legacyAccess: LegacyAccess | null;
 }
 
-/** The steward lets the application in long before. Where it died, and none was started again, nobody would: ms. */
+/**
+ * The age in ms after which a block of the application user is ignored. The supervisor normally lifts the
+ * block much earlier. The limit covers a supervisor that died and was not restarted.
+ */
 const MAX_BLOCK_AGE_MS = 60_000;
 
-/** Behind the application's other rules: scripts and functions, and all about them. */
+/**
+ * The ACL rule that denies scripts, functions and their management commands. It goes after the application
+ * user's other rules.
+ */
 export const DENY_SCRIPTING_RULE = "-@scripting";
 
 export const PING_PERIOD_DIRECTIVE = "repl-ping-replica-period";
-/** Set on the old master during a switchover: seconds. */
+/** The ping period, in seconds, that is set on the old master during a switchover. */
 export const SUSPENDED_PING_PERIOD = "3600";
 
 /**
@@ -47,6 +56,7 @@ function restorePingPeriod({ directives }: ClusterNode, conf: string): string {
   return conf.replace(new RegExp(`^${PING_PERIOD_DIRECTIVE} ${SUSPENDED_PING_PERIOD}\\n`, "m"), line);
 }
 
+/** Reads the temporary overrides from the cluster's state records. `now` is in Unix ms. */
 export async function readTemporaryOverrides(
   store: Pick<ClusterStore, "read">,
   now: number,
@@ -62,8 +72,8 @@ export async function readTemporaryOverrides(
 }
 
 /**
- * The copy of a node that is about to start, as it should be now: it may have been down when something began or ended, or the
- * topology's own value was changed by hand.
+ * Applies the current temporary overrides to the configuration of a node that is about to start. The node may
+ * have been down when an override began or ended, or the configured value may have been changed manually.
  */
 export function applyTemporaryOverrides(
   topology: Topology,

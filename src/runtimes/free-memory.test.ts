@@ -3,7 +3,7 @@ import { computeFreeMemory, describeFreeMemory } from "./free-memory.ts";
 
 const GB = 1_000_000_000;
 
-/** The machine has 8 GB free; every file of /proc and /sys that is not named is missing. */
+/** Computes the free memory on a host with 8 GB free, where only the given `/proc` and `/sys` files exist. */
 function computeWithFiles(files: Record<string, string>, exiting: { pid: number; bytes: number }[] = []) {
   return computeFreeMemory((path) => files[path] ?? null, 8 * GB, exiting);
 }
@@ -17,7 +17,7 @@ const SERVICE_CGROUP_FILES = {
   "sys/fs/cgroup/system.slice/memory.stat": `anon 5\nfile 9\ninactive_file ${GB / 2}\nactive_file 0\n`,
 };
 
-it("is the machine's where nothing limits us", () => {
+it("returns the host's free memory when no cgroup sets a limit", () => {
   expect(computeWithFiles({})).toEqual({ bytes: 8 * GB, cgroup: null });
   expect(computeWithFiles({ "proc/self/cgroup": "4:memory:/x\n0::/\n" })).toEqual({
     bytes: 8 * GB,
@@ -26,7 +26,7 @@ it("is the machine's where nothing limits us", () => {
   expect(describeFreeMemory(computeWithFiles({}))).toBe("8 GB are free");
 });
 
-it("is what a service may still take, whichever slice above it has the limit, and what is kept of files comes back", () => {
+it("applies the limit of any ancestor slice and counts the page cache as free", () => {
   const found = computeWithFiles(SERVICE_CGROUP_FILES);
   expect(found).toEqual({ bytes: 1.5 * GB, cgroup: "/system.slice" });
   expect(describeFreeMemory(found)).toBe("1.5 GB are free below the limit of control group /system.slice");
@@ -37,7 +37,7 @@ it("is what a service may still take, whichever slice above it has the limit, an
   expect(computeWithFiles(high).bytes).toBeCloseTo(0.2 * GB);
 });
 
-it("is what a container may take, in which its own group is the root, also of the first version", () => {
+it("applies the limit of a container whose cgroup is the root, with cgroup v2 and v1", () => {
   const container = { "sys/fs/cgroup/memory.max": `${GB}`, "sys/fs/cgroup/memory.current": "0" };
   expect(computeWithFiles({ ...container, "proc/self/cgroup": "0::/" })).toEqual({ bytes: GB, cgroup: "/" });
   const v1Files = {
@@ -48,7 +48,7 @@ it("is what a container may take, in which its own group is the root, also of th
   expect(computeWithFiles(v1Files)).toEqual({ bytes: GB, cgroup: "/" });
 });
 
-it("has what ending processes leave, each in its own groups", () => {
+it("adds the memory of exiting processes only to the cgroups that contain them", () => {
   const files = {
     ...SERVICE_CGROUP_FILES,
     "proc/7/cgroup": "0::/system.slice/other.service",

@@ -1,13 +1,13 @@
 import prettyBytes from "pretty-bytes";
 
-/** How much more memory processes can take before the kernel ends one of them. */
+/** The memory that processes can still allocate before the kernel's OOM killer intervenes. */
 export interface FreeMemory {
   bytes: number;
-  /** The control group (a service, a container) whose limit comes first; null where it is the machine's memory. */
+  /** The cgroup (service or container) with the tightest limit. Null if the host's memory is the limit. */
   cgroup: string | null;
 }
 
-/** Memory that will be free by then, of processes that end before. */
+/** A process that is about to exit, and the memory that it will release. */
 export interface ExitingProcess {
   pid: number;
   bytes: number;
@@ -18,10 +18,11 @@ interface MemoryLimit extends FreeMemory {
 }
 
 /**
- * The least of what the machine has and of what each control group leaves that we are in: `free` and the kernel's
- * MemAvailable tell the machine's, whatever a service or container may take.
+ * Returns the minimum of the host's free memory and the headroom of each cgroup that contains this process.
+ * `free` and the kernel's `MemAvailable` report only the host's memory and ignore service and container
+ * limits.
  *
- * @param read a file below `/`, null where there is none
+ * @param read reads a file by its path relative to `/`, and returns null if it does not exist
  */
 export function computeFreeMemory(
   read: (path: string) => string | null,
@@ -39,18 +40,19 @@ export function computeFreeMemory(
   return all.reduce((least, each) => (each.bytes < least.bytes ? each : least));
 }
 
+/** Describes the free memory, and the cgroup that limits it, for use in a message. */
 export function describeFreeMemory({ bytes, cgroup }: FreeMemory): string {
   return `${prettyBytes(bytes)} are free${cgroup === null ? "" : ` below the limit of control group ${cgroup}`}`;
 }
 
-/** Where the two versions of control groups have their files, and what they call them. */
+/** The file locations and names of cgroup v2 and v1. */
 const CGROUP_VERSIONS = [
   {
     root: "sys/fs/cgroup",
     line: /^0::(\/.*)$/m,
     limits: ["memory.max", "memory.high"],
     used: "memory.current",
-    // The kernel gives back what it keeps of files, as it does for MemAvailable.
+    // The kernel can reclaim the page cache, so count it as free, as `MemAvailable` does.
     reclaimable: /^(?:active_file|inactive_file|slab_reclaimable) (\d+)$/gm,
   },
   {
@@ -92,7 +94,10 @@ function readCgroupLimits(read: (path: string) => string | null): MemoryLimit[] 
   });
 }
 
-/** `/a/b` → `/a/b`, `/a` and the root, which is `""`; a limit of any of them counts. */
+/**
+ * Lists a cgroup and its ancestors, whose limits all apply. For `/a/b` that is `/a/b`, `/a` and the root,
+ * `""`.
+ */
 function listCgroupAncestry(group: string): string[] {
   const parts = group.split("/").filter((part) => part !== "");
   return [...parts.keys(), parts.length].toReversed().map((count) =>
@@ -103,7 +108,7 @@ function listCgroupAncestry(group: string): string[] {
   );
 }
 
-/** Null also for `max`. */
+/** Parses a byte count from a cgroup file. Returns null for anything else, including `max`. */
 function parseCgroupBytes(text: string | null): number | null {
   return text !== null && /^\d+\s*$/.test(text) ? Number(text) : null;
 }

@@ -17,32 +17,32 @@ beforeEach(() => {
   file = join(mkdtempSync(join(tmpdir(), "vedette-history-")), "state", "history.jsonl");
 });
 
-describe("history", () => {
-  it("is empty before anything happened", () => expect(readHistoryFile(file)).toEqual([]));
+describe("history file", () => {
+  it("returns no events before any is written", () => expect(readHistoryFile(file)).toEqual([]));
 
-  it("gives back what was written, oldest first, one line an event", () => {
+  it("returns the appended events oldest first, even if one contains a newline", () => {
     appendToHistoryFile(file, createEvent(1));
     appendToHistoryFile(file, createEvent(2));
     expect(readHistoryFile(file)).toEqual([createEvent(1), createEvent(2)]);
   });
 
-  it("goes on over the file that was moved aside when it was full", () => {
+  it("includes the events of the rotated file", () => {
     appendToHistoryFile(file, createEvent(1));
     expect(rotateLog(file, 10, 1)).toBe(true);
     appendToHistoryFile(file, createEvent(2));
     expect(readHistoryFile(file)).toEqual([createEvent(1), createEvent(2)]);
     rotateLog(file, 10, 1);
-    expect(readHistoryFile(file), "the oldest goes").toEqual([createEvent(2)]);
+    expect(readHistoryFile(file), "the oldest file is dropped").toEqual([createEvent(2)]);
   });
 
-  it("is its owner's alone", () => {
+  it("creates the file with owner-only permissions", () => {
     appendToHistoryFile(file, createEvent(1));
     expect(statSync(file).mode & 0o077).toBe(0);
   });
 
-  it("passes over what is damaged or foreign, and loses nothing that is written after it", () => {
+  it("skips corrupt and unrecognized lines without losing later events", () => {
     appendToHistoryFile(file, createEvent(1));
-    appendFileSync(file, '{"time":5}\n{"time":3,"ki'); // a power cut
+    appendFileSync(file, '{"time":5}\n{"time":3,"ki'); // truncated by a power failure
     appendToHistoryFile(file, createEvent(4));
     expect(readHistoryFile(file)).toEqual([createEvent(1), createEvent(4)]);
   });

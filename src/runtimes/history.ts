@@ -4,26 +4,28 @@ import { getErrorCode } from "../errors.ts";
 import type { NodeId } from "../topology/model.ts";
 import { tryParseJson, withOpenFile, readBytesAt } from "./file-reads.ts";
 
-/** A replica that Sentinel could choose, as it was last seen before it chose. Null is what nobody knew. */
+/** A replica that Sentinel could promote, as last observed before the selection. Unknown values are null. */
 export interface HistoryCandidate {
   node: NodeId;
-  /** `replica-priority`: the lowest above 0 is chosen first, 0 is never chosen. */
+  /**
+   * The `replica-priority`. Sentinel prefers the lowest value above 0 and never promotes a replica with 0.
+   */
   priority: number | null;
-  /** Replication offset: bytes. */
+  /** The replication offset, in bytes. */
   offset: number | null;
   runId: string | null;
-  /** Its link to the old master was up. */
+  /** True if the replication link to the old master was up. */
   linked: boolean | null;
   /**
-   * Behind the old master: bytes. Approximate: the old master's offset is that of the last look at it, up to 2 s
-   * before it failed, and what it took in meanwhile is not in it.
+   * The approximate lag behind the old master, in bytes. The old master's offset was observed up to 2 s
+   * before it failed, so later writes are not counted.
    */
   lagBytes: number | null;
 }
 
-/** One line of history.jsonl: what happened to the cluster, when, and who wanted it. */
+/** One line of `history.jsonl`: what happened to the cluster, when, and who initiated it. */
 export interface HistoryEvent {
-  /** Wall clock ms. */
+  /** The time of the event (Unix ms). */
   time: number;
   kind:
     | "steward"
@@ -47,26 +49,32 @@ export interface HistoryEvent {
   from?: NodeId | null;
   to?: NodeId | null;
   epoch?: number | null;
-  /** Why, as a sentence. */
+  /** The reason for the event, as a sentence. */
   cause?: string;
-  /** Of a failover: ms since `faultAt`, or else since `askedAt`. */
+  /**
+   * For a failover, the time of each phase in ms since `HistoryEvent.faultAt`, or since
+   * `HistoryEvent.askedAt` if no fault was injected.
+   */
   durationsMs?: Record<string, number>;
-  /** When the fault was caused, by a test or a drill: wall clock ms. */
+  /** When a test or drill injected the fault (Unix ms). */
   faultAt?: number;
-  /** When a Sentinel was asked for a failover: wall clock ms. */
+  /** When a failover was requested from a Sentinel (Unix ms). */
   askedAt?: number;
-  /** The replicas that could be promoted, as last seen before one of them was. */
+  /** The replicas that could be promoted, as last observed before the promotion. */
   candidates?: HistoryCandidate[];
-  /** Of a failover: somebody had stopped the old master by name. */
+  /** For a failover, set if an operator had explicitly stopped the old master. */
   onRequest?: true;
-  /** The asker: `vedette up`, `steward`, … */
+  /** The initiator, such as `vedette up` or `steward`. */
   by: string;
 }
 
-/** Appends one line; appends of less than a page are whole even with several writers. */
+/**
+ * Appends an event to a history file as one line. Appends smaller than a page are atomic even with concurrent
+ * writers.
+ */
 export function appendToHistoryFile(file: string, event: HistoryEvent): void {
   mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-  // After a power cut the last line may be half: what follows must not be lost with it.
+  // A power failure can leave a partial last line. Start a new line so that this event stays readable.
   const prefix = endsMidLine(file) ? "\n" : "";
   appendFileSync(file, `${prefix}${JSON.stringify(event)}\n`, { mode: 0o600 });
 }
@@ -76,19 +84,22 @@ function endsMidLine(file: string): boolean {
   return size > 0 && withOpenFile(file, (fd) => readBytesAt(fd, size - 1, 1)).toString() !== "\n";
 }
 
-/** The files that hold a history, oldest first: the steward moves a full one aside. */
+/**
+ * Returns the rotated and the current history file, in that order. The supervisor rotates the file when it is
+ * full.
+ */
 export function listHistoryFiles(file: string): string[] {
   return [`${file}.1`, file];
 }
 
-/** All events, oldest first. A damaged last line (power cut) is passed over. */
+/** Reads all events, oldest first. Skips corrupt lines, such as a last line truncated by a power failure. */
 export function readHistoryFile(file: string): HistoryEvent[] {
   return listHistoryFiles(file)
     .flatMap((each) => readTextOrEmpty(each).split("\n"))
     .flatMap((line) => parseHistoryLine(line) ?? []);
 }
 
-/** Null for what is no event. */
+/** Parses a line of the history file. Returns null if it is not a valid event. */
 export function parseHistoryLine(line: string): HistoryEvent | null {
   const event = line === "" ? null : tryParseJson(line);
   return isEvent(event) ? event : null;
@@ -107,12 +118,13 @@ function isEvent(value: unknown): value is HistoryEvent {
   return typeof value === "object" && value !== null && "time" in value && "kind" in value && "by" in value;
 }
 
-/** For whom, and why, somebody has had this process started: the console says it of orders that people give there. */
+/** The user on whose behalf this process was started, and the reason. The console sets both for its jobs. */
 export interface Attribution {
   user: string | null;
   reason: string | null;
 }
 
+/** Reads the attribution from the `VEDETTE_FOR` and `VEDETTE_REASON` environment variables. */
 export function readAttribution({
   VEDETTE_FOR: user,
   VEDETTE_REASON: reason,
@@ -120,7 +132,7 @@ export function readAttribution({
   return { user: user || null, reason: reason || null };
 }
 
-/** The event with that in it: `by vedette restart for Anna`. */
+/** Returns the event with the user and reason added, as in `by vedette restart for Anna`. */
 export function withAttribution(event: HistoryEvent, { user, reason }: Attribution): HistoryEvent {
   if (user === null) return event;
   const cause = [event.cause, reason].filter((part) => part != null).join("; ");

@@ -12,7 +12,7 @@ import {
 
 const rejectWithIoError = () => Promise.reject(new Error("input/output error\u001b[2J"));
 
-it("lists what is kept, oldest first, and names an entry that cannot be read", async () => {
+it("lists entries oldest first and reports an unreadable entry", async () => {
   const store = createMemoryStore();
   const common = {
     schema: 1,
@@ -39,7 +39,7 @@ it("lists what is kept, oldest first, and names an entry that cannot be read", a
   });
 });
 
-it("keeps the stream of an old master until it is noted that all was done about it", async () => {
+it("keeps an old master's stream until its divergence point is marked as handled", async () => {
   const store = createMemoryStore();
   const divergence = { epoch: 1, from: "a" } as DivergencePoint;
   await getSavedStreamBlob(store, divergence).write(Readable.from([Buffer.from("*")]));

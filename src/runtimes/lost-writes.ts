@@ -3,100 +3,127 @@ import type { UnreadableLostWrites } from "../cluster/upkeep-seen.ts";
 import { describeError } from "../errors.ts";
 import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
 
-/** Two looks at a master, with a place in its replication stream between them: how far its append-only files went at the first. */
+/**
+ * Two offset checkpoints of a master that enclose a position in its replication stream. `bytes` is the AOF
+ * size at the first checkpoint.
+ */
 const CheckpointRange = z.object({
   bytes: z.number(),
   rewritten: z.number(),
   seenAt: z.number(),
-  /** From the first look to that place: bytes of the stream. */
+  /** The number of replication stream bytes from the first checkpoint to the position. */
   stream: z.number(),
-  /** The second look: the same files, and bytes of the stream since the first. Null where nobody has looked again. */
+  /**
+   * The second checkpoint: the size of the same AOF, and the replication stream bytes since the first
+   * checkpoint. Null if there was no later observation.
+   */
   after: z.object({ bytes: z.number(), stream: z.number() }).nullable(),
 });
 export type CheckpointRange = z.infer<typeof CheckpointRange>;
 
-/** Where the histories of an old master and its successor part. */
+/** The point at which the replication histories of an old master and its successor diverge. */
 const DivergencePoint = z.object({
-  /** Config epoch of the failover. */
+  /** The config epoch of the failover. */
   epoch: z.number(),
   from: z.string(),
   to: z.string(),
-  /** When it was noted: wall clock ms. */
+  /** When the divergence point was recorded (Unix ms). */
   at: z.number(),
-  /** The last byte of the replication stream that both have. */
+  /** The last replication offset that both nodes have. */
   offset: z.number(),
   /**
-   * The same place in the old master's append-only files: how far they went when it was last seen before, and how many commands
-   * both have that came after. Null when they were written anew since.
+   * The divergence point as a position in the old master's AOF: the AOF size at the last observation before
+   * it, and the number of later commands that both nodes have. Null if the AOF has been rewritten since.
    */
   place: z
     .object({ bytes: z.number(), rewritten: z.number(), commands: z.number(), observedAt: z.number() })
     .nullable(),
-  /** That place as looks at the old master tell of it, where nobody has the common writes before it any more. */
+  /**
+   * The old master's offset checkpoints around the divergence point. Used if no node still has the shared
+   * writes that precede it.
+   */
   around: CheckpointRange.nullable().default(null),
-  /** Marks of the last commands that both have, which find the place where that is null. */
+  /**
+   * Fingerprints of the last commands that both nodes have. They locate the divergence point if the AOF
+   * position is null.
+   */
   ending: z.array(z.string()),
-  /** The database that the last of them are for; null when they do not tell. */
+  /** The database that the last shared commands apply to, or null if they do not show it. */
   db: z.number().nullable().default(null),
-  /** So many changes the old master surely made after it. */
+  /** A lower bound on the number of changes that the old master made after the divergence point. */
   gone: z.number().default(0),
-  /** The name of the old master's history. */
+  /** The old master's replication ID. */
   replId: z.string().nullable().default(null),
-  /** Whether it has copied another master's data since, or could go on where it was; null until it follows. */
+  /**
+   * True if the old master has since done a full resync, false if it did a partial resync. Null until it
+   * becomes a replica.
+   */
   copied: z.boolean().nullable().default(null),
 });
 export type DivergencePoint = z.infer<typeof DivergencePoint>;
 
-/** So long somebody may still come who can tell the place: replicas have to follow the new master first. ms */
+/**
+ * How long, in ms, a divergence point may still be located after it was recorded. Replicas must first switch
+ * to the new master.
+ */
 const DIVERGENCE_SEARCH_MS = 15_000;
 
-/** Whether the place where the histories part is not known, and may yet be. `now` is wall clock ms. */
+/** Returns true if the divergence point has not been located yet but still may be. `now` is in Unix ms. */
 export function isDivergenceSearchPending({ place, ending, at }: DivergencePoint, now: number): boolean {
   return place === null && ending.length === 0 && now - at < DIVERGENCE_SEARCH_MS;
 }
 
-/** Writes that a master had acknowledged, or was about to, and that its successor never got. Times are wall clock ms. */
+/**
+ * Writes that a master had acknowledged, or was about to acknowledge, and that its successor never received.
+ * Times are in Unix ms.
+ */
 const lostWritesSchema = z.object({
   schema: z.literal(1),
   id: z.string().regex(/^[\w-]+$/),
-  /** When they were set aside. */
+  /** When the writes were saved. */
   at: z.number(),
   epoch: z.number(),
   node: z.string(),
   to: z.string(),
-  /** They were written between these. */
+  /** The start and end of the period in which the writes were made. */
   from: z.number(),
   until: z.number(),
-  /** Null when nobody can tell how many there were: nothing was kept then. */
+  /** The number of commands. Null if it is unknown, in which case none were saved. */
   commands: z.number().nullable(),
-  /** Of these the successor may have had the first ones. */
+  /** The number of leading commands that the successor may have received after all. */
   doubtful: z.number().default(0),
-  /** Of those that nobody can read any more there were at least so many. */
+  /** A lower bound on the number of lost writes that can no longer be read. */
   gone: z.number().default(0),
   bytes: z.number(),
-  /** Why not all of them are kept; null when they are. */
+  /** The reason why some writes were not saved, or null if all were. */
   missing: z.string().nullable(),
-  /** Why the master was replaced, and what would have kept the writes. */
+  /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */
   cause: z.string(),
   advice: z.string(),
 });
 export type lostWritesSchema = z.infer<typeof lostWritesSchema>;
 
-/** Digests of the keys as the successor had them when the writes were set aside; null: written to since the failover. */
+/**
+ * The digest of each key on the successor when the lost writes were saved. Null for a key that was modified
+ * after the failover.
+ */
 const KeyDigests = z.record(z.string(), z.string().nullable());
 export type KeyDigests = z.infer<typeof KeyDigests>;
 
-/** More moves of the master than anybody comes back after. */
+/** The number of divergence points to keep. No old master is expected to return after this many failovers. */
 const MAX_DIVERGENCE_POINTS = 50;
 
-/** Keys and values of users are in it: on Kubernetes nothing of it goes into the ConfigMap. */
+/** This folder contains user keys and values, so on Kubernetes none of it is stored in the ConfigMap. */
 const LOST_WRITES_FOLDER = "lost-writes";
 
 const DIVERGENCE_POINTS_RECORD: StateRecord<DivergencePoint[]> = {
   name: `${LOST_WRITES_FOLDER}/partings`,
   schema: z.array(DivergencePoint),
 };
-/** A note of its own: the steward writes to the partings at any time. */
+/**
+ * The divergence points that have been fully handled. This is a separate record because the supervisor may
+ * write the divergence points at any time.
+ */
 const HANDLED_DIVERGENCES_RECORD: StateRecord<string[]> = {
   name: `${LOST_WRITES_FOLDER}/told`,
   schema: z.array(z.string()),
@@ -113,10 +140,12 @@ const getKeyDigestsRecord = ({ id }: LostWritesRef): StateRecord<KeyDigests> => 
   schema: KeyDigests,
 });
 
+/** Returns the recorded divergence points. */
 export async function readDivergencePoints(store: ClusterStore): Promise<DivergencePoint[]> {
   return (await store.read(DIVERGENCE_POINTS_RECORD)) ?? [];
 }
 
+/** Atomically updates the list of divergence points and keeps only the latest `MAX_DIVERGENCE_POINTS`. */
 export function updateDivergencePoints(
   store: ClusterStore,
   change: (before: DivergencePoint[]) => DivergencePoint[],
@@ -127,18 +156,21 @@ export function updateDivergencePoints(
 }
 
 export interface LostWritesScan {
-  /** Oldest first. */
+  /** The readable entries, oldest first. */
   kept: lostWritesSchema[];
   unread: UnreadableLostWrites[];
 }
 
-/** Never fails for a record that is damaged or cannot be read: each look asks. */
+/**
+ * Reads all lost-writes entries. Reports corrupt or unreadable ones instead of throwing, because every
+ * observation calls this function.
+ */
 export async function scanLostWrites(store: ClusterStore): Promise<LostWritesScan> {
   const { kept, unread }: LostWritesScan = { kept: [], unread: [] };
   for (const id of await store.listRecords(LOST_WRITES_FOLDER)) {
     const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
     if (node === undefined) continue;
-    // A parser quotes the bytes that it has stumbled over, whatever they would do to a terminal.
+    // Parser errors quote the offending bytes, so replace control characters that could affect a terminal.
     const addUnreadable = (error: unknown) =>
       void unread.push({ id, node, why: describeError(error).replaceAll(/\p{C}/gu, "?") });
     const entry = await store.read(getEntryRecord({ id })).catch(addUnreadable);
@@ -147,14 +179,17 @@ export async function scanLostWrites(store: ClusterStore): Promise<LostWritesSca
   return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
 }
 
+/** Returns the readable lost-writes entries, oldest first. */
 export async function readLostWrites(store: ClusterStore): Promise<lostWritesSchema[]> {
   return (await scanLostWrites(store)).kept;
 }
 
+/** Stores a lost-writes entry. */
 export function saveLostWrites(store: ClusterStore, entry: lostWritesSchema): Promise<void> {
   return store.write(getEntryRecord(entry), entry);
 }
 
+/** Stores the key digests of a lost-writes entry. */
 export function saveKeyDigests(
   store: ClusterStore,
   entry: LostWritesRef,
@@ -163,25 +198,26 @@ export function saveKeyDigests(
   return store.write(getKeyDigestsRecord(entry), digests);
 }
 
-/** None where nobody knows what has become of them. */
+/** Returns the key digests of a lost-writes entry, or an empty object if none were recorded. */
 export async function readKeyDigests(store: ClusterStore, entry: LostWritesRef): Promise<KeyDigests> {
   return (await store.read(getKeyDigestsRecord(entry))) ?? {};
 }
 
+/** Deletes a lost-writes entry with its key digests and saved commands. */
 export async function deleteLostWritesEntry(store: ClusterStore, entry: LostWritesRef): Promise<void> {
   await store.write(getEntryRecord(entry), null);
   await store.write(getKeyDigestsRecord(entry), null);
   await getLostCommandsBlob(store, entry).delete();
 }
 
-/** The commands themselves, in the form of an append-only file, which `redis-cli --pipe` takes. */
+/** Returns the blob with an entry's commands. They are in AOF format, which `redis-cli --pipe` accepts. */
 export function getLostCommandsBlob(store: ClusterStore, { id }: LostWritesRef): StoredBlob {
   return store.getBlob(`${LOST_WRITES_FOLDER}/${id}.aof`);
 }
 
 const getDivergenceKey = ({ epoch, from }: DivergencePoint) => `${epoch} ${from}`;
 
-/** Whether all was done about what this master has left. */
+/** Returns true if the old master's writes after this divergence point have been fully handled. */
 export async function isDivergenceHandled(
   store: ClusterStore,
   divergence: DivergencePoint,
@@ -189,15 +225,20 @@ export async function isDivergenceHandled(
   return (await store.read(HANDLED_DIVERGENCES_RECORD))?.includes(getDivergenceKey(divergence)) === true;
 }
 
+/** Marks a divergence point as handled and deletes its saved replication stream. */
 export async function markDivergenceHandled(store: ClusterStore, divergence: DivergencePoint): Promise<void> {
   await store.update(HANDLED_DIVERGENCES_RECORD, (handled) =>
     [...new Set(handled).add(getDivergenceKey(divergence))].slice(-MAX_DIVERGENCE_POINTS),
   );
-  // Last: whoever came again and found no stream would note, in place of what is kept, that nothing is.
+  // Delete the stream last. A retry that found no stream would overwrite the saved entry with one that says
+  // nothing was saved.
   await getSavedStreamBlob(store, divergence).delete();
 }
 
-/** The stream that a master without an append-only file had in memory alone, until it is read. */
+/**
+ * Returns the blob that holds the in-memory replication stream of an old master without AOF until it is
+ * processed.
+ */
 export function getSavedStreamBlob(store: ClusterStore, { epoch, from }: DivergencePoint): StoredBlob {
   return store.getBlob(`${LOST_WRITES_FOLDER}/${epoch}.${from}.stream`);
 }

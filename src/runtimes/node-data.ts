@@ -2,77 +2,81 @@ import type { Readable } from "node:stream";
 import { VedetteError } from "../errors.ts";
 import type { ClusterNode, NodeId } from "../topology/model.ts";
 
-/** The disk under a node's data. */
+/** The disk usage of a node's data and the free space on its disk. */
 export interface DataDiskUsage {
-  /** Tells it from other disks: nodes may share one. */
+  /** Identifies the disk, which several nodes may share. */
   disk: string;
   freeBytes: number;
-  /** The size of the node's data now. */
+  /** The current size of the node's data. */
   bytes: number;
-  /** Data that was set aside before: absolute paths, or places in a volume. */
+  /** The locations of data that was set aside earlier: absolute paths, or paths in a volume. */
   aside: string[];
 }
 
-/** A file to be put into a data directory: a copy of one of this machine, or a short text. */
+/** A file to install in a data directory. Its content is a copy of a local file or a short text. */
 export interface FileToInstall {
-  /** Below the data directory, with `/`. */
+  /** The path relative to the data directory, with `/` as the separator. */
   path: string;
   content: { from: string } | { text: string };
 }
 
-/** A file of a node. */
+/** A file in a node's data directory. */
 export interface DataFile {
   name: string;
   bytes: number;
-  /** Wall clock ms, of the second at least. */
+  /** The modification time (Unix ms), accurate to one second or better. */
   modifiedAtMs: number;
 }
 
-/** The files of Redis nodes. Changing any of them is refused while the node runs. */
+/** Access to the data files of Redis nodes. Methods that modify the data fail while the node is running. */
 export interface NodeData {
   getDiskUsage(node: NodeId): Promise<DataDiskUsage>;
-  /** Moves everything out of the node's sight and returns where to. */
+  /** Moves all of a node's data to a directory that the node does not read, and returns that location. */
   setAside(node: NodeId, stamp: number): Promise<string>;
   /**
-   * Gives all that the node holds a second name out of its sight, so that it stays there whatever the node does next. Returns
-   * where; null when it holds nothing. Costs nothing while the node keeps its files.
+   * Hard-links all of a node's data into a directory that the node does not read, so that it survives
+   * whatever the node does next. Returns that location, or null if the node has no data. Uses no extra space
+   * while the node keeps its files.
    */
   linkAside(node: NodeId, stamp: number): Promise<string | null>;
   /**
-   * Moves what was set aside then back; nothing happens when there is none. Deletes what the node holds now, unless it is
-   * to be merged: then it is the part that was never moved.
+   * Moves back the data that was set aside with `stamp`, if there is any. Deletes the node's current data
+   * unless `merge` is true, which means that the current data is the part that was never moved.
    */
   restoreAside(node: NodeId, stamp: number, merge: boolean): Promise<void>;
-  /** Deletes all that was ever set aside for a node. */
+  /** Deletes all data that was set aside for a node. */
   deleteAside(node: NodeId): Promise<void>;
-  /** Copies a file, also of a running node, to a path of this machine that is free. */
+  /** Copies a node's file to a local path that does not exist yet. The node may be running. */
   fetch(node: NodeId, name: string, to: string): Promise<void>;
-  /** The files of a directory below the data directory; none where there is no such directory. */
+  /** Lists the files in a subdirectory of the data directory. Returns an empty list if it does not exist. */
   list(node: NodeId, dir: string): Promise<DataFile[]>;
-  /** The bytes of a file, also one that grows, from `start` up to `end`; without it to where it ends now. */
+  /** Streams a file, which may be growing, from byte `start` up to `end` (default: its current end). */
   read(node: NodeId, path: string, start: number, end?: number): Promise<Readable>;
   /**
-   * Gives a file a second name in the node's directory `held/WORK`, so that it outlives its deletion by the server and
-   * is the same file as long as it grows. Fine when it has one already.
+   * Hard-links a file into the node's `held/WORK` directory, so that it survives deletion by the server and
+   * still reflects later appends. Does nothing if the link exists.
    */
   pinFile(node: NodeId, task: PinningTask, path: string): Promise<void>;
   /**
-   * The same for a directory of append-only files, with `prefix` before their names: its manifest and all files that it names, in
-   * the place of others that the work holds by the same names.
+   * Hard-links the manifest of an AOF directory, and all files that it lists, into the node's `held/WORK`
+   * directory. Adds `prefix` to their names and replaces existing links with the same names.
    */
   pinAofFiles(node: NodeId, task: PinningTask, dir: string, prefix: string): Promise<void>;
-  /** Takes such names away again; null: all of that work. */
+  /** Removes the given hard links of a task, or all of them if `names` is null. */
   unpinFiles(node: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void>;
-  /** The configuration that a node or Sentinel starts with, as it has rewritten it; null while there is none. */
+  /**
+   * Returns the configuration that a data node or Sentinel starts with, including its own rewrites. Returns
+   * null if there is none yet.
+   */
   readConfig(node: ClusterNode): Promise<string | null>;
-  /** Puts files into an empty data directory. */
+  /** Installs files in an empty data directory. */
   install(node: NodeId, files: readonly FileToInstall[]): Promise<void>;
 }
 
-/** Works that hold files of a node, each its own. */
+/** The tasks that pin a node's files with hard links. Each task has its own directory. */
 export type PinningTask = "archive" | "backup" | "lost-writes";
 
-/** Where they are, below the data directory. */
+/** Returns the directory of a task's hard links, relative to the data directory. */
 export function getPinnedFilesDir(task: PinningTask): string {
   return `held/${task}`;
 }
@@ -81,7 +85,7 @@ const rejectNoDataAccess = async (): Promise<never> => {
   throw new VedetteError("acting on the data of a node: there is none within reach from here");
 };
 
-/** For a place that sees nodes through the network alone. */
+/** The data access of runtimes that reach nodes only over the network. Every method rejects. */
 export const NO_DATA_ACCESS: NodeData = {
   getDiskUsage: rejectNoDataAccess,
   setAside: rejectNoDataAccess,

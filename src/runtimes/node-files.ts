@@ -30,37 +30,45 @@ import {
   type WorkingCopy,
 } from "./working-text.ts";
 
-/** Small files of one directory, by name. */
+/** The contents of small files in one directory, by file name. */
 export type FileContents = Map<string, string>;
 
-/** A node's disk as its container has it, within reach whether the node runs or not. Paths are absolute. */
+/**
+ * Access to a node's disk, whether or not the node is running. Paths are absolute, as seen in its container.
+ */
 export interface NodeDisk {
-  /** Those of `names` that are there, with what they hold. */
+  /** Returns the contents of the files in `names` that exist. */
   readFiles(dir: string, names: readonly string[]): Promise<FileContents>;
-  /** Puts files into a directory: each appears whole. An empty one counts as none. */
+  /** Writes files to a directory, each atomically. An empty file is treated as missing. */
   write(dir: string, files: FileContents): Promise<void>;
-  /** Whether there is a file at a path, or in the directory at it, that is not empty. */
+  /** Returns true if `path` is a non-empty file or a directory that contains one. */
   hasContent(path: string): Promise<boolean>;
-  /** The first bytes of a file, one a character; "" when it is not there. */
+  /** Returns the first bytes of a file as one character per byte, or "" if the file does not exist. */
   readHead(path: string): Promise<string>;
 }
 
-/** Does some work on the disk of a node; null where that is out of reach. */
+/** Runs `work` on a node's disk. Returns null if the disk is not accessible. */
 type WithNodeDisk = <T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>) => Promise<T | null>;
 
 const DATA_ID_PATH = `${CONTAINER_DATA_DIR}/vedette-data-id`;
 
-/** A volume has its data in one place, and files in it are not read through: they may have gigabytes. */
+/**
+ * Stubs for volumes: the data has only one path, so links need no resolving, and files are not scanned
+ * because they may be gigabytes in size.
+ */
 const VOLUME_PROBE_STUBS = { resolvePath: (path: string) => path, containsCommand: () => false };
 
-/** The files that nodes in containers keep on their disks beside their data. */
+/**
+ * Manages the configuration and start records that containerized nodes keep on their disks next to their
+ * data.
+ */
 export class NodeFiles {
   constructor(
     private readonly topology: Topology,
     private readonly secrets: AcceptedPasswords,
   ) {}
 
-  /** The records that all nodes have written of their own roles. */
+  /** Reads the roles that all nodes have recorded on their disks. */
   async readRecords(
     withDisk: WithNodeDisk,
     lastAddresses: readonly NodeAddress[],
@@ -99,7 +107,8 @@ export class NodeFiles {
       size: async (path: string) => sizes.set(path, (await disk.hasContent(path)) ? 1 : 0),
       head: async (path: string) => heads.set(path, await disk.readHead(path)),
     };
-    // Only what decides is looked at, and only its first bytes: what is asked next depends on what was found.
+    // Read only the first bytes of the files that matter. Which file is needed next depends on the previous
+    // result, so retry until nothing is missing.
     for (;;) {
       const missing: (() => Promise<unknown>)[] = [];
       const size = (path: string) => sizes.get(path) ?? (missing.push(() => load.size(path)), 0);
@@ -116,7 +125,7 @@ export class NodeFiles {
     }
   }
 
-  /** Has what a stopped node remembers of the others say where they are now. */
+  /** Updates the addresses of other nodes in a stopped node's files to match the topology. */
   async updateAddresses(
     disk: NodeDisk,
     node: ClusterNode,
@@ -127,7 +136,7 @@ export class NodeFiles {
     await writeNodeFiles(disk, { started: startRecord, [getConfFileName(node)]: conf });
   }
 
-  /** The name of the data set that the node holds. */
+  /** Returns the ID of the data set that the node holds, or null. */
   async readDataId(disk: NodeDisk): Promise<string | null> {
     return emptyToNull(await disk.readHead(DATA_ID_PATH));
   }
@@ -140,7 +149,7 @@ export class NodeFiles {
     return listPendingConfChanges(copy, this.renderTemplate(node));
   }
 
-  /** Makes the working copy, or carries over what changed. */
+  /** Creates the node's working configuration, or applies the topology's changes to it. */
   async updateWorkingCopy(
     { disk, node, copy }: { disk: Pick<NodeDisk, "write">; node: ClusterNode; copy: WorkingCopy },
     initialMaster: InitialMaster | null,
@@ -153,7 +162,7 @@ export class NodeFiles {
     await writeNodeFiles(disk, { [getConfFileName(node)]: desired, [getRenderedFileName(node)]: template });
   }
 
-  /** Overrules what the node remembers of roles and epochs. */
+  /** Resets the node's recorded role and epochs so that it starts with the given initial master. */
   async setInitialMaster(disk: NodeDisk, node: ClusterNode, initialMaster: InitialMaster): Promise<void> {
     const template = this.renderTemplate(node);
     const live = buildResetConfig(
@@ -200,7 +209,7 @@ function readNodeFiles(
   ]);
 }
 
-/** In their order, but for those that are null. */
+/** Writes the files in order and skips those whose content is null. */
 function writeNodeFiles(disk: Pick<NodeDisk, "write">, files: Record<string, string | null>): Promise<void> {
   const entries = Object.entries(files).filter((entry): entry is [string, string] => entry[1] !== null);
   return disk.write(CONTAINER_NODE_DIR, new Map(entries));
@@ -217,13 +226,16 @@ function toPersistedState(node: ClusterNode, files: FileContents): PersistedNode
   return { conf: emptyToNull(files.get(getConfFileName(node))), startRecord: files.get("started") ?? null };
 }
 
+/** Returns the name of a node's configuration file: `redis.conf` or `sentinel.conf`. */
 export function getConfFileName(node: ClusterNode): string {
   return `${node.kind}.conf`;
 }
 
 const getRenderedFileName = (node: ClusterNode) => `${getConfFileName(node)}.rendered`;
 
-/** An empty file is one that was taken away: a file in a volume cannot be deleted from outside. */
+/**
+ * Treats an empty file as deleted, because a file in a volume cannot be deleted from outside the container.
+ */
 function emptyToNull(content: string | undefined): string | null {
   return content === undefined || content === "" ? null : content;
 }

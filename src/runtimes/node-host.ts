@@ -5,121 +5,154 @@ import type { NodeRecords } from "./records.ts";
 import { VedetteError } from "../errors.ts";
 
 /**
- * How to end a process: politely within a deadline, then by force; or by force at once. `briefly`: politely, and it starts again at once, so
- * that what is around it may stay.
+ * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
+ * it immediately. `briefly` is a graceful stop before an immediate restart, so the runtime may keep the
+ * process's environment.
  */
 export type StopMode = "graceful" | "briefly" | "kill";
 
-/** Faults that a drill or `test-failover` may cause to a process. */
+/** The faults that a drill or `test-failover` can inject into a process. */
 export type ProcessFault = "kill" | "stop" | "hang" | "continue" | NetworkFault;
 
-/** Only where nodes have a network of their own. */
+/** Faults that are available only if the nodes have their own network. */
 export type NetworkFault = "disconnect" | "reconnect";
 
 export interface StopResult {
   node: NodeId;
-  /** `already` when nothing ran. `killed` when the deadline passed and force was used. */
+  /** `already` if the process was not running. `killed` if it was killed after the timeout. */
   outcome: "already" | "graceful" | "killed";
   durationMs: number;
 }
 
 export interface StartResult {
-  /** Null when it has ended again by now: why is for whoever observes the cluster. */
+  /** Null if the process has already exited. Observe the cluster to find the reason. */
   pid: number | null;
-  /** It ran before. */
+  /** True if the node was already running. */
   already: boolean;
 }
 
-/** The resources that a node's process takes of its machine at this moment. */
+/** The current resource usage of a node's process. */
 export interface ProcessUsage {
-  /** It computes, or would if there were a processor: neither stopped (SIGSTOP) nor waiting for a disk. */
+  /**
+   * True if the process is running or waiting for a CPU. False if it is stopped (SIGSTOP) or blocked, for
+   * example on disk I/O.
+   */
   isRunnable: boolean;
-  /** Resident. */
+  /** The resident set size. */
   memoryBytes: number;
 }
 
-/** Which master a configuration that is made for the first time starts from. */
+/** The master that a newly created configuration starts with. */
 export interface InitialMaster {
   master: { host: string; port: number };
-  /** The config epoch that new Sentinels start from: the highest that any record knows. */
+  /** The config epoch that new Sentinels start with, which is the highest one in any record. */
   epoch: number;
-  /** No node holds any data: a runtime may have the master start without waiting until all others are up and say so. */
+  /**
+   * True if no node holds data. A runtime may then start the master without waiting for all other nodes to
+   * confirm that.
+   */
   newborn?: boolean;
 }
 
 /**
- * The work that one machine does for the nodes that run there. Arguments and results are JSON, so that it may be another machine than the one on
- * which somebody types. test/kit/host-contract.ts has what any has to do, and is run over processes and containers behind JSON.
- * Nodes go by their names. A `pid` in an answer is for people, and to tell one process of a node from the next: it may be none of this machine.
+ * Manages the nodes that run on one host. Arguments and results are JSON, so the host may be remote.
+ * test/kit/host-contract.ts defines the required behavior and runs it against processes and containers
+ * through a JSON boundary.
  *
- * No method decides who is master. Start always goes through safe start: a node that is started becomes a replica of the master that the
- * Sentinels name, or that master itself, or waits.
+ * Nodes are identified by name. A returned `pid` is only for display and for detecting restarts, and may not
+ * be a local PID.
+ *
+ * No method chooses the master. Every start uses safe start: the node becomes a replica of the master that
+ * the Sentinels report, becomes master if they report the node itself, or waits.
  */
 export interface NodeHost {
-  /** Looks at every process of the topology. Never throws for a dead one. */
+  /** Returns the status of every process in the topology. A dead process is not an error. */
   inspect(): Promise<NodeProcess[]>;
   /**
-   * How far a node's process is with its data, for one that is too busy to answer. Null when it does nothing of the kind,
-   * or nobody can tell.
+   * Returns the load or save progress of a node that is too busy to reply. Returns null if it is doing
+   * neither or the progress is unavailable.
    */
   getProgress(node: NodeId): Promise<Progress | null>;
-  /** Null without a process, and where nobody can tell. Cheap: it is asked for at each look. */
+  /**
+   * Returns the resource usage of a node's process, or null if there is no process or the usage is
+   * unavailable. Must be cheap, because every observation calls it.
+   */
   getUsage(node: NodeId): Promise<ProcessUsage | null>;
   /**
-   * Whether a node that is told to end leaves all its data on disk, as far as that can be told without asking it: for one
-   * that answers nobody.
+   * Returns true if the node would persist all its data on shutdown. Does not query the node, so it also
+   * works for an unresponsive one.
    */
   persistsOnShutdown(node: NodeId): Promise<boolean>;
-  /** The nodes' and Sentinels' own notes of their roles. */
+  /** Reads the roles that data nodes and Sentinels have recorded on disk. */
   readRecords(): Promise<NodeRecords>;
-  /** The names of the data sets that Redis nodes hold, as in their records; asked for often. */
+  /**
+   * Returns the ID of the data set that each Redis node holds, as in its record. This method is called often.
+   */
   readDataIds(): Promise<Record<NodeId, string | null>>;
-  /** Changes of the topology since the node's own configuration was last brought up to date. */
+  /** Returns the topology changes that have not been applied to the node's configuration yet. */
   getPendingChanges(node: NodeId): Promise<ConfChange[]>;
   /**
-   * Makes the node's own configuration, or carries over what the topology changed; never overwrites what Redis
-   * and Sentinel have rewritten. `first` is needed only for a node that has none yet.
+   * Creates the node's configuration, or applies the topology's changes to it. Never overwrites what Redis or
+   * Sentinel has rewritten. The initial master is required only if the node has no configuration yet.
    */
   prepare(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
   /** Records that the running server has applied and persisted `changes` (default: all pending changes). */
   markConfigApplied(node: NodeId, changes?: readonly ConfChange[]): Promise<void>;
   /**
-   * Drops what a node remembers of its last start, when a person has overruled it (`--force-master`). With `first` also what a stopped one
-   * remembers of roles, epochs and Sentinels, so that it starts as that says: for who has given the cluster other data.
+   * Discards a node's record of its last start after an operator override (`--force-master`). Given an
+   * initial master, it also resets a stopped node's role, epochs and known Sentinels so that the node starts
+   * with that master. Callers that have replaced the cluster's data need this.
    */
   resetRole(node: NodeId, initialMaster: InitialMaster | null): Promise<void>;
-  /** The process that answers at a node's address in its place, as `command (pid N) of cluster NAME in DIRECTORY`. */
+  /**
+   * Describes the foreign process that listens on a node's address, as
+   * `command (pid N) of cluster NAME in DIRECTORY`.
+   */
   describePortOwner(node: NodeId): Promise<string>;
-  /** Obstacles to starting these nodes (ports that somebody else has), as sentences. */
+  /**
+   * Returns one sentence for each problem that prevents these nodes from starting, such as a port that is in
+   * use.
+   */
   findStartBlockers(nodes: readonly NodeId[]): Promise<string[]>;
   /**
-   * Starts one node and returns its pid as soon as the process exists. Does nothing if it runs already. Without a
-   * `prepare` before, it comes back where its data is, whatever the topology says by now.
-   * `force` starts a Redis node as master whatever the Sentinels say (the one override of safe start).
+   * Starts a node and returns its PID as soon as the process exists. Does nothing if it is already running.
+   * Without a preceding `NodeHost.prepare`, the node starts with its existing data location even if the
+   * topology has changed.
+   * `force` starts a Redis node as master regardless of the Sentinels. It is the only way to bypass safe
+   * start.
    */
   start(node: NodeId, options?: { force?: boolean }): Promise<StartResult>;
-  /** Ends one node's process, escalating after `deadlineMs`. */
+  /** Stops a node's process, and escalates after `timeoutMs`. */
   stop(node: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult>;
-  /** Living processes of nodes that the topology no longer names; `stop` takes them. */
+  /**
+   * Returns the nodes that are still running but are no longer in the topology. `NodeHost.stop` accepts their
+   * IDs.
+   */
   listOrphanedNodes(): Promise<NodeId[]>;
-  /** Causes a fault to a node's process, or ends it; refuses when no process of ours is there, or it has no network. */
+  /**
+   * Injects a fault into a node's process, or removes it. Rejects if there is no managed process, or for a
+   * network fault if the node has no network of its own.
+   */
   injectFault(node: NodeId, fault: ProcessFault): Promise<void>;
   /**
-   * Keeps `node` from starting as master until `untilMs` (wall clock) or release: taken before a failover is
-   * asked for, so that the old master cannot come back in between.
+   * Prevents `node` from starting as master until `untilMs` (Unix ms) or until the hold is released. Set the
+   * hold before requesting a failover, so that the old master cannot return during it.
    */
   hold(node: NodeId, untilMs: number, reason: string): Promise<void>;
   releaseHold(node: NodeId): Promise<void>;
   /** Returns whether a hold on `node` is in effect. Rejects if the hold cannot be read. */
   isHeld(node: NodeId): Promise<boolean>;
   /**
-   * With what this node could be run again as it runs now, whatever is installed since: the directory of its programs, or its image.
-   * Null where nobody can tell.
+   * Returns the binary directory or image that the node currently runs from, so that this version can be run
+   * again after another one is installed. Returns null if it is unknown.
    */
   getBinarySource(node: NodeId): Promise<string | null>;
 }
 
-/** A node that did not end when it was told to: killing it would lose what it holds. `more` is said behind that. */
+/**
+ * Creates the error for a node that did not shut down in time and would lose unsaved data if killed. `more`
+ * is appended to the message.
+ */
 export function createUnsavedDataError(id: NodeId, timeoutMs: number, more = ""): VedetteError {
   return new VedetteError(
     `stopping ${id}: it did not end within ${timeoutMs} ms, and killing it would lose what it has not saved${more}`,

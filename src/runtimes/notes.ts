@@ -10,36 +10,39 @@ import type {
 import type { StateRecord } from "./cluster-store.ts";
 import { AdoptedOrigin } from "./origin.ts";
 
-/** A pause, from before the first Sentinel is told until the last one is put back. Times are wall clock ms. */
+/**
+ * A pause of automatic failover. It is recorded before the first Sentinel is changed and kept until the last
+ * one is restored. Times are in Unix ms.
+ */
 const pauseRecordSchema = z.object({
-  /** Tells this pause from a later one. */
+  /** Distinguishes this pause from a later one. */
   id: z.string(),
   by: z.string(),
-  /** "" when none was given. */
+  /** Empty if no reason was given. */
   reason: z.string(),
   since: z.number(),
   until: z.number(),
-  /** The down-after of each Sentinel before the pause: ms, null where it was not known. */
+  /** Each Sentinel's `down-after-milliseconds` before the pause, or null if it was unknown. */
   previous: z.record(z.string(), z.number().nullable()),
-  /** `until` was cut short on request. */
+  /** True if the pause was ended early on request, by lowering `until`. */
   cut: z.boolean().optional(),
 });
 export type PauseRecord = z.infer<typeof pauseRecordSchema>;
 
-/** Also one whose time is over: then its changes are still to be put back. */
+/** The current pause. An expired pause stays recorded until its changes are reverted. */
 export const PAUSE_RECORD: StateRecord<PauseRecord> = { name: "run/pause", schema: pauseRecordSchema };
 
 const sentinelBlockSchema = z.object({
-  /** Wall clock ms. */
+  /** When the block began (Unix ms). */
   since: z.number(),
-  /** Those that may refuse the application. */
+  /** The Sentinels on which the application user may be disabled. */
   sentinels: z.array(z.string()),
 });
 export type SentinelBlock = z.infer<typeof sentinelBlockSchema>;
 
 /**
- * Sentinels refuse the application for now. Written before the first of them is told, so that whoever follows a steward that died
- * lets it in again.
+ * Records that the application user is temporarily blocked on the Sentinels. It is written before the first
+ * Sentinel is changed, so that the next supervisor can lift the block if this one dies.
  */
 export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
   name: "run/shut-out",
@@ -47,22 +50,25 @@ export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
 };
 
 const dataNodeBlockSchema = z.object({
-  /** Wall clock ms. */
+  /** When the block began (Unix ms). */
   since: z.number(),
-  /** Those that may refuse the application. */
+  /** The data nodes on which the application user may be disabled. */
   nodes: z.array(z.string()),
 });
 export type DataNodeBlock = z.infer<typeof dataNodeBlockSchema>;
 
-/** Data nodes that were killed since the application held all of them refuse it for now. Written before the first of them is killed. */
+/**
+ * Records that the application user is temporarily blocked on data nodes that were killed because the
+ * application made all of them unresponsive. It is written before the first node is killed.
+ */
 export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
   name: "run/kept-out",
   schema: dataNodeBlockSchema,
 };
 
 /**
- * The application has lost its scripts, after some that did not end: since when (wall clock ms), and how many had to be ended. A person
- * takes it back.
+ * Records that scripting was disabled for the application user after repeated endless scripts: since when
+ * (Unix ms), and how many scripts were killed. Only an operator enables it again.
  */
 export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
   name: "run/scripts-refused",
@@ -81,11 +87,14 @@ export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
   ),
 };
 
-/** The access that a foreign server was given so that our nodes and Sentinels get in: to be taken back, and nothing else with it. */
+/**
+ * The access that was granted on an external server so that the managed nodes and Sentinels can authenticate.
+ * Exactly this access is revoked later.
+ */
 const grantedAccessSchema = z.object({
-  /** Users that it did not have. */
+  /** The users that were created on the server. */
   users: z.array(z.string()).default([]),
-  /** Users of its own that have our password beside theirs. */
+  /** The server's existing users that were given Vedette's password in addition to their own. */
   shared: z.array(z.string()).default([]),
 });
 export type GrantedAccess = z.infer<typeof grantedAccessSchema>;
@@ -99,7 +108,7 @@ const errorCountersSchema = z.object({
 });
 export type ErrorCounters = z.infer<typeof errorCountersSchema>;
 
-/** A Sentinel or replica of the adopted server that the operator has named. */
+/** A Sentinel or replica of the external master, as specified by the operator. */
 const PEER_FIELDS = {
   host: z.string(),
   port: z.number(),
@@ -110,63 +119,83 @@ const PEER_FIELDS = {
 const externalMasterSchema = grantedAccessSchema.extend({
   host: z.string(),
   port: z.number(),
-  /** Wall clock ms. */
+  /** When the adoption began (Unix ms). */
   since: z.number(),
-  /** Its `replica-priority` before. */
+  /** The external master's original `replica-priority`. */
   priority: z.string(),
-  /** The user of this machine whose server it is: once it has ended its port is free for everybody. Null for another machine's. */
+  /**
+   * The uid of the local user that runs the server, or null for a remote server. It is recorded because any
+   * user can take over the port after the server exits.
+   */
   owner: z.number().nullable(),
-  /** All nodes have copied it. Until then nothing is different for anybody. */
+  /**
+   * True once all nodes have completed a full resync from the external master. Until then, nothing has
+   * changed for clients.
+   */
   copied: z.boolean(),
-  /** `adopt --back` has begun to leave it as it was: it may not know our users any more. */
+  /**
+   * True once `adopt --back` has started to restore the server's original state. The managed users may no
+   * longer exist on it.
+   */
   leaving: z.boolean().optional(),
-  /** Those that watched it before, and decide together with ours since. */
+  /** The external master's original Sentinels, which now vote together with the managed ones. */
   sentinels: z.array(grantedAccessSchema.extend(PEER_FIELDS)).default([]),
-  /** Its own replicas, with their original `replica-priority` (null if unknown). */
+  /** The external master's own replicas, with their original `replica-priority` (null if unknown). */
   replicas: z.array(z.object({ ...PEER_FIELDS, priority: z.number().nullable() })).optional(),
-  /** Its error counters when it was last the master. */
+  /** The external master's error counters when it was last the master. */
   errorBaseline: errorCountersSchema.nullish(),
 });
 export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 
-/** The server that is adopted, from before it is told anything. */
+/** The server that is being adopted. The record is written before the server is changed. */
 export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
   name: "guest",
   schema: externalMasterSchema,
 };
 
 const externalMasterLoginSchema = z.object({
-  /** As whom it went to a master of its own; "" for nobody. */
+  /** The user that the server originally used for replication, or "" if it had none. */
   masteruser: z.string(),
   masterauth: z.string(),
-  /** As whom its Sentinels come to it again: whoever had it adopted. */
+  /**
+   * The credentials that its original Sentinels will use for it again. They are those that the operator
+   * supplied for the adoption.
+   */
   username: z.string().nullable(),
   password: z.string().nullable(),
 });
 
-/** The guest's login, which has to be put back as it was. Among the secrets: the other notes are for everybody's eyes. */
+/**
+ * The external master's original credentials, which must be restored later. They are stored with the secrets,
+ * because the other state records are not confidential.
+ */
 export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
   name: "secrets/guest-login",
   schema: externalMasterLoginSchema,
 };
 
-/** A time without writes that goes on, and when it was last seen to be so: wall clock ms. */
+/** An ongoing write outage: when it began and when it was last observed (Unix ms). */
 const writeOutageSchema = z.object({ since: z.number(), seenAt: z.number() });
 export type WriteOutage = z.infer<typeof writeOutageSchema>;
 
-/** Kept while it goes on: a steward that finds it here knows until when its predecessor saw it. */
+/**
+ * Exists during a write outage, so that a new supervisor knows when its predecessor last observed the outage.
+ */
 export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
   name: "run/outage",
   schema: writeOutageSchema,
 };
 
-/** With what nodes ran before the last upgrade: as `Runtime.ranBy` has it, and its version. */
+/**
+ * The binary directory or image that the nodes ran before the last upgrade (see `NodeHost.getBinarySource`),
+ * and its version.
+ */
 export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
   name: "ran-before",
   schema: z.object({ by: z.string(), version: z.string().nullable() }),
 };
 
-/** Works that the steward does by a schedule. */
+/** The tasks that the supervisor runs on a schedule. */
 export type ScheduledTask = "backup" | "prune" | "drill";
 
 const scheduledRunSchema = z.object({
@@ -177,23 +206,23 @@ const scheduledRunSchema = z.object({
   failed: z.string().nullable(),
 });
 
-/** The outcome of the last run of a scheduled work. */
+/** Returns the state record with the outcome of a scheduled task's last run. */
 export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<ScheduledTaskStatus> => ({
   name: `run/${task}`,
   schema: scheduledRunSchema,
 });
 
 /**
- * How far a node is, told in one moment. Two of them tell whether it got all data anew in between, which goes past its
- * append-only file: then more came over its link than its offset has advanced by.
+ * A node's replication position, sampled at one instant. Comparing two samples detects a full resync, which
+ * bypasses the AOF: the node has then received more bytes than its offset has advanced.
  */
 const archivePositionSchema = z.object({
   replId: z.string().nullable(),
-  /** `total_net_repl_input_bytes` of INFO. */
+  /** `total_net_repl_input_bytes` from `INFO`. */
   received: z.number(),
   /** `slave_read_repl_offset`; null on a master. */
   offset: z.number().nullable(),
-  /** Of a master that was promoted: the history that it follows, and up to which offset. */
+  /** For a promoted master, its previous replication ID and the offset up to which that ID is valid. */
   before: z.object({ replId: z.string(), offset: z.number() }).nullable(),
 });
 export type ArchivePosition = z.infer<typeof archivePositionSchema>;
@@ -203,13 +232,16 @@ const archiveStateSchema = z.object({
   at: z.number(),
   until: z.number().nullable(),
   failed: z.string().nullable(),
-  /** The chain that grows. */
+  /** The archive chain that is currently being extended. */
   chain: z.string().nullable(),
-  /** Where its node was then. */
+  /** The node's replication position when the record was written. */
   position: archivePositionSchema.nullable(),
 });
 
-/** How far the archive of append-only files is, written after each look for something new. Without it a new chain begins. */
+/**
+ * The progress of the AOF archive, written after every poll for new data. If the record is missing, a new
+ * chain starts.
+ */
 export const ARCHIVE_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
   name: "run/archive",
   schema: archiveStateSchema,
@@ -217,7 +249,9 @@ export const ARCHIVE_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
 
 const keyCountsSchema = z.record(z.string(), z.number());
 
-/** The key counts from the last backup before keys went, or else from the last backup. */
+/**
+ * The key counts of the last backup before a key-count drop, or of the latest backup if there was no drop.
+ */
 export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
   schema: z.object({
@@ -231,25 +265,28 @@ export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
   }),
 };
 
-/** Ways on which Alertmanager reaches nobody, as the steward has seen. */
+/** The Alertmanager notification channels that the supervisor has observed failing. */
 export const FAILED_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
   schema: z.object({ ways: z.array(z.object({ id: z.string(), why: z.string().nullable() })) }),
 };
 
-/** An alert to try whom alerts reach: it fires as long as this is there and the time has not come. */
+/**
+ * A test alert for checking notification delivery. It fires while this record exists and `until` has not
+ * passed.
+ */
 export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
   name: "run/test-alert",
   schema: z.object({ id: z.string(), until: z.number() }),
 };
 
-/** Notes that are told no more, by their codes. */
+/** The suppressed informational findings, by finding code. */
 export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismissal>> = {
   name: "dismissed",
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
-/** Other clusters whose backups are this one's, too. */
+/** The other clusters whose backups this cluster has adopted. */
 export const ADOPTED_ORIGINS_RECORD: StateRecord<AdoptedOrigin[]> = {
   name: "adopted",
   schema: z.array(AdoptedOrigin),

@@ -7,7 +7,7 @@ import { listAllNodes, type ClusterNode, type Topology } from "../topology/model
 import { CLIENT_CERT_MODES } from "../topology/security.ts";
 import type { ClusterStore, StateRecord } from "./cluster-store.ts";
 
-/** A user as a configuration has it: its name, then its rules. */
+/** An ACL user as written in a configuration file: its name, then its rules. */
 const aclUserSchema = z.array(z.string());
 
 const tlsSettingsSchema = z.object({
@@ -25,21 +25,24 @@ const portForwarderSchema: z.ZodType<LegacyEndpoint> = z.object({
 });
 
 const legacyAccessSchema = z.object({
-  /** Wall clock ms. */
+  /** When the legacy access began (Unix ms). */
   since: z.number(),
   doors: z.array(portForwarderSchema),
-  /** `describeExposure` of the topology for which the legacy access was checked. */
+  /** The result of `describeExposure` for the topology against which the legacy access was checked. */
   exposure: z.string().optional(),
-  /** Users that may come in as before, whatever the topology says of them. */
+  /** The users that can still authenticate with their previous settings, regardless of the topology. */
   users: z.object({ redis: z.array(aclUserSchema), sentinel: z.array(aclUserSchema) }),
-  /** Nobody is to come that way any more; nodes may still have its users, until each has been told. */
+  /**
+   * True once the legacy access is being disabled. A node may keep the legacy users until it has been
+   * updated.
+   */
   over: z.boolean().optional(),
 });
 export type LegacyAccess = z.infer<typeof legacyAccessSchema>;
 
 /**
- * How clients came in before addresses, users or TLS were changed under a running cluster, as far as that goes on. Written before the
- * first node changes.
+ * The previous addresses, users and TLS settings that clients can still use after an access migration of a
+ * running cluster. The record is written before the first node changes.
  */
 export const LEGACY_ACCESS_RECORD: StateRecord<LegacyAccess> = {
   name: "old-way",
@@ -47,41 +50,51 @@ export const LEGACY_ACCESS_RECORD: StateRecord<LegacyAccess> = {
 };
 
 /**
- * A running cluster is on its way from the old one to the new one (`to`, as `wayOf` has it): Sentinels may be down, and nodes have either.
- * Somebody who undid the edit then had a master in each of two places.
+ * Exists while a running cluster migrates to the access settings in `to` (see `describeAccessSettings`).
+ * Sentinels may be down, and each node may have the old or the new settings. Reverting the configuration at
+ * that point would otherwise leave one master at the old address and one at the new address.
  */
 export const ACCESS_MIGRATION_RECORD: StateRecord<{ to: string }> = {
   name: "run/between-ways",
   schema: z.object({ to: z.string() }),
 };
 
-/** Where the nodes are to be, and how they let in. */
+/** Describes a topology's node addresses and access settings as one string. */
 export function describeAccessSettings(topology: Topology): string {
   const addresses = listAllNodes(topology).map(({ id, host, port }) => `${id} ${host}:${port}`);
   return `${addresses.join(", ")}; ${describeExposure(topology)}`;
 }
 
-/** The clients that come the old way, and when somebody was last seen to (wall clock ms), as the steward has seen it. */
+/**
+ * The clients that the supervisor has observed using legacy access, and when it last observed one (Unix ms).
+ */
 export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "clients" | "last">> = {
   name: "run/old-clients",
   schema: z.object({ clients: z.array(z.string()), last: z.number() }),
 };
 
-/** The old way once it ends, with only the work that is left to do. */
+/**
+ * Returns the legacy access marked as closing, without its port forwarders. The users stay listed because
+ * they still have to be removed.
+ */
 export function toClosingLegacyAccess(legacyAccess: LegacyAccess | null): LegacyAccess | null {
   return legacyAccess === null ? null : { ...legacyAccess, doors: [], over: true };
 }
 
-/** Whether its clients speak TLS where the nodes do not, or the other way round. */
+/** Returns true if a port forwarder's clients use TLS while the nodes use plaintext, or the reverse. */
 export function needsTlsTranslation({ plain, tls }: LegacyEndpoint): boolean {
   return plain || tls !== undefined;
 }
 
-/** The users that may come in as before. */
+/** Returns the legacy users that can still authenticate on this kind of node. */
 export function listLegacyUsers(legacyAccess: LegacyAccess | null, kind: ClusterNode["kind"]): string[][] {
   return legacyAccess === null || legacyAccess.over ? [] : legacyAccess.users[kind];
 }
 
+/**
+ * Reads the status of the legacy access, including its observed clients. Returns null if there is no legacy
+ * access.
+ */
 export async function readLegacyAccessStatus(
   store: Pick<ClusterStore, "read">,
 ): Promise<LegacyAccessStatus | null> {
@@ -98,7 +111,7 @@ export async function readLegacyAccessStatus(
   };
 }
 
-/** A node's configuration with the users that may come in as before. */
+/** Returns a node's configuration with the legacy users added. They replace users with the same name. */
 export function withLegacyUsers(
   conf: string,
   { kind }: Pick<ClusterNode, "kind">,

@@ -7,36 +7,37 @@ import { spawnDetached } from "./state/detached-process.ts";
 import { createPrivateDir, readJson, readText, replaceJson } from "./state/files.ts";
 import { getProcessIdentity, isProcessAlive } from "./state/identity.ts";
 
-/** An order that was given, whether its command still runs or not. */
+/** The status of a console job, running or finished. */
 export interface JobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
   id: string;
-  /** `cut`: its command was killed, or the machine went. */
+  /** `cut` means that the job was interrupted: its command was killed or the host went down. */
   state: "running" | "done" | "failed" | "cut";
-  /** The end of what the command has said. */
+  /** The end of the command's output. */
   output: string;
 }
 
-/** Orders whose end can still be read. */
+/** The number of jobs whose results are kept. */
 const MAX_KEPT_JOBS = 50;
-/** Of what a command has said: characters. */
+/** The maximum number of output characters to return for a job. */
 const MAX_OUTPUT_CHARS = 20_000;
 
-/** Runs a command, and writes down how it ended for whoever comes to ask. */
+/** Runs a command and atomically writes its exit code to the file `$0`. */
 const RUN_JOB_SCRIPT = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$end"';
 
 const jobFileSchema = z.object({
-  /** The arguments that stood behind `vedette`. */
+  /** The command-line arguments after `vedette`. */
   words: z.array(z.string()),
   by: z.string(),
   reason: z.string(),
-  /** Wall clock ms. */
+  /** When the job was submitted (Unix ms). */
   at: z.number(),
   process: z.object({ pid: z.number(), start: z.string(), boot: z.string() }),
 });
 
 /**
- * The console's orders, as files: `ID.json` is what was ordered, `ID.log` what its command says, `ID.end` its exit code. The command belongs to
- * nobody: a console that ends, or is started again, finds it here. They are processes of this machine, and so not in the cluster's store.
+ * Stores console jobs as files: `ID.json` is the request, `ID.log` the output, and `ID.end` the exit code. A
+ * job's command runs detached, so it survives a console restart. Jobs are local processes and are therefore
+ * not kept in the cluster store.
  */
 export class JobFiles {
   private readonly dir: string;
@@ -45,7 +46,7 @@ export class JobFiles {
     this.dir = join(topology.stateDir, "console", "orders");
   }
 
-  /** Runs Node with `args`; returns the id of the order. */
+  /** Runs Node.js with `args` as a detached job and returns the job ID. */
   protected spawn(
     job: Pick<JobStatus, "words" | "by" | "reason">,
     args: string[],
@@ -63,7 +64,7 @@ export class JobFiles {
       env: { ...process.env, ...env },
     });
     closeSync(log);
-    child.on("error", () => {}); // there is no sh: the order is one that was cut short
+    child.on("error", () => {}); // if `sh` is missing, the job is reported as interrupted
     child.unref();
     const identity = getProcessIdentity(child.pid ?? 0) ?? { pid: 0, start: "", boot: "" };
     replaceJson(`${file}.json`, { ...job, at, process: identity } satisfies z.infer<typeof jobFileSchema>);
@@ -76,7 +77,7 @@ export class JobFiles {
     const stored = jobFileSchema.safeParse(readJson(`${file}.json`)).data;
     if (stored === undefined) return null;
     const { process: identity, ...job } = stored;
-    const isRunning = isProcessAlive(identity); // before its end is looked for, which it writes before it goes
+    const isRunning = isProcessAlive(identity); // check first, because the job writes its exit code before it exits
     const exitCode = readText(`${file}.end`)?.trim() ?? null;
     const state = exitCode === null ? (isRunning ? "running" : "cut") : exitCode === "0" ? "done" : "failed";
     return { id, ...job, state, output: (readText(`${file}.log`) ?? "").slice(-MAX_OUTPUT_CHARS) };
@@ -86,7 +87,7 @@ export class JobFiles {
     return this.listIds().flatMap((id) => this.find(id) ?? []);
   }
 
-  /** The newest first. */
+  /** Returns the job IDs, newest first. */
   private listIds(): string[] {
     const names = tryReadDir(this.dir).filter((name) => name.endsWith(".json"));
     return names.map((name) => name.slice(0, -".json".length)).toSorted((a, b) => (a < b ? 1 : -1));

@@ -1,27 +1,39 @@
 import * as z from "zod";
 import { toSingleLine } from "../errors.ts";
 
-/** Whose a backup is. A name tells nothing: every directory without a `vedette.yaml` has a `mymaster`. */
+/**
+ * Identifies the cluster that created a backup. The cluster name is not enough: every directory without a
+ * `vedette.yaml` uses `mymaster`.
+ */
 export const BackupOrigin = z.object({
-  /** Of the cluster's state directory, made once; it moves with the directory. It stands in commands that we advise people to type. */
+  /**
+   * The ID of the cluster's state directory. It is generated once and moves with the directory. The format is
+   * restricted because the ID appears in commands suggested to the operator.
+   */
   id: z.string().regex(/^[\w-]{1,64}$/),
-  /** For people: where the cluster was when this was written. */
+  /** The cluster's location when the origin was recorded. For display only. */
   host: z.string().transform(toSingleLine),
   directory: z.string().transform(toSingleLine),
 });
 export type BackupOrigin = z.infer<typeof BackupOrigin>;
 
 export interface ClusterOrigin extends BackupOrigin {
-  /** False for a copy of another cluster's directory: its history tells of what the original did. */
+  /**
+   * False if the state directory is a copy of another cluster's. Its history then describes the original
+   * cluster.
+   */
   remembers: boolean;
 }
 
-/** Backups of another cluster that a person has given to this one. */
+/** Another cluster whose backups an operator has assigned to this cluster. */
 export const AdoptedOrigin = z.object({
   cluster: z.string(),
-  /** Null: those that do not say whose they are, as none did once. */
+  /** The origin ID. Null stands for backups without an origin, as older versions wrote them. */
   id: z.string().nullable(),
-  /** When: wall clock ms. What is made later without saying whose it is may be anybody's again. */
+  /**
+   * When the backups were adopted (Unix ms). Later backups without an origin are not covered, because any
+   * cluster may have created them.
+   */
   at: z.number(),
 });
 export type AdoptedOrigin = z.infer<typeof AdoptedOrigin>;

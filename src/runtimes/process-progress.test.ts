@@ -7,7 +7,10 @@ import { expect, it, onTestFinished } from "vitest";
 import { removeTree } from "./state/files.ts";
 import { readProcessProgress } from "./process-progress.ts";
 
-/** A process that works in a data directory of two append-only files of 100 bytes each, with a descriptor of its own. */
+/**
+ * Starts a process that opens descriptor 9 with `redirection`, in a data directory that has two AOF parts of
+ * 100 bytes each. Returns its PID.
+ */
 async function spawnWithDescriptor(redirection: string): Promise<number> {
   const dir = mkdtempSync(join(tmpdir(), "vedette-progress-"));
   mkdirSync(join(dir, "appendonlydir"));
@@ -25,26 +28,29 @@ async function spawnWithDescriptor(redirection: string): Promise<number> {
 
 const READ_40 = "; dd bs=40 count=1 <&9 2>/dev/null";
 
-it.skipIf(process.platform !== "linux")("tells how far a process has read or written its data", async () => {
-  const measureProgress = async (redirection: string) =>
-    readProcessProgress(await spawnWithDescriptor(redirection));
-  const load = { work: "load", unit: "bytes" };
-  expect(await measureProgress(`<dump.rdb${READ_40}`)).toEqual({ ...load, done: 40, total: 100 });
-  expect(await measureProgress(`<appendonlydir/appendonly.aof.1.base.rdb${READ_40}`)).toEqual({
-    ...load,
-    done: 40,
-    total: 200,
-  });
-  expect(await measureProgress(`<appendonlydir/appendonly.aof.1.incr.aof${READ_40}`)).toEqual({
-    ...load,
-    done: 140,
-    total: 200,
-  });
-  const save = { work: "save", done: 7, total: null, unit: "bytes" };
-  expect(await measureProgress(">temp-7.rdb; printf 1234567 >&9")).toEqual(save);
-});
+it.skipIf(process.platform !== "linux")(
+  "reports how far a process has loaded or saved its data",
+  async () => {
+    const measureProgress = async (redirection: string) =>
+      readProcessProgress(await spawnWithDescriptor(redirection));
+    const load = { work: "load", unit: "bytes" };
+    expect(await measureProgress(`<dump.rdb${READ_40}`)).toEqual({ ...load, done: 40, total: 100 });
+    expect(await measureProgress(`<appendonlydir/appendonly.aof.1.base.rdb${READ_40}`)).toEqual({
+      ...load,
+      done: 40,
+      total: 200,
+    });
+    expect(await measureProgress(`<appendonlydir/appendonly.aof.1.incr.aof${READ_40}`)).toEqual({
+      ...load,
+      done: 140,
+      total: 200,
+    });
+    const save = { work: "save", done: 7, total: null, unit: "bytes" };
+    expect(await measureProgress(">temp-7.rdb; printf 1234567 >&9")).toEqual(save);
+  },
+);
 
-it("tells nothing of a process that does neither, nor of one that is gone", async () => {
+it("returns null for a process that is neither loading nor saving, or does not exist", async () => {
   expect(
     readProcessProgress(await spawnWithDescriptor(">>appendonlydir/appendonly.aof.1.incr.aof")),
   ).toBeNull();

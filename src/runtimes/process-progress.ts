@@ -5,15 +5,16 @@ import type { ProcessUsage } from "./node-host.ts";
 import { tryReadText, tryReadLink, tryReadDir } from "./file-reads.ts";
 import { tryOrNull } from "../errors.ts";
 
-/** O_ACCMODE and O_RDONLY of open(2). */
+/** `O_ACCMODE` and `O_RDONLY` from open(2). */
 const O_ACCMODE = 3;
 const O_RDONLY = 0;
 
 /**
- * The progress of a server's process in reading or writing its data at this moment, as Linux tells it. While Redis loads small values, or
- * saves before it ends, it answers nobody, and looks as if it hung.
+ * Reads from `/proc` how far a server has loaded or saved its data. While Redis loads small values or saves
+ * on shutdown, it does not reply and appears to hang.
  *
- * Null when it does neither, also because it was stopped (SIGSTOP), and where nobody may know: on another system, or of another user's process.
+ * Returns null if the process is doing neither or is stopped (SIGSTOP), and if the information is unavailable
+ * (not Linux, or another user's process).
  */
 export function readProcessProgress(pid: number): Progress | null {
   return tryOrNull(() => {
@@ -24,8 +25,9 @@ export function readProcessProgress(pid: number): Progress | null {
 }
 
 /**
- * The server that is this process, or below it: a container's own process is an init. Null where its files are not ours to see, for then one that
- * loads could not be told from one that is stuck.
+ * Finds the Redis or Valkey server among a process and its descendants, since a container's main process is
+ * an init. Returns null if the server's files are not readable, because a loading server could then not be
+ * distinguished from a hung one.
  */
 export function findServerPid(pid: number): number | null {
   return tryOrNull(() => {
@@ -36,7 +38,10 @@ export function findServerPid(pid: number): number | null {
   });
 }
 
-/** Null where nobody may know: on another system, or in another container. */
+/**
+ * Reads a process's resource usage from `/proc`. Returns null if it is unavailable (not Linux, or the process
+ * is in another container).
+ */
 export function readProcessUsage(pid: number): ProcessUsage | null {
   const status = tryReadText(`/proc/${pid}/status`);
   if (status === null) return null;
@@ -45,8 +50,8 @@ export function readProcessUsage(pid: number): ProcessUsage | null {
 }
 
 /**
- * Whether a server appends to the file of this name: it has it open for as long as it does. False also where nobody may know,
- * and for a file that was deleted.
+ * Returns true if a server has the AOF with this name open, which it does for as long as it appends to it.
+ * Returns false if the file was deleted or the information is unavailable.
  */
 export function isAppendingToAof(pid: number, name: string): boolean {
   return listOpenFiles(pid)
@@ -54,16 +59,22 @@ export function isAppendingToAof(pid: number, name: string): boolean {
     .some((file) => file.startsWith(name) && !file.endsWith(" (deleted)"));
 }
 
-/** A process's open files, as the kernel names them, but for those closed since they were listed; none of another user's, or of one that has ended. */
+/**
+ * Returns the paths of a process's open files, skipping any that are closed during the call. Returns an empty
+ * list for another user's process or one that has exited.
+ */
 export function listOpenFiles(pid: number | string): string[] {
   return tryReadDir(`/proc/${pid}/fd`).flatMap((fd) => tryReadLink(`/proc/${pid}/fd/${fd}`) ?? []);
 }
 
-/** Throws for a file that was closed since it was listed. */
+/**
+ * Returns the load or save progress of one file descriptor, or null. Throws if the descriptor has been
+ * closed.
+ */
 function readFdProgress(pid: number, fd: string): Progress | null {
   if (!statSync(`/proc/${pid}/fd/${fd}`).isFile()) return null;
   const path = readlinkSync(`/proc/${pid}/fd/${fd}`);
-  // It works in its data directory; what else it reads is no data.
+  // The server's working directory is its data directory, so files elsewhere are not data.
   if (!path.startsWith(`${readlinkSync(`/proc/${pid}/cwd`)}/`)) return null;
   const info = readFileSync(`/proc/${pid}/fdinfo/${fd}`, "utf8");
   const position = Number(/^pos:\s*(\d+)/m.exec(info)?.[1]);
@@ -76,12 +87,16 @@ function readFdProgress(pid: number, fd: string): Progress | null {
   return total === 0 ? null : { work: "load", done: before + position, total, unit: "bytes" };
 }
 
-/** Since Redis 7 an append-only file is several, read one after the other. */
+/**
+ * Returns the total size to load and the size of the files that precede this one. Since Redis 7, an AOF
+ * consists of several files that are read in sequence.
+ */
 function measureLoadSizes(pid: number, fd: string, path: string): { before: number; total: number } {
   const name = basename(path);
   const fileSize = statSync(`/proc/${pid}/fd/${fd}`).size;
   if (getAofPartOrder(name) === null) return { before: 0, total: fileSize };
-  // Redis works in its data directory, which in a container has another name for us.
+  // Go through the process's `cwd` link, because a container's data directory has a different path on the
+  // host.
   const dir = `/proc/${pid}/cwd/${basename(dirname(path))}`;
   const parts = readdirSync(dir)
     .filter((each) => getAofPartOrder(each) !== null)
@@ -91,7 +106,10 @@ function measureLoadSizes(pid: number, fd: string, path: string): { before: numb
   return { before: sumSizes(parts.slice(0, index)), total: sumSizes(parts) };
 }
 
-/** `appendonly.aof.3.base.rdb` comes before `appendonly.aof.3.incr.aof`, and that before the next number. */
+/**
+ * Returns the load order of an AOF part, or null for any other file. `appendonly.aof.3.base.rdb` precedes
+ * `appendonly.aof.3.incr.aof`, which precedes the next sequence number.
+ */
 function getAofPartOrder(name: string): number | null {
   const [, sequence, kind] = /\.(\d+)\.(base|incr)\.(?:rdb|aof)$/.exec(name) ?? [];
   return sequence === undefined ? null : 2 * Number(sequence) + Number(kind === "incr");

@@ -6,7 +6,7 @@ const BUCKET = "https://backups.s3.example.com/redis";
 const resolveProxy = (url: string, env: Record<string, string> = {}) =>
   getProxyForUrl(url, { HTTPS_PROXY, ...env });
 
-it("a link goes through the proxy that the environment has for its kind", () => {
+it("selects the proxy that is configured for the URL's scheme", () => {
   expect(resolveProxy(BUCKET)).toBe(HTTPS_PROXY);
   expect(resolveProxy("http://hooks.example.com")).toBeNull();
   expect(resolveProxy("http://hooks.example.com", { http_proxy: "other:8080" })).toBe("http://other:8080");
@@ -27,7 +27,7 @@ it.each([
   ["fd00::/8", "https://[fd00::1]:9000"],
   ["", "https://localhost:9000"],
   ["", "https://127.0.0.1:9000"],
-])("but for NO_PROXY=%s it goes straight to %s", (NO_PROXY, url) => {
+])("bypasses the proxy with NO_PROXY=%s for %s", (NO_PROXY, url) => {
   expect(resolveProxy(url, { NO_PROXY })).toBeNull();
 });
 
@@ -37,6 +37,6 @@ it.each([
   ["10.0.0.0/8", "https://192.0.2.1"],
   ["10.0.0.0/99", "https://10.1.2.3"],
   ["10.1.2.3", BUCKET],
-])("and not for NO_PROXY=%s to %s", (NO_PROXY, url) => {
+])("uses the proxy with NO_PROXY=%s for %s", (NO_PROXY, url) => {
   expect(resolveProxy(url, { NO_PROXY })).toBe(HTTPS_PROXY);
 });

@@ -4,9 +4,11 @@ import { normalizeHost, isLoopback } from "../topology/names.ts";
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
- * The proxy on the way to a link, by the variables that other programs go by (`HTTPS_PROXY`, `NO_PROXY`, …); null for none. As curl and
- * Go read them, so that an exception holds for subdomains and may be a network: the known libraries take neither, and a bucket's name
- * stands before that of its server.
+ * Returns the HTTP proxy for a URL from the standard environment variables (`HTTPS_PROXY`, `NO_PROXY`, …), or
+ * null if there is none.
+ *
+ * As in curl and Go, a `NO_PROXY` entry also matches subdomains and may be a CIDR range. The common libraries
+ * support neither, and a bucket's host name is a subdomain of its server.
  */
 export function getProxyForUrl(url: string, env: Environment): string | null {
   if (!URL.canParse(url)) return null;
@@ -33,7 +35,7 @@ function matchesNoProxyEntry(entry: string, host: string, port: string): boolean
   return domain !== "" && (host === domain || host.endsWith(`.${domain}`));
 }
 
-/** Whether an address is another one, or in the network `10.0.0.0/8`. */
+/** Returns true if `address` equals the entry or is in its CIDR range, such as `10.0.0.0/8`. */
 function matchesIpEntry(entry: string, address: string): boolean {
   const [net = "", bits] = entry.replaceAll(/[[\]]/g, "").split("/");
   const getFamily = (ip: string) => (isIP(ip) === 6 ? "ipv6" : "ipv4");

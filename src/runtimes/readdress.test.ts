@@ -24,7 +24,7 @@ sentinel known-sentinel mymaster 127.0.0.1 26380 89ab`;
 const buildReplicaConf = (port: number, masterPort: number) =>
   `port ${port}\nreplicaof 127.0.0.1 ${masterPort}\nmaxmemory 1gb`;
 
-it("a Sentinel finds its nodes where they are now, under the epoch that it had", () => {
+it("updates a Sentinel's node addresses and keeps its epoch", () => {
   const rewritten =
     rewriteNodeAddresses(
       createTopology(6380),
@@ -37,25 +37,22 @@ it("a Sentinel finds its nodes where they are now, under the epoch that it had",
   });
   expect(rewritten).toContain("\nsentinel known-replica mymaster 127.0.0.1 6380\n");
   expect(rewritten).toContain("\nsentinel known-sentinel mymaster 127.0.0.1 26380 89ab");
-  expect(rewritten).toContain('\nsentinel known-replica mymaster "127.0.0.1" 7999\n'); // none of the cluster's
+  expect(rewritten).toContain('\nsentinel known-replica mymaster "127.0.0.1" 7999\n'); // not a node of this cluster
 });
 
 it.each([
-  ["was started so", "3 replica 127.0.0.1 6379\n", 3],
-  ["was redirected since", "3 replica 127.0.0.1 6382\n", 4],
+  ["started as a replica of its master", "3 replica 127.0.0.1 6379\n", 3],
+  ["was reconfigured after its start", "3 replica 127.0.0.1 6382\n", 4],
   ["has an empty start record", "", null],
-])(
-  "a replica that %s follows the same node, and has lived through no other epoch for it",
-  (_, started, epoch) => {
-    const before = { conf: buildReplicaConf(6380, 6379), startRecord: started };
-    const rewritten = rewriteNodeAddresses(createTopology(7000), before, listAddresses(6379));
-    expect(parseReplicaOf(rewritten.conf ?? "")).toEqual({ host: "127.0.0.1", port: 7000 });
-    for (const confText of [before.conf, rewritten.conf ?? ""])
-      expect(computeReachedEpoch(rewritten.startRecord, parseReplicaOf(confText))).toBe(epoch);
-  },
-);
+])("keeps the master and the epoch of a replica that %s", (_, started, epoch) => {
+  const before = { conf: buildReplicaConf(6380, 6379), startRecord: started };
+  const rewritten = rewriteNodeAddresses(createTopology(7000), before, listAddresses(6379));
+  expect(parseReplicaOf(rewritten.conf ?? "")).toEqual({ host: "127.0.0.1", port: 7000 });
+  for (const confText of [before.conf, rewritten.conf ?? ""])
+    expect(computeReachedEpoch(rewritten.startRecord, parseReplicaOf(confText))).toBe(epoch);
+});
 
-it("is not carried further where somebody died between two nodes, though one's new address is another's old one", () => {
+it("does not rewrite twice after an interruption, even if a new address is another node's old one", () => {
   const once = rewriteNodeAddresses(
     createTopology(6380),
     { conf: buildReplicaConf(6380, 6379), startRecord: null },
@@ -66,7 +63,7 @@ it("is not carried further where somebody died between two nodes, though one's n
   expect(parseReplicaOf(movedAgain.conf ?? "")).toEqual({ host: "127.0.0.1", port: 6381 });
 });
 
-it("a node that has left is not taken for the one that has its address now", () => {
+it("does not confuse a removed node with the node that now has its address", () => {
   const { topology } = parseTopology(
     "redis: { port: 6380, replicas: 2 }",
     "/srv/vedette.yaml",
@@ -84,7 +81,7 @@ it("a node that has left is not taken for the one that has its address now", () 
   expect(parseSentinelRecord("a", "mymaster", rewrite(6382)).master?.host).toBe("redis-slave-3.invalid");
 });
 
-it("a Sentinel that has met nodes in both places knows each once, and no master as a replica of itself", () => {
+it("removes duplicates, and the master as its own replica, from a Sentinel that knows both addresses", () => {
   const sentinelConf = `sentinel monitor mymaster 127.0.0.1 7001 2
 sentinel known-replica mymaster 127.0.0.1 6380
 sentinel known-replica mymaster 127.0.0.1 6381
@@ -98,7 +95,7 @@ sentinel known-replica mymaster 127.0.0.1 7002`;
   ]);
 });
 
-it("a configuration tells by itself that nodes have moved, and where they were", () => {
+it("detects and rewrites moved nodes from the configuration's address comments alone", () => {
   const written = withAddressComments(createTopology(6379), buildReplicaConf(6380, 6379));
   expect([6379, 7000].map((port) => hasOutdatedAddresses(createTopology(port), written))).toEqual([
     false,
@@ -112,7 +109,7 @@ it("a configuration tells by itself that nodes have moved, and where they were",
   expect(hasOutdatedAddresses(createTopology(6379), atOtherHost)).toBe(true);
 });
 
-it("nothing is made of nothing, nor of a cluster that has no marker", () => {
+it("changes nothing if there is no configuration or no recorded address", () => {
   const nothing = { conf: null, startRecord: null };
   expect(rewriteNodeAddresses(createTopology(6380), nothing, listAddresses(6379))).toEqual(nothing);
   const unmarked = { conf: SENTINEL_CONF, startRecord: "0 master \n" };

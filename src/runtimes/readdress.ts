@@ -2,37 +2,48 @@ import type { Address } from "../cluster/snapshot.ts";
 import { listAllNodes, findNode, type NodeId, type Topology } from "../topology/model.ts";
 import { parseReplicaOf, formatEpochRecord, computeReachedEpoch } from "./records.ts";
 
-/** A node and the address at which the others know it. */
+/** A node ID with the address by which the other nodes know it. */
 export interface NodeAddress extends Address {
   id: NodeId;
 }
 
-/** A node's notes: its configuration and, if it is a Redis node, its role at the last start. */
+/**
+ * A node's persisted state: its configuration and, for a Redis node, the record of its role at the last
+ * start.
+ */
 export interface PersistedNodeState {
   conf: string | null;
   startRecord: string | null;
 }
 
-/** Lines in which Redis and Sentinel name others: `replicaof HOST PORT`, `sentinel known-replica NAME HOST PORT`, … */
+/**
+ * Matches the directives that contain another node's address, such as `replicaof HOST PORT` and
+ * `sentinel known-replica NAME HOST PORT`.
+ */
 const ADDRESS_DIRECTIVE_PATTERN =
   /^((?:replicaof|slaveof|sentinel (?:monitor|known-[a-z]+) \S+) )"?([^\s"]+)"? "?(\d+)"?/;
-/** Both keep comments when they rewrite their configuration. */
+/**
+ * Matches the comment that records a node's address. Redis and Sentinel preserve comments when they rewrite
+ * their configuration.
+ */
 const ADDRESS_COMMENT_PATTERN = /^# (\S+) is at (\S+) (\d+)$/;
 
 /**
- * The memory of a stopped node, with every other node where the topology has it now: nodes are known by their names. What is
- * remembered of nodes that have left is dropped, and no address of theirs is taken for that of the node that has it now.
+ * Returns a stopped node's persisted state with every other node's address updated to the current topology.
+ * Nodes are matched by name. Entries for removed nodes are dropped, so that their address is not attributed
+ * to the node that uses it now.
  *
- * @param placed where the nodes were when the cluster was last brought up
+ * @param lastAddresses the node addresses when the cluster was last started
  */
 export function rewriteNodeAddresses(
   topology: Topology,
   { conf, startRecord }: PersistedNodeState,
   lastAddresses: readonly NodeAddress[],
 ): PersistedNodeState {
-  // The places in its own configuration win: whoever carried addresses over may have died before he came to the last configuration.
+  // The addresses recorded in this configuration take precedence, because an earlier rewrite may have been
+  // interrupted before it reached every node.
   const known = [...parseAddressComments(conf ?? ""), ...lastAddresses];
-  // Of a cluster that Compose alone has started nobody has noted where it was: it is where it is.
+  // A cluster that was started only by Compose has no recorded addresses, so assume that it has not moved.
   if (conf === null || known.length === 0) return { conf, startRecord };
   const lines = dedupeKnownNodes(
     conf.split("\n").flatMap((line) => rewriteAddressLine(topology, line, known) ?? []),
@@ -43,7 +54,7 @@ export function rewriteNodeAddresses(
   };
 }
 
-/** Whether a configuration says of a node that it is elsewhere than the topology has it. */
+/** Returns true if a configuration records an address for any node that differs from the topology. */
 export function hasOutdatedAddresses(topology: Topology, conf: string): boolean {
   return parseAddressComments(conf).some(({ id, host, port }) => {
     const node = findNode(topology, id);
@@ -51,15 +62,19 @@ export function hasOutdatedAddresses(topology: Topology, conf: string): boolean 
   });
 }
 
-/** A configuration that says where every node is now, of one that names the others there already. */
+/**
+ * Returns the configuration with comments that record each node's current address. Its directives must
+ * already use those addresses.
+ */
 export function withAddressComments(topology: Topology, conf: string): string {
   const comments = listAllNodes(topology).map(({ id, host, port }) => `# ${id} is at ${host} ${port}`);
   return [...comments, ...conf.split("\n").filter((line) => !ADDRESS_COMMENT_PATTERN.test(line))].join("\n");
 }
 
 /**
- * A Sentinel has met nodes in both places that moved one after the other. It does not start with a node that is named twice
- * (createSentinelRedisInstance), and would have a master that is a replica to it as well follow itself (sentinelRefreshInstanceInfo).
+ * Removes duplicate `sentinel known-*` lines. If nodes moved one at a time, a Sentinel knows them at both
+ * addresses. It refuses to start with a duplicate (`createSentinelRedisInstance`), and would make a master
+ * that is also listed as a replica replicate from itself (`sentinelRefreshInstanceInfo`).
  */
 function dedupeKnownNodes(lines: readonly string[]): string[] {
   const parseAddress = (line: string) => ADDRESS_DIRECTIVE_PATTERN.exec(line)?.slice(2).join(" ");
@@ -72,7 +87,7 @@ function dedupeKnownNodes(lines: readonly string[]): string[] {
   });
 }
 
-/** Null for a line that says nothing any more. */
+/** Returns the line with its address updated, or null if the line is obsolete. */
 function rewriteAddressLine(topology: Topology, line: string, known: readonly NodeAddress[]): string | null {
   const [match = "", prefix = "", host = "", port] = ADDRESS_DIRECTIVE_PATTERN.exec(line) ?? [];
   if (prefix === "") return line;
@@ -85,7 +100,10 @@ function rewriteAddressLine(topology: Topology, line: string, known: readonly No
   return isTaken ? `${prefix}${id ?? "unknown"}.invalid ${port}${rest}` : line;
 }
 
-/** The same beside the configuration of before and beside the new one: the two cannot be replaced in one moment. */
+/**
+ * Converts a start record to a form that gives the same epoch with the old and the new configuration, because
+ * the two files cannot be replaced atomically.
+ */
 export function toEpochOnlyStartRecord(conf: string, startRecord: string): string {
   const epoch = computeReachedEpoch(startRecord, parseReplicaOf(conf));
   return epoch === null ? startRecord : formatEpochRecord(epoch);

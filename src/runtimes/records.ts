@@ -4,8 +4,8 @@ import { findOrphanedData, type OrphanedData, type DataFileProbes } from "./unre
 import { getDirectiveValue, type NodeId, type RedisNode } from "../topology/model.ts";
 
 /**
- * The cluster's written record of itself, read while it may be down. Live replication offsets are no part
- * of it: they restart at 1.
+ * The cluster state that is persisted on disk and can be read while the cluster is down. It excludes live
+ * replication offsets, because they restart at 1.
  */
 export interface NodeRecords {
   redis: RedisRecord[];
@@ -15,18 +15,23 @@ export interface NodeRecords {
 
 export interface RedisRecord {
   node: NodeId;
-  /** False before the node's first preparation, or when its state was wiped. */
+  /** False if the node has never been prepared or its state was wiped. */
   known: boolean;
-  /** The master that its configuration follows; null = its configuration says that it is one. */
+  /** The master in the node's `replicaof` directive, or null if the node is configured as master. */
   follows: Address | null;
   hasData: boolean;
-  /** Data that it has written and would not read with its present settings. */
+  /** Data that the node has written but would not load with its current settings. */
   unread: OrphanedData | null;
-  /** In what its data is written; null without any. */
+  /** The format of the node's data, or null if it has none. */
   format: DataFormat | null;
-  /** The name of the data set in the node's directory: another one after a wipe. Null before its first start. */
+  /**
+   * The ID of the data set in the node's directory, which changes after a wipe. Null before the first start.
+   */
   dataId: string | null;
-  /** The lowest config epoch that this node has certainly lived through; null if its start record is empty or damaged. */
+  /**
+   * A lower bound on the config epoch that this node has reached. Null if its start record is empty or
+   * corrupt.
+   */
   epoch: number | null;
 }
 
@@ -37,12 +42,12 @@ export interface SentinelRecord {
   epoch: number;
 }
 
-/** Written regularly by the steward. */
+/** The replication positions of all nodes, which the supervisor records periodically. */
 export interface ReplicationPositions {
-  /** Wall clock ms of the record. */
+  /** When the positions were recorded (Unix ms). */
   at: number;
   epoch: number;
-  /** The node that a majority of Sentinels named. */
+  /** The master that a majority of the Sentinels reported. */
   master: NodeId | null;
   nodes: Record<NodeId, ReplicationPosition>;
 }
@@ -51,25 +56,25 @@ export interface ReplicationPosition {
   at: number;
   role: "master" | "replica";
   replId: string;
-  /** Bytes. */
+  /** The replication offset, in bytes. */
   offset: number;
-  /** Keys over all databases. */
+  /** The number of keys in all databases. */
   keys: number;
   dataId: string | null;
-  /** Of a master: how far its append-only files went at that moment, and when they were last written anew. Bytes. */
+  /** For a master, the AOF size at that time and the size after its last rewrite, in bytes. */
   appended?: { bytes: number; rewritten: number };
 }
 
-/** The files in a Redis node's directories; null for one that is not there. */
+/** The contents of the files in a Redis node's directories. A missing file is null. */
 export interface RedisFiles extends DataFileProbes {
   conf: string | null;
-  /** The configuration with which it would start now; null as `conf`. */
+  /** The configuration that the node would start with now. Null if `conf` is null. */
   nextConf: string | null;
   startRecord: string | null;
   dataId: string | null;
 }
 
-/** A Redis node's own notes of its role. */
+/** Builds a Redis node's record of its role and data from its files. */
 export function buildRedisRecord(
   node: RedisNode,
   { conf, nextConf, startRecord, dataId, ...probes }: RedisFiles,
@@ -87,7 +92,9 @@ export function buildRedisRecord(
   };
 }
 
-/** A Sentinel's configuration as it has rewritten it; `cluster` is the master's name. */
+/**
+ * Parses the master and config epoch from a Sentinel's rewritten configuration. `cluster` is the master name.
+ */
 export function parseSentinelRecord(node: NodeId, cluster: string, conf: string | null): SentinelRecord {
   const monitor = /^sentinel monitor (\S+) (\S+) (\d+) \d+/m.exec(stripQuotes(conf ?? ""));
   const epoch = /^sentinel config-epoch \S+ (\d+)/m.exec(stripQuotes(conf ?? ""));
@@ -100,7 +107,7 @@ export function parseSentinelRecord(node: NodeId, cluster: string, conf: string 
   };
 }
 
-/** Of a node of which nothing is there. */
+/** Returns the record of a Redis node that has no files. */
 export function createEmptyRedisRecord(node: NodeId): RedisRecord {
   return {
     node,
@@ -114,6 +121,7 @@ export function createEmptyRedisRecord(node: NodeId): RedisRecord {
   };
 }
 
+/** Returns the record of a Sentinel that has no files. */
 export function createEmptySentinelRecord(node: NodeId): SentinelRecord {
   return { node, known: false, master: null, epoch: 0 };
 }
@@ -125,7 +133,13 @@ export function formatEpochRecord(epoch: number): string {
   return `${epoch} forced \n`;
 }
 
-/** The same rule as `lived_epoch` of assets/node-start.sh, which writes `started`: "EPOCH ROLE [HOST PORT]". Null if the record is damaged. */
+/**
+ * Returns a lower bound on the config epoch that a node has reached: the epoch in its start record, plus one
+ * if its role or master has changed since. Returns null if the record is corrupt.
+ *
+ * Must match `lived_epoch` in assets/node-start.sh, which writes the `started` file as "EPOCH ROLE [HOST
+ * PORT]".
+ */
 export function computeReachedEpoch(startRecord: string | null, replicaOf: Address | null): number | null {
   if (startRecord === null) return 0;
   const [, epoch, role, host, port] = START_RECORD_PATTERN.exec(startRecord) ?? [];
@@ -137,8 +151,8 @@ export function computeReachedEpoch(startRecord: string | null, replicaOf: Addre
 }
 
 /**
- * Where a node's data is. With appendonly on, Redis reads the append-only files alone: a dump.rdb beside them is not
- * data (trap T1).
+ * Returns the names of a node's data files. With `appendonly` on, Redis loads only the AOF, so a `dump.rdb`
+ * next to it does not count as data (trap T1).
  */
 function listDataFileNames(node: RedisNode): string[] {
   const getSetting = (name: string, fallback: string) => getDirectiveValue(node, name) ?? fallback;
@@ -146,13 +160,16 @@ function listDataFileNames(node: RedisNode): string[] {
   return [getSetting("appendfilename", "appendonly.aof"), getSetting("appenddirname", "appendonlydir")];
 }
 
-/** The master that a configuration follows; null = it says that its node is one. */
+/**
+ * Returns the master in a configuration's last `replicaof` directive, or null if the node is configured as
+ * master.
+ */
 export function parseReplicaOf(conf: string): Address | null {
   const line = [...stripQuotes(conf).matchAll(/^(?:replicaof|slaveof) (\S+) (\d+)\s*$/gm)].at(-1);
   return line?.[1] === undefined ? null : { host: line[1], port: Number(line[2]) };
 }
 
-/** Redis quotes arguments that need it; names and addresses never hold a quote themselves. */
+/** Removes the quotes that Redis adds around some arguments. Names and addresses never contain a quote. */
 function stripQuotes(conf: string): string {
   return conf.replaceAll('"', "");
 }

@@ -5,8 +5,8 @@ import type { EnvironmentInfo, OwnedResource } from "./runtime.ts";
 import { ControlPlane } from "./state/control-plane.ts";
 
 /**
- * The base of runtimes for nodes whose processes, ports and files are not on this machine: nothing is in their way here, nothing of theirs
- * is left here, and how far a process has come nobody can see.
+ * The base class for runtimes whose node processes, ports and files are not on this host. There are no local
+ * conflicts or resources to clean up, and process progress is unavailable.
  */
 export abstract class RemoteRuntime extends ControlPlane {
   readonly runsHere = false;
@@ -29,7 +29,10 @@ export abstract class RemoteRuntime extends ControlPlane {
     return {};
   }
 
-  /** Changing the topology there replaces nodes, and each has it from its beginning. */
+  /**
+   * Returns no changes: a topology change replaces remote nodes, so each one starts with the current
+   * configuration.
+   */
   async getPendingChanges(): Promise<ConfChange[]> {
     return [];
   }

@@ -2,13 +2,13 @@ import * as z from "zod";
 import type { StateRecord } from "./cluster-store.ts";
 
 /**
- * How far a restore is, written down before anything of that phase is done:
+ * The phases of a restore. Each phase is recorded before its work starts.
  *
- * - `aside`: nodes are stopped and their data is moved aside; what is not moved yet is still the old data
- * - `install`: all old data is aside; what lies in its place is new, whole or not
- * - `start`: the new data is whole; the cluster is started with it
- * - `done`: the cluster runs with it; the old data is kept until it is committed
- * - `back`: a person wants the old data back; what lies in its place may be new or old
+ * - `aside`: nodes are stopped and their data is moved aside; files not yet moved are old data
+ * - `install`: all old data is set aside; the data directory holds new, possibly incomplete data
+ * - `start`: the new data is complete, and the cluster is starting with it
+ * - `done`: the cluster runs with the new data; the old data is kept until the commit
+ * - `back`: an operator requested a rollback; the data directory may hold new or old data
  */
 export const RESTORE_PHASES = ["aside", "install", "start", "done", "back"] as const;
 
@@ -16,27 +16,30 @@ const keyCountsSchema = z.record(z.string(), z.number());
 
 const restoreRecordSchema = z.object({
   schema: z.literal(1),
-  /** Id of a backup, or the absolute path of a file. */
+  /** The backup ID, or the absolute path of a file. */
   what: z.string(),
-  /** The store it came from, as a person names it; null for a file. */
+  /** The backup store, as the operator specifies it. Null for a file. */
   place: z.string().nullable(),
   phase: z.enum(RESTORE_PHASES),
-  /** Names the data that was set aside: wall clock ms of the beginning. */
+  /** The start time of the restore (Unix ms), which also identifies the data that was set aside. */
   stamp: z.number(),
-  /** The path that each node read its old data from, below its data directory; none of one that never ran. */
+  /**
+   * The path from which each node loaded its old data, relative to its data directory. Nodes that never ran
+   * have no entry.
+   */
   kept: z.record(z.string(), z.string()),
-  /** The node that gets the data. */
+  /** The node that receives the restored data. */
   master: z.string(),
-  /** The one that was master before; null when nobody knew. */
+  /** The master before the restore, or null if it was unknown. */
   previous: z.string().nullable(),
-  /** Of the Sentinels, from then on: higher than any that anybody had written down. */
+  /** The Sentinels' config epoch after the restore. It is higher than any recorded epoch. */
   epoch: z.number(),
   keys: keyCountsSchema,
-  /** Of the keys, those that go by themselves. */
+  /** The number of keys with a TTL, per database. */
   expires: keyCountsSchema,
-  /** How many replicas copy at a time; null: all. */
+  /** The number of replicas that sync at a time, or null for all. */
   parallel: z.number().nullable(),
-  /** Keys that had run out came back without a lifetime. */
+  /** True if expired keys were restored without a TTL. */
   keepExpired: z.boolean().default(false),
   /** The operator has overridden a failed verification, so `--resume` does the same. */
   force: z.boolean().optional(),
@@ -44,7 +47,7 @@ const restoreRecordSchema = z.object({
 
 export type RestoreRecord = z.infer<typeof restoreRecordSchema>;
 
-/** The restore that is under way or not committed yet. */
+/** The restore that is in progress or not yet committed. */
 export const RESTORE_RECORD: StateRecord<RestoreRecord> = {
   name: "restore",
   schema: restoreRecordSchema,

@@ -3,11 +3,11 @@ import { ACL_USERS } from "../topology/users.ts";
 import type { StateRecord } from "./cluster-store.ts";
 
 /**
- * How far a rotation is, written before anything of that phase is done:
+ * The phases of a password rotation. Each phase is recorded before its work starts.
  *
- * - `accept`: nodes and Sentinels are told to let the new passwords in beside the old ones
- * - `use`: everything of Vedette's own goes over to the new ones, which have the old ones' place
- * - `retire`: the old ones are taken away, as soon as nobody needs them any more
+ * - `accept`: nodes and Sentinels accept the new passwords in addition to the old ones
+ * - `use`: the new passwords become current, and all Vedette components switch to them
+ * - `retire`: the old passwords are removed as soon as no client needs them
  */
 export const ROTATION_PHASES = ["accept", "use", "retire"] as const;
 
@@ -15,7 +15,7 @@ const rotationRecordSchema = z.object({
   schema: z.literal(1),
   users: z.array(z.enum(ACL_USERS)),
   phase: z.enum(ROTATION_PHASES),
-  /** When the new passwords took the old ones' place: wall clock ms; null before. */
+  /** When the new passwords became current (Unix ms), or null until then. */
   since: z.number().nullable(),
   /** Set if the rotation revokes the access of an adopted server, whose sessions must be closed too. */
   endsAdoption: z.literal(true).optional(),
@@ -23,7 +23,7 @@ const rotationRecordSchema = z.object({
 
 export type RotationRecord = z.infer<typeof rotationRecordSchema>;
 
-/** The rotation that is under way. */
+/** The password rotation that is in progress. */
 export const ROTATION_RECORD: StateRecord<RotationRecord> = {
   name: "rotation",
   schema: rotationRecordSchema,

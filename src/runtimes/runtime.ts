@@ -11,10 +11,10 @@ import type { ValidationSandbox } from "./stage.ts";
 import type { EffectiveAccess } from "./way-in.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 
-/** Something that `clean` deletes. */
+/** A resource that `clean` deletes. */
 export interface OwnedResource {
   kind: "path" | "container" | "volume" | "network";
-  /** A path is absolute. */
+  /** The resource's name. For the kind `path`, an absolute path. */
   name: string;
 }
 
@@ -26,159 +26,219 @@ export type RedisBinaryName =
   | "redis-benchmark";
 
 export interface BinaryRunOptions {
-  /** The program talks to a person. */
+  /** True if the binary runs interactively in a terminal. */
   terminal?: boolean;
-  /** Absolute path of a directory in which it reads and writes files of ours. */
+  /** The absolute path of a directory in which the binary reads and writes Vedette's files. */
   dir?: string;
   /**
-   * Ends before anybody else where memory runs out: the kernel is told so (oom_score_adj). A process of this machine also ends
-   * with its standard input, which therefore has to be a pipe.
+   * Makes the process the OOM killer's first choice (`oom_score_adj`). A local process also exits when its
+   * standard input closes, so that must be a pipe.
    */
   expendable?: boolean;
 }
 
-/** How one of Redis' own programs is called. */
+/** Describes how to invoke a Redis binary. */
 export interface BinaryInvocation {
-  /** Absolute. */
+  /** The absolute path of the executable. */
   path: string;
-  /** In front of the program's own. */
+  /** The arguments that precede the binary's own arguments. */
   args: string[];
-  /** Has it speak TLS, where the nodes do: behind `args`. */
+  /** The arguments that enable TLS if the nodes use it. They go after `args`. */
   tlsArgs: string[];
-  /** The address at which it reaches a node. */
+  /** Returns the address at which the binary reaches a node. */
   getAddress(node: Pick<ClusterNode, "host" | "port" | "reach">): { host: string; port: number };
 }
 
-/** The changes that a running node has yet to take, and how it is reached until then (as `Runtime.inForce` tells). */
+/**
+ * The changes that a running node has not applied yet, and its effective access settings until then (see
+ * `Runtime.getEffectiveAccess`).
+ */
 export interface PendingMigration {
   changes: ConfChange[];
   effectiveAccess: EffectiveAccess | null;
 }
 
-/** An `up` that waits in a process of its own. Of its two methods the first that is called counts. */
+/**
+ * A handle to a separate process that is ready to run `up` if this one fails. Only the first method call
+ * takes effect.
+ */
 export interface RecoveryProcess {
   dismiss(): void;
-  /** Has it go on now. Returns the file that it writes into; null where it was dismissed, or could not be started. */
+  /**
+   * Makes the recovery process run `up` now. Returns the path of its log file, or null if it was dismissed or
+   * could not be started.
+   */
   trigger(): string | null;
 }
 
-/** Keeps the notes of nodes that take other addresses, or another way in, while they run. */
+/** Updates the persisted state of nodes that change their addresses or access settings while running. */
 export interface AccessMigrationHost {
-  /** Why running nodes cannot take it, as the end of a sentence; null when they can. */
+  /**
+   * Returns the reason why the running nodes cannot migrate, as the end of a sentence, or null if they can.
+   */
   findBlocker(): Promise<string | null>;
-  /** Has another `up` with these options go on should this process end, in whatever way, before it has dismissed that. */
+  /**
+   * Starts a watchdog that reruns `up` with these options if this process exits for any reason before
+   * `dismiss()` is called.
+   */
   startRecoveryProcess(options: { steward: boolean; finish?: boolean }): RecoveryProcess;
-  /** Reads ahead what `toTake` tells: later each moment counts. */
+  /**
+   * Preloads the results of `AccessMigrationHost.getPendingMigration`, because the later steps are
+   * time-critical.
+   */
   prefetch(nodes: readonly NodeId[]): Promise<void>;
   getPendingMigration(node: NodeId): Promise<PendingMigration>;
-  /** Before a node is told of a master's new address: so that it does not take that for a failover at its next start. */
+  /**
+   * Prepares a node for its master's new address, so that its next start does not mistake the change for a
+   * failover. Call it before reconfiguring the node.
+   */
   begin(node: NodeId): Promise<void>;
-  /** It has taken these changes: its next start begins with them. */
+  /** Records that the node has applied these changes, so that it also uses them at its next start. */
   markApplied(node: NodeId, changes: readonly ConfChange[]): Promise<void>;
-  /** From now on the nodes are where the topology has them, and what stopped nodes remember of others says so. */
+  /** Records the topology's addresses as current, and updates them in the files of stopped nodes. */
   finish(): Promise<void>;
 }
 
-/** Whether a node is meant to be up. `down-for-now`: not before the operation under way has ended, however it ends. */
+/**
+ * Whether a node should be running. `down-for-now` keeps it stopped until the current operation ends,
+ * whatever the outcome.
+ */
 export type DesiredNodeState = boolean | "down-for-now";
 
-/** Where a cluster runs: its nodes, what stands beside them, and what all share who work on it. */
+/**
+ * The environment in which a cluster runs. Provides access to its nodes, auxiliary services and shared state.
+ */
 export interface Runtime extends NodeHost {
   /**
-   * Its nodes and programs are processes of this machine: its paths, process ids and free memory are theirs, and a look at their files
-   * costs nothing. Elsewhere that takes a container, or a command in a pod.
+   * True if nodes and binaries run as local processes. They then share this host's paths, PIDs and free
+   * memory, and reading their files is cheap. Otherwise it requires a container or a command in a pod.
    */
   readonly runsHere: boolean;
   /**
-   * Whether a node that ends by itself is started again without the steward, and before it can look; `always`: whoever has ended it.
+   * True if the platform restarts a node that exits by itself, before the supervisor can observe the exit.
+   * `always` means that it also restarts a node that was stopped deliberately.
    */
   readonly restartsByItself: boolean | "always";
-  /** Exporters, Prometheus and others that watch the cluster. */
+  /** The auxiliary services, such as exporters and Prometheus. */
   readonly companions: AuxServiceHost;
-  /** The files of Redis nodes. */
+  /** The data files of the Redis nodes. */
   readonly data: NodeData;
-  /** Lease, notes and history, shared by all who work on the cluster. */
+  /** The lease, state records and history, shared by all processes that work on the cluster. */
   readonly store: ClusterStore;
   /**
-   * Where the running nodes are reached and how they let us in, whatever the topology says by now; null when none runs.
+   * Returns the addresses and access settings that the running nodes actually use, even if the topology has
+   * changed. Returns null if no node is running.
    *
-   * @param of whose way in it is; else that of the first that runs
+   * @param node the node whose access settings to return (default: the first running node)
    */
   getEffectiveAccess(node?: NodeId): Promise<EffectiveAccess | null>;
-  /** Whether the next start of a node reads its append-only file and nothing else: an edited topology does not tell. */
+  /**
+   * Returns true if the node's next start loads only its AOF. The topology cannot answer this, because it may
+   * have been edited.
+   */
   startsFromAof(node: NodeId): Promise<boolean>;
-  /** Null for whoever changes no nodes. */
+  /** Support for access migrations. Null if this runtime does not reconfigure nodes. */
   readonly newWay: AccessMigrationHost | null;
-  /** The steward that supervises this cluster, from its claim. */
+  /** Returns the status of the cluster's supervisor, based on its lock. */
   getSupervisorStatus(): Promise<SupervisorStatus>;
-  /** How the running nodes' addresses differ from the topology's, as a sentence; null when they do not, or nothing runs. */
+  /**
+   * Returns a sentence that describes how the running nodes' addresses differ from the topology. Returns null
+   * if they match or no node is running.
+   */
   describeAddressDrift(): Promise<string | null>;
   /**
-   * Marks the state directory as this topology's, and has what stopped nodes remember of one another say where the topology
-   * has them now. Throws when the cluster runs elsewhere.
+   * Marks the state directory as belonging to this topology, and updates the addresses in the files of
+   * stopped nodes. Throws if the cluster is running at other addresses.
    */
   bindStateDir(): Promise<void>;
-  /** Where configurations are tried before nodes get them. Throws with what to install when there is no server. */
+  /**
+   * Returns the sandbox in which configurations are validated before nodes receive them. Throws with
+   * installation instructions if no server is available.
+   */
   getValidationSandbox(): Promise<ValidationSandbox>;
-  /** Records which nodes are meant to be up; the steward restarts those, and only those. */
+  /** Records which nodes should be running. The supervisor restarts only those. */
   setDesiredState(desired: Partial<Record<NodeId, DesiredNodeState>>): Promise<void>;
-  /** As whose its backups are known; null for a cluster that was never brought up. */
+  /** Returns the origin that identifies this cluster's backups, or null if the cluster was never started. */
   getOrigin(): Promise<ClusterOrigin | null>;
   /**
-   * Starts a process of its own that resumes once the noted pause is over, should nobody else have done so. It ends
-   * with the note.
+   * Starts a separate process that resumes failover when the recorded pause expires, unless that has already
+   * been done. The process exits when the pause record is deleted.
    */
   startPauseTimer(): Promise<void>;
-  /** The store's, unless the cluster is not where its topology has it: then only what stops nodes may begin. */
+  /**
+   * Acquires the operation lease from the store. If the cluster's addresses differ from the topology, only
+   * operations that stop nodes are allowed.
+   */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
-  /** Makes the passwords that are to come, beside those in use. `given` is the path of a file with the application's. */
+  /**
+   * Generates the next passwords and stores them next to the current ones. `given` is the path of a file with
+   * the application's new password.
+   */
   generateNextPasswords(users: readonly AclUser[], given: string | null): Promise<void>;
-  /** The new passwords take the place of the old ones, which are kept beside them. */
+  /** Makes the next passwords current, and keeps the old ones as the previous passwords. */
   activateNextPasswords(users: readonly AclUser[]): Promise<void>;
   deletePreviousPasswords(users: readonly AclUser[]): Promise<void>;
-  /** The certificates as they are on this machine; null for a cluster in plain text. Throws for a file that is none. */
+  /**
+   * Reads the certificates on this host. Returns null if the cluster does not use TLS. Throws if a file is
+   * not a valid certificate.
+   */
   readCertificates(): CertificateStatus[] | null;
   /**
-   * Makes all certificates anew but the authority's, or checks those of the user, and hands them to where nodes read
-   * them; running nodes do not notice.
+   * Regenerates all certificates except the CA's, or validates the user-provided ones, and installs them
+   * where the nodes read them. Running nodes are not affected.
    */
   renewCertificates(): Promise<void>;
-  /** One of Redis' own programs, to be run beside the nodes. Throws with what to install. */
+  /**
+   * Returns how to run a Redis binary in the nodes' environment. Throws with installation instructions if it
+   * is missing.
+   */
   resolveBinary(name: RedisBinaryName, options?: BinaryRunOptions): Promise<BinaryInvocation>;
-  /** Starts the steward if none runs; returns once it has its claim. */
+  /** Starts the supervisor unless it is running, and resolves once it holds its lock. */
   startSupervisor(): Promise<{ pid: number; already: boolean }>;
   stopSupervisor(timeoutMs: number): Promise<void>;
-  /** SIGKILL, for drills; resolves once its claim is free. Does nothing when none runs. */
+  /**
+   * Kills the supervisor with SIGKILL, for drills, and resolves once its lock is free. Does nothing if it is
+   * not running.
+   */
   killSupervisor(): Promise<void>;
-  /** Everything that `clean` deletes and that exists, in the order in which it can be deleted. */
+  /** Lists the existing resources that `clean` deletes, in a valid deletion order. */
   listOwnedResources(): Promise<OwnedResource[]>;
   delete(resource: OwnedResource): Promise<void>;
-  /** How the engine finds out whether a node's container is healthy: the command, null for not at all. Empty without containers. */
+  /**
+   * Returns the health check command of each node's container, or null for a container without one. The map
+   * is empty if nodes do not run in containers.
+   */
   getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, readonly string[] | null>>;
-  /** The programs that nodes run with and their versions, or an engine and its containers. */
+  /** Returns the nodes' binaries and their versions, or the Docker engine and its containers. */
   getEnvironmentInfo(): Promise<EnvironmentInfo>;
-  /** The log files of a node, oldest first. */
+  /** Returns the log files of a node, oldest first. */
   listLogFiles(node: NodeId): Promise<string[]>;
 }
 
-/** Whose certificate it is: a node's, `client` (Vedette's own, and redis-cli's), or the `authority`'s. */
+/**
+ * A certificate file and its owner: a node ID, `client` (used by Vedette and `redis-cli`), or `authority`
+ * (the CA).
+ */
 export interface CertificateStatus extends CertificateInfo {
   who: string;
-  /** Absolute. */
+  /** The absolute path of the certificate. */
   file: string;
 }
 
-/** The programs and containers that nodes and companions run with. Values for JSON, for people: their form may differ between versions of Docker. */
+/**
+ * The binaries and containers that run the nodes and auxiliary services. The values are JSON for display
+ * only, and their structure may vary between Docker versions.
+ */
 export interface EnvironmentInfo {
   programs: BinaryInfo[];
-  /** Null where nodes are plain processes. */
+  /** Null if the nodes run as plain processes. */
   docker: { engine: Record<string, unknown>; containers: Record<string, unknown>[] } | null;
 }
 
 export interface BinaryInfo {
   name: string;
-  /** Absolute; null when it is not there. */
+  /** The absolute path, or null if the binary was not found. */
   path: string | null;
-  /** The line in which it tells its version; null when it tells none. */
+  /** The version line that the binary prints, or null if it prints none. */
   version: string | null;
 }

@@ -4,24 +4,27 @@ import type { Topology } from "../topology/model.ts";
 import type { TlsFiles } from "../topology/security.ts";
 import { getAclUserName, type UserPasswords, type AclUser } from "../topology/users.ts";
 
-/** All that is needed to get in, and to let others in. */
+/** The credentials that Vedette needs to authenticate to nodes and to configure their users. */
 export interface Secrets {
-  /** Null without authentication, and before the first start: then nobody has any. */
+  /** Null if authentication is off, and before the first start generates the passwords. */
   passwords: UserPasswords | null;
-  /** The other password that lets a user in while passwords are rotated: the new one before, the old one after they changed places. */
+  /**
+   * The second valid password of each user during a rotation: the new password before the switch, and the old
+   * one after it.
+   */
   also: Partial<UserPasswords>;
-  /** Vedette's own certificate and the authority that it trusts; null for plain text. */
+  /** Vedette's client certificate and the CA that it trusts. Null without TLS. */
   tls: { files: TlsFiles; options: ConnectionOptions } | null;
-  /** Users of this machine whose servers are told passwords: see `ConnectOptions`. */
+  /** The uids of the local users whose servers may be sent passwords. See `ConnectOptions`. */
   owners?: readonly number[];
 }
 
-/** The passwords that let users in: two a user while they are rotated. */
+/** The passwords that nodes accept. A user has two during a rotation. */
 export type AcceptedPasswords = Pick<Secrets, "passwords" | "also">;
 
 export const NO_SECRETS: Secrets = { passwords: null, also: {}, tls: null };
 
-/** How one of the users gets in. */
+/** Returns the username, password and TLS options with which a user connects. */
 export function getUserAccess(
   { security }: Topology,
   { passwords, tls, owners }: Secrets,

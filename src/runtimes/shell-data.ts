@@ -6,27 +6,27 @@ import type { NodeId } from "../topology/model.ts";
 import { getPinnedFilesDir, type DataFile, type DataDiskUsage, type PinningTask } from "./node-data.ts";
 
 /**
- * Runs a shell script in the container, as the server's user. What it prints comes as a stream, which ends with a VedetteError that has its
- * complaints when the script fails.
+ * Runs a shell script in a node's container as the server's user and streams its stdout. If the script fails,
+ * the stream ends with a `VedetteError` that contains its stderr.
  *
- * @param what for errors, such as `reading dump.rdb`
+ * @param action the action, for error messages, such as `reading dump.rdb`
  */
 export type ContainerShell = (action: string, script: string, args: readonly string[]) => Promise<Readable>;
 
-/** A volume, with what runs a shell script on it and returns what that prints. */
+/** A volume, with a function that runs a shell script on it and returns the output. */
 export interface ShellVolume {
   name: string;
   run: (action: string, script: string, args: readonly string[]) => Promise<string>;
 }
 
 /**
- * The part of `NodeData` that containers and pods have in common: data is looked at and moved by a shell that has it at /data. The node's
- * records (`vedette`) stay: they are no data.
+ * The part of `NodeData` that containers and pods share. It inspects and moves data with a shell that has the
+ * data at `/data`. The node's records in `/data/vedette` are not data and are never moved.
  */
 export abstract class ShellNodeData {
-  /** Beside a server that runs. */
+  /** Returns a shell in the container of a running server. */
   protected abstract getShell(id: NodeId): ContainerShell;
-  /** Also where none does. */
+  /** Returns the node's volume, which is also accessible while the server is stopped. */
   protected abstract getVolume(id: NodeId): ShellVolume;
   protected abstract isRunning(id: NodeId, action: string): Promise<boolean>;
 
@@ -73,7 +73,8 @@ export abstract class ShellNodeData {
   }
 
   async list(id: NodeId, dir: string): Promise<DataFile[]> {
-    // Names last, for they may hold anything but a line's end; a file that is gone by then is left out.
+    // Print the name last, because it may contain any character except a newline. Files that disappear
+    // meanwhile are skipped.
     const script =
       'cd "$1" 2>/dev/null || exit 0; for f in *; do [ -f "$f" ] && stat -c "%s %Y %n" "$f" || :; done';
     const output = await text(
@@ -89,7 +90,7 @@ export abstract class ShellNodeData {
   async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
     if (end !== undefined && end <= start) return Readable.from([]);
     const tailCommand = `tail -c +${start + 1} "$1"`;
-    // Of a pipe only the last exit code counts: that the file is there is asked before.
+    // A pipeline returns only its last exit code, so check first that the file exists.
     const script = end === undefined ? tailCommand : `: < "$1" && ${tailCommand} | head -c ${end - start}`;
     return this.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
   }
@@ -116,7 +117,7 @@ export abstract class ShellNodeData {
     await text(await this.getShell(id)("releasing files", 'rm -rf -- "$@"', paths));
   }
 
-  /** Throws when the node runs, or holds anything that other data would be mixed with. */
+  /** Throws if the node is running or has files that would be mixed with new data. */
   protected async assertEmpty(id: NodeId): Promise<void> {
     const volume = await this.requireStoppedVolume(id, "putting data into");
     const action = `putting data into volume ${volume.name}`;
@@ -141,7 +142,7 @@ du -sk /data/* /data/.[!.]* 2>/dev/null | awk '$2 !~ "^/data/(aside-[0-9]+|vedet
 for dir in /data/aside-*; do [ ! -d "$dir" ] || echo "$dir"; done
 `;
 
-/** A loop that does this with each `$file` that is the node's data. */
+/** Builds a shell loop that runs `command` for each `$file` of the node's data. */
 const buildDataLoop = (command: string) => `for file in /data/* /data/.[!.]*; do
   [ -e "$file" ] || continue
   case $file in /data/aside-* | /data/vedette) ;; *) ${command} ;; esac
@@ -154,7 +155,10 @@ ${buildDataLoop('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" |
 [ ! -d "/data/aside-$1" ] || echo kept
 `;
 
-/** `.returning` says that what lay in its place is gone, so that a second attempt deletes none of what is back. */
+/**
+ * Moves set-aside data back. The `.returning` marker records that the newer data has been deleted, so that a
+ * retry does not delete files that are already restored.
+ */
 const RESTORE_ASIDE_SCRIPT = `
 from="/data/aside-$1"
 [ -d "$from" ] || exit 0
@@ -178,8 +182,9 @@ done
 const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
 
 /**
- * The manifest last, for whoever finds it takes the others for whole. One that was written anew meanwhile names files that were not
- * there yet: then all of it is done again.
+ * Hard-links the files of an AOF directory. The manifest is linked last, because readers take it as a sign
+ * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
+ * so the script tries again.
  */
 const PIN_AOF_FILES_SCRIPT = `
 mkdir -p -m 700 "$2"

@@ -5,32 +5,36 @@ import type { Topology } from "../topology/model.ts";
 import { replaceFile } from "./state/files.ts";
 import { tryOrNull } from "../errors.ts";
 
-/** Files below a directory, by their path in it. */
+/** File contents by relative path. */
 export type SandboxFiles = ReadonlyMap<string, string>;
 
-/** Where configurations are tried: the nodes' own server, without their ports, network and data. */
+/**
+ * A sandbox for testing configurations. It runs the nodes' own server binary without their ports, network or
+ * data.
+ */
 export interface ValidationSandbox {
-  /** The topology as processes see it there. */
+  /** The topology as processes in the sandbox see it. */
   view: Topology;
-  /** Tells this build of the server from every other. */
+  /** Uniquely identifies the server build. */
   serverBuildId: string;
-  /** The text that `remember` was told under this mark, by anybody who works as this user; null for nothing. */
+  /** Returns the result that any process of this user has cached under the key, or null. */
   readCache(key: string): string | null;
-  /** Remembers what came of what went well, under a mark of everything that it depends on. */
+  /** Caches a successful result. The key must cover everything that the result depends on. */
   writeCache(key: string, result: string): void;
   /**
-   * Runs assets/rehearse.sh over `files` in a directory that is gone afterwards, and returns what it prints. Throws
-   * VedetteError when it cannot.
+   * Runs assets/rehearse.sh on `files` in a temporary directory and returns its output.
+   *
+   * @throws {VedetteError} if the script cannot be run
    */
   run(files: SandboxFiles): Promise<string>;
 }
 
-/** A memory that has grown beyond this many marks is begun anew. */
+/** The cache is cleared when it reaches this many entries. */
 const MAX_CACHE_ENTRIES = 1_000;
 
 /**
- * The cache of work that went well once, for all clusters of this user: a file for each mark, where the XDG Base Directory
- * specification has caches. It may be deleted at any time.
+ * The cache of successful results, shared by all clusters of this user. It has one file per key in the XDG
+ * cache directory and can be deleted at any time.
  */
 export const validationCache: Pick<ValidationSandbox, "readCache" | "writeCache"> = {
   readCache: (key) => tryOrNull(() => readFileSync(join(getCacheDir(), key), "utf8")),
@@ -41,7 +45,7 @@ export const validationCache: Pick<ValidationSandbox, "readCache" | "writeCache"
         rmSync(dir, { recursive: true, force: true });
       replaceFile(join(dir, key), result);
     } catch {
-      // Without a home that can be written to, everything is tried each time.
+      // Without a writable home directory, nothing is cached and every validation runs again.
     }
   },
 };

@@ -1,9 +1,13 @@
 import prettyBytes from "pretty-bytes";
 
-/** Something that is there under a name of ours, and that we have never made. */
+/** Signals that a file or object has a name that Vedette uses, but was not created by Vedette. */
 export class ForeignContentError extends Error {}
 
-/** Text that somebody else sends or has written, which may go on for ever: no more than `mostBytes` are held. Throws NotOurs when there is more. */
+/**
+ * Reads text from an untrusted, possibly endless source, and buffers no more than the given limit.
+ *
+ * @throws `ForeignContentError` if the source exceeds the limit
+ */
 export async function readBoundedText(source: AsyncIterable<Uint8Array>, maxBytes: number): Promise<string> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;

@@ -6,7 +6,7 @@ const RDB = "/old/dump.rdb";
 const NEW_AOF = "/new/appendonlydir";
 const AOF_CONF = 'dir "/old"\nappendonly yes';
 
-/** The data left behind by a node that ran with `last`, has `files`, and starts with `next`. */
+/** Returns the orphaned data of a node that ran with `last`, has `files`, and starts with `next`. */
 function findOrphaned(last: string, next: string, files: readonly string[] = [AOF, RDB]) {
   return findOrphanedData(last, next, {
     getSize: (path) => (files.includes(path) ? 1 : 0),
@@ -22,7 +22,7 @@ it.each([
   [AOF_CONF, `${AOF_CONF}\nrename-command KEYS x`],
   [`${AOF_CONF}\nrename-command FLUSHALL x`, `${AOF_CONF}\nrename-command flushall x`],
   ["dir /old", "dir /old\nappendonly no"],
-])("%j and then %j leaves nothing", (last, next) => {
+])("finds no orphaned data when %j changes to %j", (last, next) => {
   expect(findOrphaned(last, next)).toBeNull();
 });
 
@@ -32,7 +32,7 @@ it.each([
   [AOF_CONF, `${AOF_CONF}\nappenddirname b`, [AOF], "appenddirname", { from: AOF, to: "/old/b" }],
   ["dir /old", "dir /old\ndbfilename b", [RDB], "dbfilename", { from: RDB, to: "/old/b" }],
   [AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF], "appendfilename", null],
-  ["dir /old", AOF_CONF, [RDB, AOF], "appendonly", null], // from before it was switched off
+  ["dir /old", AOF_CONF, [RDB, AOF], "appendonly", null], // the AOF dates from before it was disabled
   [AOF_CONF, "dir /old", [AOF, RDB], "appendonly", null],
   [AOF_CONF, `${AOF_CONF}\ndatabases 2`, [AOF], "databases", null],
   [AOF_CONF, `${AOF_CONF}\nrename-command FLUSHALL x`, [AOF], "rename-command", null],
@@ -44,11 +44,11 @@ it.each([
     "rename-command",
     null,
   ],
-])("%j and then %j leaves %s", (last, next, files, setting, move) => {
+])("finds orphaned data when %j changes to %j with files %s", (last, next, files, setting, move) => {
   expect(findOrphaned(last, next, files)).toMatchObject({ setting, move, written: true });
 });
 
-it("has nothing to leave once the data has followed by hand, or was never there", () => {
+it("reports no existing orphaned data if it was moved manually or never existed", () => {
   expect(findOrphaned(AOF_CONF, 'dir "/new"\nappendonly yes', [NEW_AOF])).toMatchObject({
     setting: "dir",
     written: false,
@@ -56,7 +56,7 @@ it("has nothing to leave once the data has followed by hand, or was never there"
   expect(findOrphaned(AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF, `${AOF}/b.manifest`])).toBeNull();
 });
 
-it("tells changes that decide what a node finds from the others", () => {
+it("distinguishes changes that affect data loading from other changes", () => {
   const change = (name: string) => [{ name, from: [], to: [] }];
   expect(affectsDataLoading(change("dir"))).toBe(true);
   expect(affectsDataLoading(change("databases"))).toBe(true);

@@ -2,34 +2,36 @@ import { resolve } from "node:path/posix";
 import type { ConfChange } from "../render/merge-conf.ts";
 import { parseRedisConf, type ConfLine } from "../topology/conf-lines.ts";
 
-/** A changed setting with which a node would not find what it has written. */
+/** A setting change after which a node would not load the data that it has written. */
 export interface OrphanedData {
-  /** As redis.conf has it. */
+  /** The name of the directive in `redis.conf`. */
   setting: keyof DataSettings | "rename-command";
   was: string;
   is: string;
-  /** Whether anything lies there now; a node that runs may write it at its end. */
+  /** True if the old location currently holds data. A running node may still write data there on shutdown. */
   written: boolean;
   /**
-   * Absolute paths, as the server sees them, when the data only has to be moved, and whether other data is in the way; null
-   * when Redis knows it by more.
+   * Set if moving the data is enough: the absolute paths as the server sees them, and whether the target
+   * already holds data. Null if Redis depends on more than the location.
    */
   move: { from: string; to: string; taken: boolean } | null;
 }
 
-/** How the places in which data lies are looked at, by their absolute paths. */
+/** Functions that inspect data files by absolute path. */
 export interface DataFileProbes {
-  /** Bytes of a file, or entries of a directory: 0 when it is not there. */
+  /**
+   * Returns a file's size in bytes or a directory's number of entries. Returns 0 if the path does not exist.
+   */
   getSize: (path: string) => number;
-  /** The same name for the same place, whatever links lead there. */
+  /** Returns the canonical path, with symbolic links resolved. */
   resolvePath: (path: string) => string;
-  /** The first bytes of a file, one a character: "" when it is not there. */
+  /** Returns the first bytes of a file as one character per byte, or "" if the file does not exist. */
   readHead: (path: string) => string;
-  /** Whether an append-only file in a directory has a command. */
+  /** Returns true if an AOF in the directory contains the command. */
   containsCommand: (dir: string, command: string) => boolean;
 }
 
-/** The directives that tell Redis where its data is, and what it must have room for. */
+/** The defaults of the directives that set the location of the data and the number of databases. */
 const DATA_SETTING_DEFAULTS = {
   dir: "/",
   appendonly: "no",
@@ -40,18 +42,23 @@ const DATA_SETTING_DEFAULTS = {
 };
 type DataSettings = typeof DATA_SETTING_DEFAULTS;
 
-/** Changes of these decide what a node finds at its start. Nobody makes them but on request. */
+/**
+ * The directives that determine which data a node loads at startup. Changes to them are applied only on
+ * explicit request.
+ */
 const DATA_DIRECTIVES = new Set([...Object.keys(DATA_SETTING_DEFAULTS), "rename-command"]);
 
+/** Returns true if any of the changes affects which data a node loads at startup. */
 export function affectsDataLoading(changes: readonly ConfChange[]): boolean {
   return changes.some(({ name }) => DATA_DIRECTIVES.has(name));
 }
 
 /**
- * The data that a node would leave behind if it started now; null when it finds all that it has written.
+ * Returns the data that a node would not load if it started now, or null if it would load everything that it
+ * has written.
  *
- * @param last the configuration with which it last ran, as it has rewritten it
- * @param next the one with which it would start
+ * @param lastConf the configuration that the node last ran with, including its own rewrites
+ * @param nextConf the configuration that it would start with
  */
 export function findOrphanedData(
   lastConf: string,
@@ -68,14 +75,14 @@ export function findOrphanedData(
     move,
     written: getSize(from) > 0,
   });
-  // Any data at the other place is older: Redis writes one of them while it runs.
+  // Any data in the other format is older, because a running server keeps only one of the two up to date.
   if (oldSettings.appendonly !== newSettings.appendonly) return buildResult("appendonly");
   const aof = oldSettings.appendonly === "yes";
   if (resolvePath(from) !== resolvePath(to)) {
     const targetHasData = getSize(to) > 0;
     const name = aof ? "appenddirname" : "dbfilename";
     if (oldSettings[name] !== newSettings[name]) return buildResult(name, { from, to, taken: targetHasData });
-    // The whole directory: it also has the name of the data set.
+    // Move the whole directory, because it also holds the data set ID.
     return buildResult("dir", { from: oldSettings.dir, to: newSettings.dir, taken: targetHasData });
   }
   if (
@@ -84,7 +91,7 @@ export function findOrphanedData(
     getSize(`${to}/${newSettings.appendfilename}.manifest`) === 0
   )
     return buildResult("appendfilename");
-  // Keys of a database that is no more go into others (append-only file), or the server ends (RDB).
+  // With fewer databases, Redis loads the keys of a removed database into another one (AOF) or exits (RDB).
   if (Number(newSettings.databases) < Number(oldSettings.databases)) return buildResult("databases");
   const removedCommand = aof
     ? findRemovedCommandNames(before, after).find((name) => containsCommand(to, name))
@@ -93,23 +100,27 @@ export function findOrphanedData(
   return { setting: "rename-command", was: removedCommand, is: "", written: true, move: null };
 }
 
-/** The files that a node that ends with this configuration has to write, so that its next start has all data. */
+/** How a node must persist its data on shutdown so that its next start loads all of it. */
 export interface PersistenceMode {
-  /** Of its append-only file, which is then all that is read; null for a node that starts from its RDB. */
+  /**
+   * The name of the AOF, which is then the only data that is loaded. Null if the node starts from its RDB
+   * file.
+   */
   aofName: string | null;
-  /** It saves an RDB at its end by itself: it has save points. */
+  /** True if the node has save points and therefore saves an RDB file on shutdown. */
   hasSavePoints: boolean;
 }
 
+/** Parses from a configuration how the node persists its data. */
 export function parsePersistenceMode(conf: string): PersistenceMode {
   const lines = parseRedisConf(conf);
   const { appendonly, appendfilename } = parseDataSettings(lines);
-  // The last line counts: `save ""` takes back all save points before it.
+  // The last line decides, because `save ""` clears all earlier save points.
   const hasSavePoints = lines.findLast(({ name }) => name === "save")?.args.join("") !== "";
   return { aofName: appendonly === "yes" ? appendfilename : null, hasSavePoints };
 }
 
-/** Names of commands that a server knew and will not know any more. */
+/** Returns the command names that `rename-command` changes would make unknown to the server. */
 function findRemovedCommandNames(before: readonly ConfLine[], after: readonly ConfLine[]): string[] {
   const listRenames = (lines: readonly ConfLine[]) =>
     lines
@@ -125,7 +136,10 @@ function findRemovedCommandNames(before: readonly ConfLine[], after: readonly Co
   return [...hidden, ...dropped];
 }
 
-/** Where a server with these settings has its data, and the name of its append-only file; null without one. */
+/**
+ * Returns the path of the RDB file or AOF directory that these directives select, and the AOF name (null if
+ * AOF is off).
+ */
 export function getDataLocation(lines: readonly ConfLine[]): { path: string; aofName: string | null } {
   const settings = parseDataSettings(lines);
   return {

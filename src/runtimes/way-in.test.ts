@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { formatPasswordHashRule } from "./auth-lines.ts";
 import { findOperatorLogin } from "./way-in.ts";
 
-it("a running node's own configuration tells who gets in, whatever the topology says", () => {
+it("derives the credentials from the node's own configuration, regardless of the topology", () => {
   expect(findOperatorLogin("port 6379\n", ["x"])).toEqual({ username: null, password: null });
   expect(findOperatorLogin('requirepass "shared"\nuser default on #ab ~* &* +@all\n', ["x"])).toEqual({
     username: null,

@@ -5,18 +5,21 @@ import type { ServerEndpoint, NodeId } from "../topology/model.ts";
 import type { TlsSettings } from "../topology/security.ts";
 import { formatPasswordHashRule } from "./auth-lines.ts";
 
-/** Where running nodes are reached and how they let us in, which an edited topology file no longer tells. */
+/**
+ * The addresses and access settings that the running nodes actually use. They can differ from an edited
+ * configuration file.
+ */
 export interface EffectiveAccess {
   nodes: ReadonlyMap<NodeId, ServerEndpoint>;
   access: ConnectionCredentials;
-  /** Null where they speak plain text. */
+  /** Null if the nodes use plaintext. */
   tls: TlsSettings | null;
 }
 
 /**
- * As whom Vedette comes in at a node that runs with this configuration.
+ * Returns the credentials with which Vedette authenticates to a node that runs with this configuration.
  *
- * @param known passwords that may be its own, of which the configuration has hashes alone
+ * @param candidates the candidate passwords to compare with the hashes in the configuration
  */
 export function findOperatorLogin(
   conf: string,
@@ -30,7 +33,7 @@ export function findOperatorLogin(
   return { username: "operator", password };
 }
 
-/** As whom a node goes to others, and with which password it lets in who gives no name. */
+/** The directives for a node's credentials on other nodes, and for the password of its default user. */
 const LOGIN_DIRECTIVES = new Set([
   "requirepass",
   "masterauth",
@@ -41,10 +44,10 @@ const LOGIN_DIRECTIVES = new Set([
   "sentinel sentinel-user",
 ]);
 
-/** Without these replicas and Sentinels do not find one another's doors open. */
+/** The TLS directives that must match for replicas and Sentinels to connect to each other. */
 const PEER_TLS_DIRECTIVES = new Set(["tls-replication", "tls-ca-cert-file"]);
 
-/** Where a node listens, and what it tells others of that. */
+/** The directives for where and how a node listens, and for the address that it announces. */
 const LISTENER_DIRECTIVES = new Set([
   "port",
   "tls-port",
@@ -55,7 +58,10 @@ const LISTENER_DIRECTIVES = new Set([
   "tls-auth-clients",
 ]);
 
-/** Whether a changed setting is about how others come to a node, or it comes to them. Redis takes all of these while it runs. */
+/**
+ * Returns true if a change affects connections to or from a node. Redis can apply all such changes at
+ * runtime.
+ */
 export function isAccessChange({ name }: ConfChange): boolean {
   return (
     LISTENER_DIRECTIVES.has(name) ||
@@ -65,14 +71,18 @@ export function isAccessChange({ name }: ConfChange): boolean {
   );
 }
 
-/** Whether changed settings must come into force on all nodes at once: a node alone could neither follow nor be followed. */
+/**
+ * Returns true if the changes must take effect on all nodes together, because a node that applied them alone
+ * could not replicate to or from the others.
+ */
 export function needsAccessMigration(changes: readonly ConfChange[]): boolean {
   return changes.some(({ name }) => LOGIN_DIRECTIVES.has(name) || PEER_TLS_DIRECTIVES.has(name));
 }
 
 /**
- * A configuration that lets in and logs in as the template has it, whatever was set on the running server: a node that has
- * lost its password for others, or rules of ours, would keep replicas or Sentinels out after each start. Other users stay.
+ * Returns the configuration with the template's users and credentials restored, overriding changes made on
+ * the running server. A node that had lost its replication password or the managed ACL rules would otherwise
+ * break replication or block Sentinels after every start. Other users are kept.
  */
 export function restoreAccessSettings(template: string, conf: string): string {
   const managedLines = template.split("\n").filter((line) => isAccessLine(line));

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import type { Topology } from "../topology/model.ts";
 
 /**
- * A private directory for plain data, beside the nodes' own so that a file of theirs can be had as a link; what an earlier
- * one that was killed has left goes first. Only for whoever holds `claim`.
+ * Runs `work` with a private temporary directory for unencrypted data. The directory is next to the nodes'
+ * data, so their files can be hard-linked into it. Leftovers of a killed run are deleted first, so the caller
+ * must hold the given lock.
  */
 export async function withWorkDir<T>(
   { stateDir }: Topology,

@@ -6,7 +6,7 @@ const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
 const [sentinel] = topology.sentinel.nodes;
 const TEMPLATE = "port 26379\nsentinel monitor mymaster 127.0.0.1 6379 2\n";
 
-it("a Sentinel that was told SENTINEL REMOVE gets its master back, and stays who it is", () => {
+it("restores the monitored master and keeps the ID of a Sentinel after SENTINEL REMOVE", () => {
   const removed = "port 26379\nsentinel myid 0123456789abcdef\nsentinel known-sentinel x\n";
   const initialMaster = { master: { host: "127.0.0.1", port: 6380 }, epoch: 4 };
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
@@ -32,7 +32,7 @@ it("a Sentinel that was told SENTINEL REMOVE gets its master back, and stays who
   ).toBe(monitoring);
 });
 
-it("a Sentinel that watches somebody else's server is told another master only when that is one of ours", () => {
+it("repoints a Sentinel that monitors an external server only if the initial master is a managed node", () => {
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
   const live = `sentinel myid 89ab\nsentinel monitor ${topology.name} 10.0.0.9 6379 2\n`;
   const update = (host: string) =>
@@ -45,7 +45,7 @@ it("a Sentinel that watches somebody else's server is told another master only w
   expect(update("127.0.0.1")).toContain("sentinel myid 89ab");
 });
 
-it("what Valkey has rewritten under names of its own is changed as the topology says, and is Redis' to read again", () => {
+it("applies template changes to directives that Valkey renamed and restores their Redis names", () => {
   const [node] = topology.redis.nodes;
   const installed = "slowlog-max-len 128\nslowlog-log-slower-than 10\nmasterauth old\n";
   const live =
@@ -58,7 +58,7 @@ it("what Valkey has rewritten under names of its own is changed as the topology 
   ]);
 });
 
-it("a node whose data directory was deleted while it ran is told again where its data is", () => {
+it("restores the dir directive of a node whose data directory was deleted while it ran", () => {
   const [node] = topology.redis.nodes;
   const template = "port 6379\ndir /srv/data\n";
   const update = (live: string) =>

@@ -8,7 +8,10 @@ import { parseSentinelRecord } from "./records.ts";
 import type { InitialMaster } from "./node-host.ts";
 import { restoreAccessSettings } from "./way-in.ts";
 
-/** A node's own configuration, which Redis or Sentinel rewrites, and the template that was last carried over to it. */
+/**
+ * A node's working configuration (`live`), which Redis or Sentinel rewrites, and the template that was last
+ * applied to it.
+ */
 export interface WorkingCopy {
   live: string | null;
   installed: string | null;
@@ -16,7 +19,10 @@ export interface WorkingCopy {
 
 export const EMPTY_WORKING_COPY: WorkingCopy = { live: null, installed: null };
 
-/** A rendered configuration with what only the runtime knows: its own lines, and who may come in. */
+/**
+ * Returns a rendered configuration with the runtime's own directives and the authentication directives
+ * appended.
+ */
 export function buildWorkingTemplate(
   topology: Topology,
   node: ClusterNode,
@@ -28,21 +34,25 @@ export function buildWorkingTemplate(
   return lines.length === 0 ? rendered : `${rendered}\n# Added by the runtime.\n${lines.join("\n")}\n`;
 }
 
-/** The changes in `template` since it was last carried over. Empty without a copy. */
+/** Returns the changes in `template` since it was last applied. Returns none if there is no working copy. */
 export function listPendingConfChanges({ live, installed }: WorkingCopy, template: string): ConfChange[] {
   return live === null || installed === null ? [] : diffConfTemplates(installed, template);
 }
 
-/** The text that the copy would have with all that `template` changes; null without one. */
+/**
+ * Returns the working copy's text with all pending template changes applied, or null if there is no working
+ * copy.
+ */
 export function previewNextConfig(copy: WorkingCopy, template: string): string | null {
   const changes = listPendingConfChanges(copy, template);
   return copy.live === null || changes.length === 0 ? copy.live : applyConfChanges(copy.live, changes);
 }
 
 /**
- * Makes the working copy if there is none, else carries over what changed; never overwrites what its owner wrote.
+ * Returns the text of a new working copy, or of the existing one with the template's changes applied.
+ * Preserves what Redis or Sentinel has written.
  *
- * @throws VedetteError when there is none and nobody says where to start from
+ * @throws {VedetteError} if there is neither a working copy nor an initial master
  */
 export function buildUpdatedConfig(
   topology: Topology,
@@ -67,8 +77,8 @@ export function buildUpdatedConfig(
 }
 
 /**
- * The copy with what it says of roles, epochs and other Sentinels overruled: the node starts from `first`. Of a Redis node's
- * copy all else stays.
+ * Returns the working copy's text with its role, epochs and known Sentinels reset, so that the node starts
+ * with the given initial master. A Redis node keeps all other settings.
  */
 export function buildResetConfig(
   topology: Topology,
@@ -79,14 +89,15 @@ export function buildResetConfig(
 ): string {
   const base = node.kind === "redis" ? (previewNextConfig(copy, template) ?? template) : template;
   const text = applyInitialMaster(topology, node, base, initialMaster);
-  // Under another id it would be one more Sentinel to the others, and its old self one that never votes.
+  // Keep the Sentinel's ID. With a new one, its peers would count it twice, and the old entry would never
+  // vote.
   const id = node.kind === "redis" ? null : /^sentinel myid .*$/m.exec(copy.live ?? "");
   return id === null ? text : `${text}${id[0]}\n`;
 }
 
 /**
- * Whether a Sentinel watches a server that is no node of ours, while the first master is to be one that is: a person has
- * overruled it (`--force-master`).
+ * Returns true if a Sentinel monitors an unmanaged server while the initial master is a managed node. That
+ * means an operator has overridden it with `--force-master`.
  */
 function isMasterOverridden(
   topology: Topology,
@@ -100,12 +111,18 @@ function isMasterOverridden(
   return master !== null && !isManaged(master) && initialMaster !== null && isManaged(initialMaster.master);
 }
 
-/** A Sentinel writes down that it was told SENTINEL REMOVE. With our other lines about its master it would not start. */
+/**
+ * Returns true for a Sentinel that monitors no master, because it persisted a `SENTINEL REMOVE`. It would not
+ * start with the remaining directives for that master.
+ */
 function hasNoMonitoredMaster({ kind }: ClusterNode, conf: string): boolean {
   return kind === "sentinel" && !/^sentinel monitor /m.test(conf);
 }
 
-/** The directives that Valkey has renamed. It reads both names, and rewrites its configuration with its own. */
+/**
+ * Maps the directives that Valkey has renamed to their Redis names. Valkey reads both, but writes its own
+ * names when it rewrites its configuration.
+ */
 const VALKEY_TO_REDIS_DIRECTIVES = new Map([
   ["primaryauth", "masterauth"],
   ["primaryuser", "masteruser"],
@@ -113,14 +130,18 @@ const VALKEY_TO_REDIS_DIRECTIVES = new Map([
   ["commandlog-slow-execution-max-len", "slowlog-max-len"],
 ]);
 
-/** A copy with the names that the template has, and with which Redis starts on the way back from Valkey. */
+/**
+ * Replaces Valkey directive names with the Redis names, which the template uses and Redis needs after a
+ * rollback from Valkey.
+ */
 function withRedisNames(conf: string): string {
   return conf.replaceAll(/^[a-z-]+(?= )/gm, (name) => VALKEY_TO_REDIS_DIRECTIVES.get(name) ?? name);
 }
 
 /**
- * A copy that saves where the template has it do so. A node that is stopped is told to leave out the RDB beside its append-only
- * file (skip-save.ts), and a CONFIG REWRITE of a Sentinel's in that moment would write that down for good.
+ * Restores the template's save points if the configuration has `save ""`. A stopping node is configured to
+ * skip the RDB save when it has an AOF (skip-save.ts), and a Sentinel's `CONFIG REWRITE` at that moment would
+ * make this permanent.
  */
 function restoreSavePoints(template: string, conf: string): string {
   const noSavePattern = /^save ""$/m;
@@ -132,8 +153,9 @@ function restoreSavePoints(template: string, conf: string): string {
 }
 
 /**
- * A copy that says where the data is. A server whose directory was deleted leaves it out when it rewrites its configuration
- * (config.c, rewriteConfigDirOption), and would next write wherever it is started.
+ * Restores the template's `dir` directive if it is missing. A server whose directory was deleted omits it
+ * when it rewrites its configuration (config.c, `rewriteConfigDirOption`), and would then write to whichever
+ * directory it is started in.
  */
 function restoreDirDirective(template: string, conf: string): string {
   const dirPattern = /^dir .*$/m;
@@ -142,10 +164,10 @@ function restoreDirDirective(template: string, conf: string): string {
 }
 
 /**
- * A copy without what Redis has written into it of users, and should not find there:
- * - rules that take rights from the user default, by which everything here logs in. Whoever set them on a running server
- *   would find them there after each start; the password stands in `requirepass`, too;
- * - any user at all beside an `aclfile`, with which the server would not start.
+ * Removes the `user` lines that Redis has persisted but must not start with:
+ * - Rules that restrict the `default` user, which all components use here. Rules set at runtime would
+ *   otherwise survive every restart. The password is also in `requirepass`.
+ * - All users if an `aclfile` is set, because the server refuses to start with both.
  */
 function removeInvalidUsers(template: string, conf: string): string {
   if (/^user default /m.test(template)) return conf;
@@ -194,6 +216,7 @@ function applyInitialMaster(
   return `${text.replace(/^sentinel monitor .*$/m, () => monitor)}${epochs.join("\n")}\n`;
 }
 
+/** Formats a configuration directive from its name and arguments. */
 export function formatDirective(name: string, args: string[]): string {
   return formatConfLine({ name, args });
 }

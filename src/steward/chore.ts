@@ -1,6 +1,9 @@
 import { describeError } from "../errors.ts";
 
-/** Work that may take longer than from one look to the next: it is never under way twice, and its failure ends nothing. */
+/**
+ * Runs work that may outlast the observation interval. Skips a run while the previous one is in progress, and
+ * reports errors instead of throwing.
+ */
 export class BackgroundTask {
   isRunning = false;
 
@@ -19,7 +22,7 @@ export class BackgroundTask {
   }
 }
 
-/** A failure of work that is tried again and again: told once for as long as it is the same. */
+/** Reports the errors of retried work, suppressing consecutive repeats of the same error. */
 export class ErrorDeduplicator {
   private lastReported: string | null = null;
 

@@ -18,7 +18,7 @@ it.each<[string, Partial<SwitchoverRecord>, string]>([
   ["was undone", { state: "undone", moved: null }, "may-have-lost"],
   ["is running", { state: "running", moved: null }, "undecided"],
   ["has been running for a long time", { state: "running", moved: null, startedAt: 0 }, "may-have-lost"],
-])("the last switchover %s", (_, change, expected) => {
+])("classifies the master change when the last switchover %s", (_, change, expected) => {
   expect(classifyMasterChange({ ...RECORD, ...change }, MOVE, 51_000)).toBe(expected);
 });
 

@@ -1,13 +1,16 @@
 import type { SwitchoverRecord } from "../operations/actions/switchover/switchover-record.ts";
 import type { MasterChange, MasterChangeOutcome } from "../operations/lost-writes/parting.ts";
 
-/** How long after its start a switchover may delay reading the backlog, which is overwritten meanwhile: ms. */
+/**
+ * How long after its start a switchover may delay reading the backlog, in ms. The backlog is overwritten
+ * during the wait.
+ */
 const SWITCHOVER_WAIT_MS = 10_000;
 
 /**
  * Decides from the last switchover's record whether a change of master can have lost writes.
  *
- * @param now wall clock ms
+ * @param now Unix time in ms
  * @returns `undecided` while a switchover from that master has not recorded its result yet
  */
 export function classifyMasterChange(

@@ -12,7 +12,10 @@ const MASTER = "mymaster 127.0.0.1 6379";
 
 let sentinels: FakeRedis;
 let listener: FailoverListener;
-/** The steward's reports of failovers that it does not spread. Here that is each one that it takes up. */
+/**
+ * The supervisor's log of failovers that it did not propagate. The lease is always refused here, so every
+ * attempt is logged.
+ */
 let reports: string[];
 const announced = vi.fn();
 beforeEach(async () => {
@@ -27,7 +30,7 @@ afterEach(async () => {
 
 const { topology, snapshot } = buildDefaultCluster();
 const [first] = topology.sentinel.nodes;
-/** Only the first Sentinel answered. */
+/** A snapshot in which only the first Sentinel is reachable. */
 const SNAPSHOT = {
   ...snapshot,
   master: null,
@@ -83,14 +86,14 @@ function publishSelectedReplica(): void {
 
 const reportForEpoch = (epoch: number) => expect.stringContaining(`${first.id} leads failover ${epoch};`);
 
-it("hears only Sentinels that a look has found, and takes up what one of them decides", async () => {
+it("subscribes only to reachable Sentinels and acts on a leader's decision", async () => {
   await startListener();
   publishElection(5);
   publishSelectedReplica();
   await vi.waitFor(() => expect(reports).toEqual([reportForEpoch(5)]));
 });
 
-it("takes nothing for decided that was told in two halves, with a silence between", async () => {
+it("ignores a decision whose events were split by a disconnect", async () => {
   await startListener();
   publishElection(5);
   sentinels.publish("+switch-master", "other 127.0.0.1 6379 127.0.0.1 6381");
@@ -104,7 +107,7 @@ it("takes nothing for decided that was told in two halves, with a silence betwee
   await vi.waitFor(() => expect(reports).toEqual([reportForEpoch(6)]));
 });
 
-it("takes nothing up where spreadDecision is off", async () => {
+it("ignores decisions when `spreadDecision` is off", async () => {
   await startListener(false);
   publishElection(5);
   publishSelectedReplica();

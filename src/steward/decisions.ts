@@ -6,11 +6,14 @@ import { SplitBrainGuard, type SplitBrainGuardEvents } from "./split-brain.ts";
 import { FailoverPropagator, type FailoverPropagatorEvents } from "./spreader.ts";
 
 export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitBrainGuardEvents {
-  /** A Sentinel has announced another master. */
+  /** Called when a Sentinel announces a new master (`+switch-master`). */
   onMasterAnnounced(): void;
 }
 
-/** Hears what the Sentinels decide, and carries it to those who have not heard: Sentinels, replicas, an old master. */
+/**
+ * Subscribes to the Sentinels' events and propagates their failover decisions to the other Sentinels, the
+ * replicas and the old master.
+ */
 export class FailoverListener {
   private readonly subscriptions: readonly SentinelSubscription[];
   private readonly guard: SplitBrainGuard;

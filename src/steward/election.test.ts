@@ -5,7 +5,7 @@ import { getDecidedFailover, applySentinelEvent, INITIAL_SENTINEL_PROGRESS } fro
 const MASTER = "master mymaster 127.0.0.1 6379";
 const SELECTED = "slave 127.0.0.1:6381 127.0.0.1 6381 @ mymaster 127.0.0.1 6379";
 
-/** As a leading Sentinel of Redis 7.0.15 told it, in its order. */
+/** The events of a leading Sentinel in Redis 7.0.15, in their original order. */
 const QUORUM_EVENTS = [
   `+sdown ${MASTER}`,
   `+odown ${MASTER} #quorum 2/2`,
@@ -33,58 +33,61 @@ const DECIDED = {
   selectedReplica: { host: "127.0.0.1", port: 6381 },
 };
 
-/** `QUORUM` with lines put in before its line `at`. */
+/** Returns `QUORUM_EVENTS` with `lines` inserted before `index`. */
 const withInserted = (index: number, ...lines: string[]) => [
   ...QUORUM_EVENTS.slice(0, index),
   ...lines,
   ...QUORUM_EVENTS.slice(index),
 ];
 
-describe("a failover is decided", () => {
+describe("failover decisions from Sentinel events", () => {
   it.each<[string, string[]]>([
-    ["when its elected leader has chosen", QUORUM_EVENTS],
-    ["until its leader has sent the order", [...QUORUM_EVENTS, `+failover-state-wait-promotion ${SELECTED}`]],
-    ["at its own epoch, though another candidate brings a later one", withInserted(5, "+new-epoch 8")],
-    ["whatever happens to other masters", withInserted(6, "+switch-master other 127.0.0.1 1 127.0.0.1 2")],
+    ["once the elected leader has selected a replica", QUORUM_EVENTS],
     [
-      "though an attempt before it failed",
+      "while the leader waits for the promotion",
+      [...QUORUM_EVENTS, `+failover-state-wait-promotion ${SELECTED}`],
+    ],
+    ["with the attempt's epoch, even if another candidate raises it", withInserted(5, "+new-epoch 8")],
+    [
+      "regardless of events for other masters",
+      withInserted(6, "+switch-master other 127.0.0.1 1 127.0.0.1 2"),
+    ],
+    [
+      "after an earlier attempt failed",
       [...QUORUM_EVENTS.slice(0, 4), `-failover-abort-not-elected ${MASTER}`].concat(QUORUM_EVENTS.slice(2)),
     ],
-  ])("%s", (_, lines) => {
+  ])("returns the decision %s", (_, lines) => {
     expect(decideFromEvents(lines)).toEqual(DECIDED);
   });
 
   it.each<[string, string[]]>([
-    ["when nobody found the master down", QUORUM_EVENTS.slice(2)],
+    ["if the master was never reported down", QUORUM_EVENTS.slice(2)],
     ["when the master was no longer down", withInserted(2, `-odown ${MASTER}`)],
-  ])("because somebody asked for it, %s", (_, lines) => {
+  ])("marks the failover as forced %s", (_, lines) => {
     expect(decideFromEvents(lines)).toEqual({ ...DECIDED, forced: true });
   });
 
   it.each<[string, string[]]>([
-    ["before anything is told", []],
+    ["before any event", []],
     ["before a leader is elected", QUORUM_EVENTS.filter((line) => !line.startsWith("+elected-leader"))],
-    ["before a replica is chosen", QUORUM_EVENTS.slice(0, -1)],
+    ["before a replica is selected", QUORUM_EVENTS.slice(0, -1)],
     [
-      "without an epoch, when we began to listen in its middle",
+      "if the subscription started too late to receive the epoch",
       QUORUM_EVENTS.filter((line) => !line.startsWith("+new-epoch")),
     ],
-    ["when it was given up", [...QUORUM_EVENTS, `-failover-abort-slave-timeout ${MASTER}`]],
-    [
-      "when nobody was good enough",
-      [...QUORUM_EVENTS.slice(0, 7), `-failover-abort-no-good-slave ${MASTER}`],
-    ],
-    ["once its leader has noticed the promotion", [...QUORUM_EVENTS, `+promoted-slave ${SELECTED}`]],
+    ["if the failover was aborted", [...QUORUM_EVENTS, `-failover-abort-slave-timeout ${MASTER}`]],
+    ["if no replica was eligible", [...QUORUM_EVENTS.slice(0, 7), `-failover-abort-no-good-slave ${MASTER}`]],
+    ["once the leader has seen the promotion", [...QUORUM_EVENTS, `+promoted-slave ${SELECTED}`]],
     [
       "once the master is switched",
       [...QUORUM_EVENTS, "+switch-master mymaster 127.0.0.1 6379 127.0.0.1 6381"],
     ],
     [
-      "when it follows another's decision",
+      "if the leader adopts another Sentinel's configuration",
       [...QUORUM_EVENTS, `+config-update-from sentinel 01 127.0.0.1 26379 @ mymaster 127.0.0.1 6379`],
     ],
-    ["of another master", QUORUM_EVENTS.map((line) => line.replaceAll("mymaster", "other"))],
-  ])("not %s", (_, lines) => {
+    ["for another master", QUORUM_EVENTS.map((line) => line.replaceAll("mymaster", "other"))],
+  ])("returns no decision %s", (_, lines) => {
     expect(decideFromEvents(lines)).toBeNull();
   });
 });

@@ -1,19 +1,21 @@
 import type { EventAddress, SentinelEvent } from "../redis/events.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** A failover as the Sentinel that leads it has told it so far. */
+/** The state of a failover attempt, according to the events of the Sentinel that leads it. */
 interface FailoverAttempt {
   epoch: number;
   from: EventAddress;
-  /** Somebody asked for it (`SENTINEL FAILOVER`): the Sentinels have not found the master down. */
+  /** True if the failover was forced with `SENTINEL FAILOVER` instead of triggered by ODOWN. */
   forced: boolean;
   elected: boolean;
   selectedReplica: EventAddress | null;
 }
 
-/** A Sentinel's messages since we listen to it. */
+/** A Sentinel's failover state, derived from the events received since subscribing to it. */
 export interface SentinelProgress {
-  /** The last epoch that it entered: its own when `+try-failover` follows. */
+  /**
+   * The latest epoch that the Sentinel entered. If `+try-failover` follows, it is the epoch of that attempt.
+   */
   epoch: number | null;
   odown: boolean;
   attempt: FailoverAttempt | null;
@@ -21,7 +23,7 @@ export interface SentinelProgress {
 
 export const INITIAL_SENTINEL_PROGRESS: SentinelProgress = { epoch: null, odown: false, attempt: null };
 
-/** A failover that a Sentinel was elected to lead, and the replica that it makes master. */
+/** A failover whose leader has been elected and has selected the replica to promote. */
 export interface DecidedFailover {
   leader: NodeId;
   epoch: number;
@@ -31,10 +33,10 @@ export interface DecidedFailover {
 }
 
 /**
- * Adds one event to what a Sentinel has told.
+ * Returns a Sentinel's failover progress updated with one event.
  *
- * sentinelStartFailover tells `+new-epoch` and `+try-failover` in this order with nothing between, so the epoch
- * before the attempt is the attempt's own, also when votes for others bring later ones.
+ * `sentinelStartFailover` publishes `+new-epoch` immediately before `+try-failover`. The epoch at that point
+ * is therefore the attempt's epoch, even if votes for other Sentinels raise it later.
  */
 export function applySentinelEvent(
   progress: SentinelProgress,
@@ -61,14 +63,20 @@ export function applySentinelEvent(
   }
 }
 
-/** It has noticed the promotion itself and tells the others now, it has given up, or it follows another's decision. */
+/**
+ * Events that end an attempt: the Sentinel saw the promotion and now announces it itself, aborted, or adopted
+ * another Sentinel's configuration.
+ */
 const ATTEMPT_END_EVENTS = /^(\+promoted-slave|\+failover-end.*|-failover-abort-.*|\+config-update-from)$/;
 
 function createAttempt({ epoch, odown }: SentinelProgress, from: EventAddress): FailoverAttempt | null {
   return epoch === null ? null : { epoch, from, forced: !odown, elected: false, selectedReplica: null };
 }
 
-/** Null unless all of it is certain: elected, with an epoch and a choice. */
+/**
+ * Returns the failover that a Sentinel has decided, or null unless its election, epoch and selected replica
+ * are all known.
+ */
 export function getDecidedFailover(leader: NodeId, { attempt }: SentinelProgress): DecidedFailover | null {
   if (attempt === null || !attempt.elected || attempt.selectedReplica === null) return null;
   const { epoch, forced, from, selectedReplica } = attempt;

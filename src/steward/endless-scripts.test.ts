@@ -13,7 +13,10 @@ import { OverloadRecorder } from "./overload-recorder.ts";
 const { topology: defaults, snapshot: healthy } = buildDefaultCluster();
 const unreachable = { nodes: healthy.nodes.map((node) => ({ ...node, state: "unreachable" as const })) };
 
-/** A steward that has seen all nodes well, each of which has ended a script since. One server plays them all. */
+/**
+ * Creates a guard that has observed a healthy cluster, after which each node has killed one script. One fake
+ * server acts as all nodes.
+ */
 async function setUpGuard(restrictApplication = true) {
   let [kills, now] = [0, 0];
   const server = await FakeRedis.start((command) =>
@@ -51,14 +54,14 @@ async function setUpGuard(restrictApplication = true) {
   };
 }
 
-it("counts the scripts that were ended as soon as nodes answer again", async () => {
+it("counts killed scripts as soon as the nodes respond again", async () => {
   const { scripts, refused } = await setUpGuard();
   await scripts.onSnapshot(unreachable);
   await scripts.onSnapshot(healthy);
   expect(await refused()).not.toBeNull();
 });
 
-it("counts those that came and went between two looks, without asking at every look", async () => {
+it("counts scripts killed between two observations by polling at an interval", async () => {
   const { scripts, refused, pass } = await setUpGuard();
   await scripts.onSnapshot(healthy);
   expect(await refused()).toBeNull();
@@ -67,7 +70,7 @@ it("counts those that came and went between two looks, without asking at every l
   expect(await refused()).not.toBeNull();
 });
 
-it("counts over the connections of the steward's looks, which a full node would not give anew", async () => {
+it("polls over the pooled observation connections, because a full node would refuse new ones", async () => {
   const { scripts, isKept, pass } = await setUpGuard();
   pass(10_000);
   await scripts.onSnapshot(healthy);

@@ -8,34 +8,42 @@ import type { NodeId } from "../topology/model.ts";
 import { addApplicationAclRule } from "./configure.ts";
 import type { OverloadRecorder } from "./overload-recorder.ts";
 
-/** So many within this time, and the application loses its scripts: one by mistake, and once more when its client tries again, are fewer. */
+/**
+ * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One
+ * faulty script plus one client retry stays below it.
+ */
 const SCRIPT_KILL_THRESHOLD = 3;
 const KILL_WINDOW_MS = 10 * 60_000;
-/** With a short `lua-time-limit` a script can begin and be ended between two looks: nodes that always answered are asked, too. */
+/**
+ * Interval for polling the kill count of responsive nodes, in ms. With a short `lua-time-limit`, a script can
+ * start and be killed between two observations.
+ */
 const COUNT_INTERVAL_MS = 10_000;
 
-/** The known state of a node's server. */
+/** The script-related state of a node's current server process. */
 interface NodeScriptState {
   runId: string | null;
-  /** Scripts of it that somebody has ended. */
+  /** Number of scripts killed on this process. */
   killCount: number;
-  /** When they are counted again: monotonic ms. At once when it has not answered in between. */
+  /** When to poll the kill count next (monotonic ms). Reset to 0 when the node is unresponsive. */
   dueAt: number;
-  /** The application may run none there. */
+  /** True if the node denies scripts to the application. */
   scriptsDenied: boolean;
 }
 
 /**
- * Takes scripts from an application whose scripts do not end, again and again: Sentinels and the steward end each, but while all nodes are
- * in one nobody can be promoted. A person gives them back, who knows which script it was.
+ * Revokes the application's permission to run scripts after repeated runaway scripts.
  *
- * Without `supervise.restrictApplication: on` it only records the overload.
+ * The Sentinels and the supervisor kill each such script, but no replica can be promoted while every node is
+ * busy in one. An operator restores the permission after finding the faulty script.
+ *
+ * Without `supervise.restrictApplication: on`, only records the overload.
  */
 export class RunawayScriptGuard {
   private readonly nodeStates = new Map<NodeId, NodeScriptState>();
-  /** The nodes that have said that they are in a script, and have not answered since. */
+  /** Nodes that reported being busy in a script and have not replied normally since. */
   private readonly inScript = new Set<NodeId>();
-  /** When somebody ended one: monotonic ms. */
+  /** Times of recent script kills (monotonic ms). */
   private killTimes: number[] = [];
   private work: Promise<void> = Promise.resolve();
 
@@ -45,7 +53,7 @@ export class RunawayScriptGuard {
     private readonly overloads: OverloadRecorder,
   ) {}
 
-  /** Told of nodes that are about to be killed, since they compute without an end: not all of them a script. */
+  /** Called before hung nodes are killed. Counts a script kill for each one that was busy in a script. */
   async onNodesKilled(nodes: readonly NodeId[]): Promise<void> {
     await this.recordKills(nodes.filter((node) => this.inScript.has(node)).length);
   }
@@ -68,14 +76,15 @@ export class RunawayScriptGuard {
       else Object.assign(this.nodeStates.get(node) ?? {}, { dueAt: 0 });
       if (isInScript === true) this.inScript.add(node);
     }
-    // One after the other: each counts what has come since the last.
+    // Serialize the runs, because each one counts the kills since the previous run.
     this.work = this.work.then(() => this.reconcile(nodes.filter(({ state }) => state === "up")));
     await this.work;
   }
 
   private async reconcile(responsive: readonly RedisStatus[]): Promise<void> {
     try {
-      // A node that is silent again is told when it answers, or finds it in its configuration when it is started (`asOfNow`).
+      // A node that is unreachable again gets the rule when it responds, or from its configuration at its
+      // next start (`applyTemporaryOverrides`).
       await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
       const scriptsDenied = await this.areScriptsDenied();
       await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
@@ -89,7 +98,7 @@ export class RunawayScriptGuard {
     const isSameProcess = state !== undefined && state.runId === runId;
     const now = this.ctx.clock.monotonic();
     if (isSameProcess && now < state.dueAt) return;
-    // Over the connection of the looks: a node that is full would refuse another.
+    // Reuse the observation connection, because a node at `maxclients` would refuse a new one.
     const killCount = parseScriptKillCount(
       String(await queryNode({ ...this.ctx, lines: this.pool }, node, "INFO", "commandstats")),
     );
@@ -124,7 +133,10 @@ export class RunawayScriptGuard {
   }
 }
 
-/** How many a process has ended on request: of `INFO commandstats`, which tells it of subcommands since Redis 7. */
+/**
+ * Returns the number of successful SCRIPT KILL calls from `INFO commandstats`, which lists subcommands since
+ * Redis 7.
+ */
 function parseScriptKillCount(stats: string): number {
   const [, calls = 0, failed = 0] =
     /^cmdstat_script\|kill:calls=(\d+),.*?failed_calls=(\d+)/m.exec(stats) ?? [];

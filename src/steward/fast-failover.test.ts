@@ -31,8 +31,8 @@ function decide(
   );
 }
 
-describe("a master whose process has ended", () => {
-  it("is failed over by the Sentinel that clients ask last", () => {
+describe("fast failover after the master's process exits", () => {
+  it("uses the Sentinel that clients query last", () => {
     expect(decide()).toEqual({ do: "ask", sentinel: "redis-sentinel-3" });
     expect(decide({}, (observed) => Object.assign(observed.sentinels[2]!, { up: false }))).toEqual({
       do: "ask",
@@ -45,7 +45,7 @@ describe("a master whose process has ended", () => {
     [1100, 1500],
     [1100, 5000],
     [null, null],
-  ])("is failed over when Sentinels heard of it %s ms ago and wait for %s", (silentMs, downAfterMs) => {
+  ])("proceeds if the master's last reply was %s ms ago and down-after is %s ms", (silentMs, downAfterMs) => {
     const decision = decide({}, (observed) =>
       observed.sentinels.forEach((each) => Object.assign(each, { silentMs, downAfterMs })),
     );
@@ -57,11 +57,11 @@ describe("a master whose process has ended", () => {
     ["`switchover` is at work", { operation: "switchover" }],
     ["we were frozen or the clock jumped", { tilted: true }],
     ["redis-sentinel-1 is at another epoch", { epoch: 99 }],
-  ])("is left to Sentinel: %s", (reason, exit) => {
+  ])("skips because %s", (reason, exit) => {
     expect(decide(exit)).toEqual({ do: "skip", why: reason });
   });
 
-  it("is left where a server that is none of ours might be promoted", () => {
+  it("skips if an unmanaged replica could be promoted", () => {
     const [entry] = buildDefaultCluster().foreignReplica().snapshot.sentinels[0]!.replicas.slice(-1);
     const decision = decide({}, (observed) =>
       observed.sentinels.forEach(({ replicas }) => replicas.push(entry!)),
@@ -72,19 +72,19 @@ describe("a master whose process has ended", () => {
     });
   });
 
-  it("is left alone while paused", () => {
+  it("skips while the cluster is paused", () => {
     const decision = decide({}, (observed) =>
       Object.assign(observed, { pause: buildDefaultCluster().paused().snapshot.pause }),
     );
     expect(decision).toEqual({ do: "skip", why: expect.stringContaining("paused by ann") });
   });
 
-  it("is left to Sentinel when fastFailover is off", () => {
+  it("skips when `fastFailover` is off", () => {
     expect(decide({}, () => {}, false)).toEqual({ do: "skip", why: "fastFailover is off" });
   });
 
   it.each(["s_down", "o_down", "failover_in_progress"])(
-    "is left to a Sentinel that already shows %s",
+    "skips if a Sentinel already shows the flag %s",
     (flag) => {
       const decision = decide({}, (observed) =>
         Object.assign(observed.sentinels[1]!, { flags: ["master", flag] }),
@@ -122,19 +122,19 @@ describe("a master whose process has ended", () => {
       "no replica may be promoted",
       (observed) => observed.nodes.forEach((node) => Object.assign(node, { priority: 0 })),
     ],
-  ])("is left to Sentinel: %s", (reason, change) => {
+  ])("skips because %s", (reason, change) => {
     expect(decide({}, change)).toEqual({ do: "skip", why: reason });
   });
 
-  it("is failed over without a Sentinel that is in TILT, which would do nothing", () => {
+  it("avoids a Sentinel in TILT mode, which would not act", () => {
     const decision = decide({}, (observed) => Object.assign(observed.sentinels[2]!, { tilt: true }));
     expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
   });
 
   it.each([
     ["has not connected to", { flags: ["slave", "disconnected"] }],
-    ["has no answer of", { runId: null }],
-  ])("is not failed over by a Sentinel that %s any replica yet", (_, entry) => {
+    ["has no reply from", { runId: null }],
+  ])("avoids a Sentinel that %s any replica yet", (_, entry) => {
     const withUnpolledReplicas = (count: number) => (observed: TestSnapshot) =>
       observed.sentinels
         .slice(-count)
@@ -147,7 +147,7 @@ describe("a master whose process has ended", () => {
     });
   });
 
-  it("is not failed over by one that has polled none but a replica that may not be promoted", () => {
+  it("avoids a Sentinel that has polled only an ineligible replica", () => {
     const decision = decide({}, (observed) => {
       Object.assign(observed.nodes[1]!, { priority: 0 });
       observed.sentinels[2]!.replicas.slice(1).forEach((each) => Object.assign(each, { runId: null }));
@@ -155,7 +155,7 @@ describe("a master whose process has ended", () => {
     expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
   });
 
-  it("is failed over by the Sentinel that was prepared for it, or by none", () => {
+  it("uses only the prepared Sentinel, and skips if it is down", () => {
     const { topology, snapshot } = buildDefaultCluster();
     Object.assign(snapshot.nodes[0]!, { state: "down", role: null });
     const decideWithPrepared = () =>
@@ -165,7 +165,7 @@ describe("a master whose process has ended", () => {
     expect(decideWithPrepared()).toMatchObject({ do: "skip" });
   });
 
-  it("is failed over when more Sentinels can act than the quorum in force asks for", () => {
+  it("proceeds only if the available Sentinels reach the effective quorum", () => {
     const withQuorumAndOneDown = (quorum: number) => (observed: TestSnapshot) => {
       Object.assign(observed.sentinels[0]!, { up: false });
       observed.sentinels.slice(1).forEach((each) => Object.assign(each, { quorum }));
@@ -178,14 +178,14 @@ describe("a master whose process has ended", () => {
 
   const unreachable = { state: "unreachable", role: null, offset: null };
 
-  it("with durability: confirmed, is failed over while one of those that are left must have every write", () => {
+  it("proceeds with confirmed durability if a visible replica must have every write", () => {
     expect(decideConfirmed(() => {})).toMatchObject({ do: "ask" });
     expect(decideConfirmed((observed) => Object.assign(observed.nodes[1]!, unreachable))).toMatchObject({
       do: "ask",
     });
   });
 
-  it("with durability: confirmed, is left to Sentinel when too few replicas show what they have", () => {
+  it("skips with confirmed durability if too few replicas report their offset", () => {
     const hideTwoReplicas = (observed: TestSnapshot) =>
       observed.nodes.slice(1, 3).forEach((node) => Object.assign(node, unreachable));
     const reason = "durability is confirmed, and only 1 of 2 replicas show what they have";
@@ -194,10 +194,13 @@ describe("a master whose process has ended", () => {
   });
 });
 
-describe("a master that dies right after it was promoted", () => {
+describe("fast failover when a master exits right after its promotion", () => {
   const master = "redis-slave-1";
 
-  /** The third Sentinel still leads the failover that promoted it; each replica has these flags in its table. */
+  /**
+   * Decides while the third Sentinel still leads the failover that promoted the master. `replicaFlags` gives
+   * each replica's flag in that Sentinel's table.
+   */
   const decideDuringFailover = (
     leader: { masterNode: string; epoch: number },
     replicaFlags: Record<string, string>,
@@ -238,11 +241,11 @@ describe("a master that dies right after it was promoted", () => {
   const reconfiguration = { masterNode: master, epoch: 5 };
   const usesSecondSentinel = { do: "ask", sentinel: "redis-sentinel-2" };
 
-  it("is failed over by one that does not lead", () => {
+  it("uses a Sentinel other than the current leader", () => {
     expect(decideDuringFailover(promotion, { [master]: "promoted" })).toEqual(usesSecondSentinel);
   });
 
-  it("is failed over once the leader has no order left that could undo it", () => {
+  it("waits until the leader can no longer reconfigure a replica", () => {
     const reconfSent = { [master]: "promoted", "redis-slave-2": "reconf_sent" };
     expect(decideDuringFailover(reconfiguration, { [master]: "promoted" })).toMatchObject({ do: "wait" });
     expect(decideDuringFailover(reconfiguration, reconfSent)).toEqual(usesSecondSentinel);
@@ -257,7 +260,7 @@ describe("a master that dies right after it was promoted", () => {
     );
   });
 
-  it("is left to a Sentinel that has promoted somebody else", () => {
+  it("skips if a Sentinel has promoted a different node", () => {
     expect(decideDuringFailover(promotion, { "redis-slave-2": "promoted" })).toMatchObject({ do: "skip" });
   });
 });

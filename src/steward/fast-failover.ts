@@ -7,38 +7,48 @@ import { isSameNode } from "../cluster/view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../topology/model.ts";
 
 /**
- * Whether the steward asks Sentinel for a failover at once.
+ * The circumstances of a master process's exit, from which the supervisor decides whether to force an
+ * immediate failover.
  *
- * Sentinel waits for down-after because silence is ambiguous; the end of a process is not. Only the runtime's report of
- * it counts (`MasterWatch.ended`): a refused connection may be a firewall's. A forced failover needs no votes, so nothing
- * else may be under way: in every doubt the case is left to Sentinel's own pace, which ends in the same place.
+ * Sentinel waits for `down-after-milliseconds` because a missing reply is ambiguous, but a process exit is
+ * not. Only the runtime's report counts (`MasterWatcher.findExitedMaster`), since a firewall can also refuse
+ * connections. A forced failover needs no votes, so no other failover may be in progress. In any doubtful
+ * case, Sentinel fails over at its own pace, with the same result.
  */
 export interface MasterExit {
-  /** The node that the last calm look showed as master. */
+  /** The master in the last stable observation. */
   master: NodeId;
-  /** The config epoch of that look. */
+  /** The config epoch in the last stable observation. */
   epoch: number | null;
-  /** The user wants the node up: it did not end on request. */
+  /** True if the node should be running, so its exit was not requested. */
   desired: boolean;
-  /** An operation that held the lease when the process ended. */
+  /** The operation that held the lease when the process exited, if any. */
   operation: string | null;
-  /** We were frozen, or our clock jumped. */
+  /** True if the supervisor was suspended or its clock jumped. */
   tilted: boolean;
 }
 
 /**
- * Longer than a failover that was asked for takes until it is spread: ms. A master that hung and then ended is about to
- * be taken for down; a Sentinel that is elected meanwhile would lead a second failover beside the one asked for.
+ * Minimum time left before any Sentinel marks the master down, in ms. Exceeds the time needed to force and
+ * propagate a failover.
+ *
+ * A master that hung before it exited is about to be marked down, and a Sentinel elected in the meantime
+ * would lead a second, concurrent failover.
  */
 const MIN_TIME_TO_SDOWN_MS = 400;
 
-/** `wait`: it may be asked within a few of Sentinel's ticks. */
+/**
+ * Whether to force a failover, and through which Sentinel. `wait` means that it may become possible within a
+ * few Sentinel ticks.
+ */
 export type FastFailoverDecision = { do: "ask"; sentinel: NodeId } | { do: "wait" | "skip"; why: string };
 
 /**
- * Judges a death by a look that was taken after it.
+ * Decides whether to force a failover after the master's process exited, based on a snapshot taken after the
+ * exit.
  *
- * @param prepared the Sentinel that was made to poll the replicas: another one might promote one that has less
+ * @param preparedSentinel the Sentinel that was made to poll the replicas; any other might promote a replica
+ *   with less data
  */
 export function decideFastFailover(
   topology: Topology,
@@ -61,7 +71,7 @@ export function decideFastFailover(
       canAct(sentinel) && sentinel !== busy && sentinel.node === (preparedSentinel ?? sentinel.node),
   );
   if (free.length === 0) return { do: "skip", why: "no Sentinel is free to lead" };
-  // Clients ask the Sentinels in order: the one that is busy with the failover should be the last they meet.
+  // Clients query the Sentinels in order, so give the failover to the one that they reach last.
   const leader = free.findLast((sentinel) => hasPolledCandidate(topology, sentinel, snapshot));
   return leader === undefined
     ? { do: "wait", why: "no Sentinel that is free to lead has polled a replica that may be promoted" }
@@ -98,14 +108,20 @@ function findSentinelBlocker(topology: Topology, exit: MasterExit, snapshot: Sna
   return null;
 }
 
-/** In TILT one neither leads a failover nor goes on with one. */
+/**
+ * Returns true if the Sentinel is reachable and not in TILT mode, in which it neither starts nor continues a
+ * failover.
+ */
 function canAct({ up, tilt }: SentinelStatus): boolean {
   return up && !tilt;
 }
 
 /**
- * A Sentinel that has just heard of another master knows the replicas by their addresses alone (sentinelResetMasterAndChangeAddress), and answers
- * NOGOODSLAVE until it has connected to them and has their INFO.
+ * Returns true if the Sentinel has polled a promotable replica.
+ *
+ * Right after a master change, a Sentinel knows only the replicas' addresses
+ * (`sentinelResetMasterAndChangeAddress`). It replies NOGOODSLAVE until it has connected to them and received
+ * their INFO.
  */
 function hasPolledCandidate(topology: Topology, { replicas }: SentinelStatus, snapshot: Snapshot): boolean {
   const polled = replicas.filter(({ runId, flags }) => runId !== null && !isFlaggedUnreachable(flags));
@@ -119,9 +135,11 @@ function isPromotable({ state, role, priority }: RedisStatus): boolean {
 }
 
 /**
- * Whether it leads the failover that made this node master, and has not come to its end. It cannot now: it waits for the
- * node that is dead (sentinelFailoverDetectEnd), and would refuse to lead another one (INPROG). What it has decided says that
- * it knows of no other master, so it counts among those that agree.
+ * Returns true if the Sentinel is still leading the failover that promoted `master`.
+ *
+ * That failover cannot finish, because it waits for the dead node (`sentinelFailoverDetectEnd`), and the
+ * Sentinel would refuse another one (INPROG). Its decision shows that it knows no other master, so it counts
+ * as agreeing.
  */
 function hasJustPromoted(
   topology: Topology,
@@ -134,9 +152,11 @@ function hasJustPromoted(
 }
 
 /**
- * Whether it may yet send a replica after the node that it has promoted: an order that would undo the next promotion, were
- * it to come after that. It has as many places as parallel-syncs, and none becomes free once the node is dead
- * (sentinelFailoverReconfNextSlave). Before it has seen the promotion it sends none.
+ * Returns true if the Sentinel may still point a replica at the node that it promoted, which could undo the
+ * next promotion.
+ *
+ * It reconfigures at most `parallel-syncs` replicas at a time, and no slot becomes free once that node is
+ * dead (`sentinelFailoverReconfNextSlave`). It reconfigures none before it has seen the promotion.
  */
 function canStillReconfigureReplicas(
   topology: Topology,
@@ -157,8 +177,11 @@ function findPromotionBlocker(snapshot: Snapshot, master: NodeId): string | null
 }
 
 /**
- * A confirmed write is on as many replicas as make a majority with the master. One of those that are left has it for
- * certain only if no more are missing than can do without.
+ * Returns a reason to skip if `durability: confirmed` is set and too few replicas report their offset;
+ * otherwise null.
+ *
+ * A confirmed write is on a majority of the nodes, including the master. Enough replicas must be visible that
+ * at least one of them is certain to have it.
  */
 function findDurabilityBlocker(topology: Topology, snapshot: Snapshot, master: NodeId): string | null {
   if (topology.durability !== "confirmed") return null;

@@ -7,9 +7,10 @@ import type { RedisConnection } from "../redis/client.ts";
 import type { OverloadRecorder } from "./overload-recorder.ts";
 
 /**
- * Empties caches of scripts that grow without an end. A node keeps every script that anybody has sent, and nothing limits them: their
- * memory counts to `maxmemory`, so everybody's keys go for it, and when there are none left the machine's is used up. Clients send a
- * script again that a node does not know.
+ * Flushes the script cache of each node on which it has grown too large.
+ *
+ * Redis caches every script without limit. The cache counts toward `maxmemory`, so it evicts keys and
+ * eventually exhausts the host's memory. Flushing is safe, because clients resend unknown scripts.
  *
  * Does nothing without `supervise.restrictApplication: on`.
  */
@@ -30,21 +31,28 @@ export async function flushLargeScriptCaches(
   await Promise.all(large.map(({ node }) => flush(node)));
 }
 
-/** A Sentinel has some 20 MB, and what its clients may take (`maxmemory-clients`) comes to 256 MB: bytes. */
+/**
+ * Memory above which a Sentinel counts as overloaded, in bytes. A Sentinel uses about 20 MB, plus up to 256
+ * MB for clients (`maxmemory-clients`).
+ */
 const MAX_SENTINEL_MEMORY_BYTES = 512 * 1024 * 1024;
-/** It may be reading a long name: ms. */
+/** Timeout for CLIENT KILL, in ms. The Sentinel may be busy reading a long channel name. */
 const CLIENT_KILL_TIMEOUT_MS = 10_000;
-/** Memory is given back some time after it was freed: ms. */
+/**
+ * Minimum time between disconnects on one Sentinel, in ms. Freed memory returns to the OS only after a delay.
+ */
 const DISCONNECT_COOLDOWN_MS = 30_000;
 
 /**
- * Ends what the application has subscribed to at a Sentinel that has grown large. Names of channels count for no client
- * (getClientMemoryUsage), may be of some megabytes each, and no setting limits them.
+ * Disconnects the application's Pub/Sub clients from a Sentinel that uses too much memory.
  *
- * Without `supervise.restrictApplication: on` it only records the overload.
+ * Channel names can be megabytes long, are not counted as client memory (`getClientMemoryUsage`), and are not
+ * limited by any setting.
+ *
+ * Without `supervise.restrictApplication: on`, only records the overload.
  */
 export class SentinelMemoryGuard {
-  /** Monotonic ms. */
+  /** When each Sentinel's subscribers were last disconnected (monotonic ms). */
   private readonly lastDisconnectAt = new Map<NodeId, number>();
 
   constructor(

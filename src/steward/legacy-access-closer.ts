@@ -5,7 +5,10 @@ import { withLease, type Context } from "../operations/context.ts";
 import { LEGACY_ACCESS_RECORD } from "../runtimes/old-way.ts";
 import { BackgroundTask } from "./chore.ts";
 
-/** Each attempt holds the repair lease, which a fast failover needs too, so attempts are spaced out: ms. */
+/**
+ * Minimum time between attempts, in ms. Each attempt holds the repair lease, which a fast failover also
+ * needs.
+ */
 const RETRY_INTERVAL_MS = 10_000;
 
 /** Finishes disabling legacy access after `vedette up --finish` was interrupted. */
@@ -19,7 +22,10 @@ export class LegacyAccessCloser {
     );
   }
 
-  /** Never throws. Does nothing during an operation or a pause. */
+  /**
+   * Disables legacy access if the snapshot shows an unfinished attempt. Never throws, and does nothing during
+   * an operation or a pause.
+   */
   async onSnapshot(snapshot: Snapshot): Promise<void> {
     const { ctx } = this;
     if (!snapshot.oldWay?.isClosing || snapshot.operation !== null || snapshot.pause !== null) return;

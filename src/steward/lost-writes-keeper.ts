@@ -19,19 +19,24 @@ import { BackgroundTask, ErrorDeduplicator } from "./chore.ts";
 import { classifyMasterChange } from "./classify-move.ts";
 
 /**
- * Sees to it that writes which a failover drops can be kept: notes where the history of each new master leaves the old one's, and
- * has the files of an old one that lives set aside before it follows (the start script does that for one that ended). Nothing of it
- * is waited for.
+ * Preserves the data needed to recover the writes that a failover drops. Works in the background.
+ *
+ * Records where each new master's history diverges from the old master's, and sets aside the files of a
+ * still-running old master before it becomes a replica. For an old master that exited, the start script does
+ * this.
  */
 export class LostWritesRecorder {
   private checkpoints: CheckpointLog | null;
-  /** Of a master that was replaced, until it is noted where its successor left it. */
+  /** The offset checkpoints of a replaced master, kept until its divergence point is recorded. */
   private oldMasterCheckpoints: CheckpointLog | null = null;
-  /** Old masters whose files could not be set aside while they did not answer, and the epoch since which they are. */
+  /**
+   * Old masters whose files could not be set aside while they were unreachable, with the epoch in which they
+   * were replaced.
+   */
   private readonly pendingPreservation = new Map<NodeId, number>();
-  /** Whether each node wrote an append-only file when it was last seen as master. */
+  /** Whether each node had AOF enabled when it was last observed as master. */
   private readonly aofEnabled = new Map<NodeId, boolean>();
-  /** An old master has not been seen to follow yet. */
+  /** True while an old master has not yet been observed as a replica. */
   private awaitingRejoin = true;
   private readonly errors = new ErrorDeduplicator((reason) =>
     this.ctx.report(`keeping the writes that a failover dropped: ${reason}`),
@@ -70,7 +75,7 @@ export class LostWritesRecorder {
     if (oldMasterCheckpoints === null) return;
     void this.divergenceTask.run(async () => {
       const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
-        // A damaged switchover record proves nothing, so the backlog is read.
+        // A corrupt switchover record proves nothing, so the backlog is read.
         const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
         return classifyMasterChange(record, move, this.ctx.clock.now());
       });
@@ -79,7 +84,10 @@ export class LostWritesRecorder {
     });
   }
 
-  /** With the first look at an old master that follows: after the next failover nobody could tell. */
+  /**
+   * Records whether each old master did a full resync, at the first observation of it as a replica. After the
+   * next failover this can no longer be determined.
+   */
   private async recordFullResyncs({ nodes }: Snapshot): Promise<void> {
     const { store } = this.ctx.runtime;
     const withResyncResults = (divergences: DivergencePoint[]) =>
@@ -90,7 +98,7 @@ export class LostWritesRecorder {
         const status = isLast ? nodes.find(({ node }) => node === divergence.from) : undefined;
         return { ...divergence, copied: hasFullyResynced(divergence, status) };
       });
-    this.awaitingRejoin = false; // first: a parting that is noted meanwhile sets it again
+    this.awaitingRejoin = false; // clear first, so that a concurrently recorded divergence sets it again
     const divergences = await readDivergencePoints(store);
     const next = withResyncResults(divergences);
     if (next.some(({ copied }, index) => copied !== divergences[index]?.copied))
@@ -99,8 +107,10 @@ export class LostWritesRecorder {
   }
 
   /**
-   * A master that lives still, and is about to be told whom to follow. What is given back must be done first, while it takes no
-   * writes: one without an append-only file has its last writes in memory alone, and forgets them when it follows.
+   * Preserves the writes of a still-running old master that is about to become a replica.
+   *
+   * @returns null, or a function that must run first, while the node accepts no writes. A node without AOF
+   *   has its last writes only in memory and loses them when it resyncs.
    */
   onMasterReplaced(id: NodeId, epoch: number): (() => Promise<void>) | null {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
@@ -116,7 +126,10 @@ export class LostWritesRecorder {
       );
   }
 
-  /** It follows now. The engine gives nobody a hand on the files of a container that is paused: there is a moment left. */
+  /**
+   * Retries setting aside the files of an old master that has just become a replica. Docker gives no access
+   * to a paused container's files, so this is the last chance.
+   */
   onDemoted(id: NodeId): void {
     const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
     const epoch = this.pendingPreservation.get(id);

@@ -8,7 +8,10 @@ const masterProcesses = (pid: number | null) => [
   { node: "redis-master", pid, state: pid === null ? "stopped" : "running" } as NodeProcess,
 ];
 
-/** Of a master that was seen well. Whatever reacts to its end comes no further than to the store. */
+/**
+ * Creates a watcher that has observed a healthy master. Any reaction fails at its first store access with the
+ * error "reacting".
+ */
 function createWatcher(): MasterWatcher {
   const { topology, snapshot } = buildDefaultCluster();
   const store = { getOperation: () => Promise.reject(new Error("reacting")) };
@@ -17,11 +20,11 @@ function createWatcher(): MasterWatcher {
   return watch;
 }
 
-it("does not react while the master has its process: silence is no evidence", async () => {
+it("does not react while the master's process is running", async () => {
   expect(await createWatcher().handleMasterExit(masterProcesses(7), false)).toBeNull();
 });
 
-it("reacts to the end of that process once", async () => {
+it("reacts only once to the exit of the master's process", async () => {
   const watch = createWatcher();
   await expect(watch.handleMasterExit(masterProcesses(null), false)).rejects.toThrow("reacting");
   expect(await watch.handleMasterExit(masterProcesses(null), false)).toBeNull();

@@ -13,10 +13,13 @@ import type { Lease } from "../runtimes/cluster-store.ts";
 import type { NodeId } from "../topology/model.ts";
 import { decideFastFailover, type FastFailoverDecision, type MasterExit } from "./fast-failover.ts";
 
-/** The outcome of a master's death: who was asked and what happened, or why it was left to Sentinel. */
+/**
+ * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
+ * Sentinel.
+ */
 export type MasterExitReaction =
   | { from: NodeId; promotion: PromotionResult; candidates: HistoryCandidate[] }
-  /** `asked`: a Sentinel was asked, and what came of it is not known. */
+  /** `failoverRequested` is true if a failover was requested from a Sentinel and its outcome is unknown. */
   | { from: NodeId; skipReason: string; failoverRequested: boolean };
 
 interface KnownMaster {
@@ -26,25 +29,37 @@ interface KnownMaster {
   snapshot: Snapshot;
 }
 
-/** Between the end of its connections and the end of a process: ms. A large one frees its memory meanwhile. */
+/**
+ * How long to wait for a process to exit after its connections close, in ms. A large process takes time to
+ * free its memory.
+ */
 const PROCESS_EXIT_TIMEOUT_MS = 250;
-/** Long enough for the slowest failover that Sentinel may still bring to its end: ms. */
+/**
+ * Duration of the old master's restart hold, in ms. Covers the slowest failover that Sentinel can still
+ * complete.
+ */
 const RESTART_HOLD_MS = 30_000;
-/** A Sentinel that has promoted a node has the replicas follow it in its next ticks: ms. */
+/**
+ * How long to wait for a Sentinel to become free, in ms. After a promotion, it reconfigures the replicas
+ * within a few ticks.
+ */
 const SENTINEL_READY_TIMEOUT_MS = 1_000;
-/** Without spreading, Sentinel tells its peers after its next poll, 1 s at most: ms. */
+/**
+ * How long to wait for the Sentinels to agree on the new master, in ms. Without propagation, the leader
+ * informs its peers after its next poll, within 1 s.
+ */
 const AGREEMENT_TIMEOUT_MS = 5_000;
 
-/** Watches the process of the node that is master, and reacts to its end once. */
+/** Watches the master's process and reacts once when it exits, by forcing a failover if that is safe. */
 export class MasterWatcher {
-  /** A Sentinel was asked for a failover from here, which is not over. */
+  /** True while a failover requested by this watcher is in progress. */
   isRequestingFailover = false;
   private knownMaster: KnownMaster | null = null;
   private handledPid: number | null = null;
 
   constructor(private readonly ctx: Context) {}
 
-  /** Learns from a look who is master and which process it is. */
+  /** Records the current master and its PID from a snapshot. */
   onSnapshot(snapshot: Snapshot, processes: readonly NodeProcess[]): void {
     const status = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
     const pid = processes.find((each) => each.node === status?.node)?.pid ?? null;
@@ -54,8 +69,8 @@ export class MasterWatcher {
   }
 
   /**
-   * The replicas that could be promoted in place of `from`, as they were in the last look before `to` was master;
-   * null when we had not looked while `from` was.
+   * Returns the replicas that could have replaced `from`, as last observed before `to` became master. Returns
+   * null unless `from` is the last observed master.
    */
   getCandidates(from: NodeId, to: NodeId, latest: Snapshot | null): HistoryCandidate[] | null {
     if (this.knownMaster?.master !== from) return null;
@@ -68,7 +83,10 @@ export class MasterWatcher {
     );
   }
 
-  /** The master whose process we saw alive and that has none now, or another one that nobody of us has started. */
+  /**
+   * Returns the known master's process status if the process has exited, or was replaced by the runtime's
+   * automatic restart. Returns null otherwise, or if the exit was already handled.
+   */
   findExitedMaster(processes: readonly NodeProcess[]): NodeProcess | null {
     const process = processes.find((each) => each.node === this.knownMaster?.master);
     if (process === undefined || this.handledPid === this.knownMaster?.pid) return null;
@@ -76,7 +94,10 @@ export class MasterWatcher {
     return process.state === "stopped" || replaced ? process : null;
   }
 
-  /** All processes, once the master's has ended: it closes its connections a moment before it is gone. */
+  /**
+   * Waits briefly for the master's process to exit and returns all processes. A process closes its
+   * connections shortly before it exits.
+   */
   async waitForMasterExit(): Promise<NodeProcess[]> {
     const { runtime, clock } = this.ctx;
     let processes = await runtime.inspect();
@@ -86,7 +107,7 @@ export class MasterWatcher {
     return processes;
   }
 
-  /** Reacts to the end of the master's process: null if there is none to react to. */
+  /** Reacts to the exit of the master's process. Returns null if there is no unhandled exit. */
   async handleMasterExit(
     processes: readonly NodeProcess[],
     tilted: boolean,
@@ -98,13 +119,14 @@ export class MasterWatcher {
     const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
     const { runtime, topology } = this.ctx;
     const holdEarly = runtime.restartsByItself && topology.failover.fast && operation === null;
-    // It is being started again this very moment, and would be master again before anybody has decided.
+    // The runtime is already restarting the node, which would become master again before the decision is
+    // made.
     if (holdEarly) await this.holdRestart(knownMaster.master);
     const exit: MasterExit = {
       master: knownMaster.master,
       epoch: knownMaster.epoch,
       desired: process.wanted,
-      // A drill makes the master fail to see what the cluster does, and this is part of it.
+      // A drill kills the master to test the cluster's response, which includes fast failover.
       operation: operation === null || operation.kind === "practise" ? null : operation.name,
       tilted,
     };
@@ -115,7 +137,10 @@ export class MasterWatcher {
     return reaction;
   }
 
-  /** The next look may come after its end, and would not know it for a master's. */
+  /**
+   * Records the promoted node as the known master immediately. It may exit before the next observation, which
+   * would not recognize that as a master's exit.
+   */
   private recordNewMaster(
     { promoted, epoch }: PromotionResult,
     processes: readonly NodeProcess[],
@@ -146,7 +171,10 @@ export class MasterWatcher {
     }
   }
 
-  /** Has the Sentinel know whom to choose. If that took time, the Sentinels may have begun by themselves. */
+  /**
+   * Refreshes the Sentinel's replica information so that it selects the best replica. If that took time,
+   * decides again, because the Sentinels may have started their own failover.
+   */
   private async prepareSentinel(
     exit: MasterExit,
     sentinel: NodeId,
@@ -183,7 +211,8 @@ export class MasterWatcher {
         candidates: listPromotionCandidates(from, this.knownMaster?.snapshot ?? null, snapshot),
       };
     } catch (error) {
-      // A Sentinel that refused has begun nothing; after any other failure one may be under way, ours or its own.
+      // An error reply means that no failover started. After any other error, one may be in progress, so keep
+      // the restart hold.
       if (error instanceof RedisError && error.reply !== null) await runtime.releaseHold(from);
       return { from, skipReason: describeError(error), failoverRequested: isLeaseHeld || lease !== null };
     } finally {
@@ -197,7 +226,10 @@ export class MasterWatcher {
     await runtime.hold(node, clock.now() + RESTART_HOLD_MS, "the Sentinels were asked to fail it over");
   }
 
-  /** Until a majority names another master the old one could still be started as master. */
+  /**
+   * Waits until a majority of the Sentinels reports another master. Until then, the old master could still
+   * restart as master.
+   */
   private async waitForAgreement(from: NodeId): Promise<void> {
     await pollUntil(
       async () => ![null, undefined, from].includes((await observeWithoutLogs(this.ctx)).master?.node),

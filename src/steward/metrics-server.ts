@@ -5,39 +5,45 @@ import { HTTP_SERVER_OPTIONS, serveWithLimits, type HttpHandler } from "../opera
 import { isLoopback } from "../topology/names.ts";
 import { isInSubnet } from "../topology/subnet.ts";
 
-/** Per address. A Prometheus server needs one. */
+/** Connection limit per listen address. A Prometheus server needs one connection. */
 const MAX_CONNECTIONS = 32;
 
-/** Allowed to ask: this machine, and the containers of the nodes' own network. */
+/**
+ * Where the metrics server listens and which clients it accepts: this host and the containers in the nodes'
+ * network.
+ */
 export interface MetricsServerOptions {
-  /** Addresses to listen on, as they are now: a network may come later. */
+  /** Returns the current addresses to listen on. A Docker network may be created later. */
   hosts: () => readonly string[];
   port: number;
-  /** Let in beside loopback, as `172.28.0.0/24`; null: nobody. */
+  /** The subnet that is accepted in addition to loopback, such as `172.28.0.0/24`; null for loopback only. */
   subnet: string | null;
 }
 
-/** Serves `/metrics`. An address that cannot be had (a network that is not there yet) is tried again at `retry`. */
+/**
+ * Serves `/metrics` over HTTP. An unavailable address, such as that of a network that does not exist yet, is
+ * retried by `MetricsServer.ensureListening`.
+ */
 export class MetricsServer {
   private readonly servers = new Map<string, Server>();
   private readonly reported = new Set<string>();
-  /** Why nobody can ask at an address. */
+  /** The listen error for each unavailable address. */
   private readonly listenErrors = new Map<string, string>();
 
   constructor(
     private readonly options: MetricsServerOptions,
     private readonly render: () => Promise<string>,
     private readonly report: (line: string) => void,
-    /** The owner of a port of this machine, or null. */
+    /** Describes the process that holds a local port, or returns null. */
     private readonly describePortOwner: (port: number) => string | null = () => null,
   ) {}
 
-  /** Listens wherever it does not yet. */
+  /** Starts listening on every address that is not served yet. */
   ensureListening(): void {
     for (const host of this.options.hosts()) if (!this.servers.has(host)) this.listen(host);
   }
 
-  /** Why it is not served everywhere that it should be; null when it is. */
+  /** Returns the error for the first address that is not served, or null if all are. */
   getListenError(): string | null {
     return [...this.listenErrors.values()][0] ?? null;
   }
@@ -50,7 +56,7 @@ export class MetricsServer {
     this.servers.clear();
   }
 
-  /** The port in use at an address, for a server that was given none. */
+  /** Returns the port in use on an address, which is needed when the server was configured with port 0. */
   getPort(host: string): number | null {
     const address = this.servers.get(host)?.address() as AddressInfo | null | undefined;
     return address?.port ?? null;
@@ -69,7 +75,7 @@ export class MetricsServer {
       );
     };
     const server = createServer(HTTP_SERVER_OPTIONS);
-    // The address of a bridge is this machine's, so a neighbour on the network could send packets to it.
+    // A bridge address belongs to this host, so other hosts on the network could send packets to it.
     server.on("connection", (socket: Socket) => {
       if (!this.isClientAllowed(socket.remoteAddress ?? "")) socket.destroy();
     });
@@ -85,7 +91,7 @@ export class MetricsServer {
     server.unref();
   }
 
-  /** Once, however often it is tried. */
+  /** Records a listen error and reports it only once across retries. */
   private recordListenError(host: string, reason: string): void {
     const message = `figures are not served at ${host}:${this.options.port}: ${reason}`;
     this.listenErrors.set(host, message);

@@ -29,8 +29,8 @@ async function readMetric(metrics: SupervisorMetrics, series: string): Promise<s
     ?.slice(series.length + 1);
 }
 
-describe("the steward's figures", () => {
-  it("count a failover once, whoever tells of it, and never a switchover as one", async () => {
+describe("supervisor metrics", () => {
+  it("counts a failover once if several sources report it, and counts switchovers separately", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordEvents([
       masterChange("failover", 4),
@@ -45,7 +45,7 @@ describe("the steward's figures", () => {
     expect(await readMetric(metrics, "vedette_switchover_pause_seconds_sum")).toBe("0.2");
   });
 
-  it("take the failover of a master that was stopped by name for one that was asked for", async () => {
+  it("counts a failover after a requested stop as a switchover", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordEvents([masterChange("failover", 4, { onRequest: true, durationsMs: { promoted: 900 } })]);
     expect(await readMetric(metrics, "vedette_failovers_total")).toBe("0");
@@ -56,7 +56,7 @@ describe("the steward's figures", () => {
     expect(await next.registry.metrics()).toContain('kind="switchover"} 1700000000');
   });
 
-  it("tell which nodes were stopped on request, and nothing where no wish is known", async () => {
+  it("exports which nodes were stopped on request, and nothing if no desired state is known", async () => {
     const getDesiredSeries = async (desired: boolean) => {
       const metrics = new SupervisorMetrics("1.0.0", "local");
       const { snapshot } = createClusterBuilder()
@@ -74,7 +74,7 @@ describe("the steward's figures", () => {
     expect(await getDesiredSeries(false)).toBeNull();
   });
 
-  it("tell when the master last moved, and only that", async () => {
+  it("exports only the latest master change", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordEvents([
       masterChange("failover", 1),
@@ -86,7 +86,7 @@ describe("the steward's figures", () => {
     ]);
   });
 
-  it("tell the last move of before the steward, and do not count it", async () => {
+  it("exports the last master change from before the supervisor started without counting it", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.initLastMasterChange(masterChange("switchover", 7));
     metrics.recordEvents([masterChange("switchover", 7, { by: "vedette switchover" })]);
@@ -97,7 +97,7 @@ describe("the steward's figures", () => {
     expect(await readMetric(metrics, "vedette_failovers_total")).toBe("1");
   });
 
-  it("take a first start for no restart, and a move that did not happen for none", async () => {
+  it("counts neither a first start as a restart nor a failed switchover as a switchover", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     const nodeEvent = (kind: "node-up" | "node-down"): HistoryEvent => ({
       time: 1,
@@ -115,7 +115,7 @@ describe("the steward's figures", () => {
     expect(await readMetric(metrics, "vedette_switchovers_total")).toBe("0");
   });
 
-  it("say nothing of backups while there is none", async () => {
+  it("exports no backup metrics until a backup exists", async () => {
     const metrics = new SupervisorMetrics("1.0.0", "local");
     metrics.recordBackup(null);
     expect(await metrics.registry.metrics()).not.toContain("vedette_backup");
@@ -125,7 +125,7 @@ describe("the steward's figures", () => {
   });
 });
 
-it("the last move is the last one that has led to a master", () => {
+it("finds the last master change that resulted in a new master", () => {
   const up: HistoryEvent = { time: 1, kind: "node-up", node: "a", to: "b", by: "steward" };
   const events = [
     masterChange("failover", 1),
@@ -137,7 +137,7 @@ it("the last move is the last one that has led to a master", () => {
   expect(findLastMasterChange([up])).toBeNull();
 });
 
-describe("serving them", () => {
+describe("metrics server", () => {
   const servers: MetricsServer[] = [];
   const serve = (subnet: string | null, hosts = ["127.0.0.1"]) => {
     const messages: string[] = [];
@@ -152,7 +152,7 @@ describe("serving them", () => {
   };
   afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
-  it("answers with the figures and with nothing else", async () => {
+  it("serves only GET /metrics", async () => {
     const { server } = serve(null);
     await expect.poll(() => server.getPort("127.0.0.1")).toBeGreaterThan(0);
     expect(server.getListenError()).toBeNull();
@@ -173,12 +173,12 @@ describe("serving them", () => {
     expect(await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()).toBe("up 1\n");
   });
 
-  it("tells once of an address that it cannot have, however often it tries", async () => {
+  it("reports an unavailable address only once across retries", async () => {
     const { server, messages } = serve(null, ["192.0.2.1"]);
     await expect.poll(() => messages.length).toBe(1);
     for (let attempt = 0; attempt < 3; attempt++) {
       server.ensureListening();
-      await setImmediate(); // a numeric address is refused within this turn of the event loop
+      await setImmediate(); // listening on a numeric address fails within this turn of the event loop
     }
     expect(messages).toHaveLength(1);
     expect(messages[0]).toContain("192.0.2.1");
@@ -189,14 +189,17 @@ describe("serving them", () => {
     .flatMap((each) => each ?? [])
     .find(({ family, internal }) => family === "IPv4" && !internal)?.address;
 
-  it.skipIf(hostAddress === undefined)("lets in whom it may, and hangs up on everybody else", async () => {
-    const scrape = async (subnet: string | null) => {
-      const { server } = serve(subnet, ["0.0.0.0"]);
-      await expect.poll(() => server.getPort("0.0.0.0")).toBeGreaterThan(0);
-      return (await fetch(`http://${hostAddress}:${server.getPort("0.0.0.0")}/metrics`)).text();
-    };
-    await expect(scrape(null)).rejects.toThrow();
-    await expect(scrape("203.0.113.0/24")).rejects.toThrow();
-    expect(await scrape(`${hostAddress}/32`)).toBe("up 1\n");
-  });
+  it.skipIf(hostAddress === undefined)(
+    "accepts clients from the allowed subnet and disconnects all others",
+    async () => {
+      const scrape = async (subnet: string | null) => {
+        const { server } = serve(subnet, ["0.0.0.0"]);
+        await expect.poll(() => server.getPort("0.0.0.0")).toBeGreaterThan(0);
+        return (await fetch(`http://${hostAddress}:${server.getPort("0.0.0.0")}/metrics`)).text();
+      };
+      await expect(scrape(null)).rejects.toThrow();
+      await expect(scrape("203.0.113.0/24")).rejects.toThrow();
+      expect(await scrape(`${hostAddress}/32`)).toBe("up 1\n");
+    },
+  );
 });

@@ -6,15 +6,21 @@ import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NewestBackup } from "../operations/backup/kept/safety.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** From some milliseconds (asked at once) to several attempts of Sentinel's: seconds. */
+/** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
 const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
 
-/** The steward's own figures. Names and units follow Prometheus' conventions; docs/monitoring.md lists them. */
+/**
+ * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/monitoring.md
+ * lists them.
+ */
 export class SupervisorMetrics {
   readonly registry = new Registry();
   private readonly roles = new Map<NodeId, string>();
-  /** Failovers are told by several: the config epoch makes them one. */
+  /**
+   * The config epoch of the last counted master change. Several sources report the same failover, so the
+   * epoch deduplicates them.
+   */
   private countedEpoch: number | null = null;
 
   private readonly buildInfo = this.gauge("build_info", "Always 1: which Vedette, and where nodes run", [
@@ -95,9 +101,9 @@ export class SupervisorMetrics {
     "When the master last moved",
     ["from", "to", "kind"],
   );
-  /** Only where TLS is spoken. */
+  /** Created only if the cluster uses TLS. */
   private certificateExpiry: Gauge<"node"> | null = null;
-  /** Made when there is something to tell: a backup of 1970 would be a lie. */
+  /** Created with the first backup, because a default of 0 would report a backup from 1970. */
   private backup: { bytes: Gauge; time: Gauge } | null = null;
   private backupPeriod: Gauge | null = null;
   private readonly downNodes = new Set<NodeId>();
@@ -106,7 +112,7 @@ export class SupervisorMetrics {
     this.buildInfo.set({ version, runtime }, 1);
   }
 
-  /** The cluster as it was just seen. */
+  /** Updates the metrics from a snapshot and its findings. */
   recordSnapshot(snapshot: Snapshot, findings: readonly Finding[]): void {
     this.findings.reset();
     for (const { code, severity, node } of findings) this.findings.inc({ code, severity, node: node ?? "" });
@@ -122,12 +128,12 @@ export class SupervisorMetrics {
     for (const { node, role, maxClients, lastSlowId } of snapshot.nodes) {
       if (role !== null) this.recordRole(node, role);
       if (maxClients !== null) this.maxClients.set({ node }, maxClients);
-      // 0 is the first entry: without any the log is as it is before that.
+      // Slow log IDs start at 0, so -1 stands for an empty log.
       if (role !== null) this.lastSlowId.set({ node }, lastSlowId ?? -1);
     }
   }
 
-  /** The last move of before this steward: it is told, and not counted. */
+  /** Exports the last master change from before this supervisor started, without counting it. */
   initLastMasterChange(last: HistoryEvent | null): void {
     if (last === null) return;
     this.countedEpoch = last.epoch ?? null;
@@ -159,7 +165,9 @@ export class SupervisorMetrics {
     this.memoryTotal.set(totalBytes);
   }
 
-  /** How often the schedule wants a backup: ms. Without one there is nothing to tell. */
+  /**
+   * Records the longest interval between scheduled backups, in ms. Exports nothing if there is no schedule.
+   */
   recordBackupPeriod(ms: number | null): void {
     if (ms === null) return;
     this.backupPeriod ??= this.gauge(
@@ -197,7 +205,7 @@ export class SupervisorMetrics {
     }
   }
 
-  /** The first start of a node is no restart. */
+  /** Counts a restart when a node comes up after being down. A node's first start does not count. */
   private recordNodeEvent(node: NodeId, kind: HistoryEvent["kind"]): void {
     if (kind === "node-down") this.downNodes.add(node);
     if (kind === "node-up" && this.downNodes.delete(node)) this.restarts.inc({ node });
@@ -220,7 +228,7 @@ export class SupervisorMetrics {
 
   private recordMasterChange(event: HistoryEvent): void {
     const { to, epoch, durationsMs = {} } = event;
-    if (to == null) return; // it did not get that far
+    if (to == null) return; // no replica was promoted
     if (epoch != null && this.countedEpoch !== null && epoch <= this.countedEpoch) return;
     this.countedEpoch = epoch ?? this.countedEpoch;
     this.setLastMasterChange(event);
@@ -243,12 +251,15 @@ export class SupervisorMetrics {
   }
 }
 
-/** To the master's clients all moves are the same; whether people need to hear of one depends on who wanted it. */
+/**
+ * Returns the kind of a master change for metrics. A failover that a user requested counts as a switchover,
+ * because only unplanned changes need attention.
+ */
 function getMasterChangeKind({ kind, onRequest }: HistoryEvent): HistoryEvent["kind"] {
   return onRequest === true ? "switchover" : kind;
 }
 
-/** The last failover or switchover among these events that has led to a master. */
+/** Returns the last failover or switchover among the events that resulted in a new master. */
 export function findLastMasterChange(events: readonly HistoryEvent[]): HistoryEvent | null {
   return (
     events.findLast(({ kind, to }) => to != null && (kind === "failover" || kind === "switchover")) ?? null

@@ -15,7 +15,10 @@ const unreachable = {
 };
 const fenced = { ...healthy, nodes: healthy.nodes.map((node) => ({ ...node, fenced: true })) };
 
-/** A gate before one server, which plays every node; `asked` is what that is told. */
+/**
+ * Creates a blocker with one fake server that acts as every node. `aclCommands` collects the ACL commands
+ * that it receives.
+ */
 async function setUpBlocker(restrictApplication = true) {
   const aclCommands: string[] = [];
   const server = await FakeRedis.start((command, args) => {
@@ -46,7 +49,7 @@ async function setUpBlocker(restrictApplication = true) {
   };
 }
 
-it("keeps the application out of nodes that had to be killed while nobody was master, until somebody takes writes", async () => {
+it("blocks the application on nodes killed while there was no master, until a master accepts writes", async () => {
   const { gate, store, asked: aclCommands, end } = await setUpBlocker();
   await gate.onNodesKilled(["redis-master"], unreachable);
   await gate.onNodesKilled(["redis-slave-1"], unreachable);
@@ -64,7 +67,7 @@ it("keeps the application out of nodes that had to be killed while nobody was ma
   await end();
 });
 
-it("leaves the application in where there is a master", async () => {
+it("does not block the application if there is a master", async () => {
   const { gate, store, end } = await setUpBlocker();
   await gate.onNodesKilled(["redis-slave-1"], healthy);
   expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();

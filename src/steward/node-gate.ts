@@ -8,17 +8,24 @@ import { BackgroundTask } from "./chore.ts";
 import { addApplicationAclRule } from "./configure.ts";
 import type { OverloadRecorder } from "./overload-recorder.ts";
 
-/** Replicas copy all data from the new master, but the application is needed: ms. */
+/**
+ * How long to wait for a healthy cluster before unblocking the application anyway, in ms. The replicas' full
+ * resync from the new master can take longer.
+ */
 const HEALTHY_TIMEOUT_MS = 15_000;
 
 /**
- * Keeps the application out of the data nodes once it has held all of them with slow commands, until there is a master again. They are killed
- * then and started anew, and the next command that waits for them would hold them before anybody can be promoted.
+ * Blocks the application on the data nodes after its slow commands have hung all of them, until there is a
+ * master again.
  *
- * Without `supervise.restrictApplication: on` it only records the overload. An existing block is lifted regardless of that setting.
+ * The hung nodes are killed and restarted. Without the block, the next waiting command would hang them again
+ * before a replica can be promoted.
+ *
+ * Without `supervise.restrictApplication: on`, only records the overload. An existing block is lifted
+ * regardless of that setting.
  */
 export class ApplicationBlocker {
-  /** Monotonic ms. */
+  /** Since when a master has accepted writes (monotonic ms); null if none does. */
   private masterSince: number | null = null;
   private readonly unblockTask = new BackgroundTask((reason) =>
     this.ctx.report(`could not let the application in again: ${reason}`),
@@ -29,7 +36,7 @@ export class ApplicationBlocker {
     private readonly overloads: OverloadRecorder,
   ) {}
 
-  /** Told of nodes that are about to be killed, since they compute without an end. */
+  /** Called before hung nodes are killed. Blocks the application on them if the cluster has no master. */
   async onNodesKilled(nodes: readonly NodeId[], snapshot: Snapshot): Promise<void> {
     const { clock, runtime, topology, report } = this.ctx;
     if (topology.security.auth !== "acl" || hasMaster(snapshot)) return;
@@ -72,7 +79,7 @@ export class ApplicationBlocker {
     const results = await Promise.allSettled(
       responsive.map((id) => addApplicationAclRule(this.ctx, id, "on")),
     );
-    // A node that is down is told when it is back: it has perhaps written down that the application stays out.
+    // A node that is down stays in the record until it is back, because it may have persisted the block.
     const unblocked = responsive.filter((_, index) => results[index]?.status === "fulfilled");
     if (unblocked.length === 0) return;
     report(`the application may use ${unblocked.join(", ")} again`);

@@ -17,7 +17,7 @@ const forwarders = [{ node: "redis-master", host: "127.0.0.1", port: 6379, plain
 const bulkStrings = (...values: string[]) =>
   values.map((value) => `$${value.length}\r\n${value}\r\n`).join("");
 
-it("tells the old port wherever a Sentinel names the node, however its answer is cut into pieces", () => {
+it("rewrites a node's port to the old one in Sentinel replies, for any chunk size", () => {
   const buildReplies = (port: string) =>
     [
       `*2\r\n${bulkStrings("127.0.0.1", port)}`,
@@ -45,7 +45,7 @@ it("forwards a large Sentinel reply without buffering it, and translates the nex
   expect(String(stream.read())).toBe(large.slice(30_000) + bulkStrings("127.0.0.1", "6379"));
 });
 
-it("tells of who came and went between two looks, and turns away who would take the steward its last sockets", async () => {
+it("records clients that connect between two observations, and rejects connections above the limit", async () => {
   const node = createServer().listen(0, "127.0.0.1");
   const free = createServer().listen(0, "127.0.0.1");
   await Promise.all([once(node, "listening"), once(free, "listening")]);

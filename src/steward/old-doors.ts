@@ -5,16 +5,19 @@ import { PortForwarders } from "../operations/doors.ts";
 import { listLegacyUserClients } from "../operations/security/users-left.ts";
 import { LEGACY_CLIENTS_RECORD, needsTlsTranslation } from "../runtimes/old-way.ts";
 
-/** Clients that come under an old name are asked for so often: ms. */
+/** Interval for listing the clients that authenticate as a legacy user, in ms. */
 const LEGACY_USERS_INTERVAL_MS = 30_000;
-/** More are not told by name. */
+/** Maximum number of clients that are recorded by name. */
 const MAX_LISTED_CLIENTS = 20;
-/** The proxy leads them on like all others: so only a person can say that none is left. */
+/**
+ * Placeholder for legacy clients behind the proxy. They look like all other proxy clients, so only an
+ * operator can confirm that none remain.
+ */
 const PROXY_CLIENTS_LABEL = "possibly clients of the proxy";
 
 /**
- * Leads clients on from addresses at which nodes listened before they were changed, and writes down who still comes in the old way. Who
- * has moved there by then is served by the node itself.
+ * Forwards clients from the nodes' previous addresses and records which clients still use legacy access.
+ * Clients that have migrated connect to the nodes directly.
  */
 export class LegacyAccessTracker {
   private readonly forwarders: PortForwarders;
@@ -22,7 +25,7 @@ export class LegacyAccessTracker {
   private usersListedAt = -Infinity;
   private lastRecorded = "";
 
-  /** @param most clients at once; more are turned away */
+  /** @param maxClients maximum number of concurrent forwarded clients; further connections are closed */
   constructor(
     private readonly ctx: Context,
     maxClients: number | null = null,
@@ -50,7 +53,7 @@ export class LegacyAccessTracker {
       .slice(0, MAX_LISTED_CLIENTS);
     const current = JSON.stringify([legacyAccess.since, clients]);
     if (current === this.lastRecorded) return;
-    // Also when nobody comes any more: that is when the last one was seen.
+    // Write an empty list too, because its time shows when the last client was seen.
     this.lastRecorded = current;
     await runtime.store.write(LEGACY_CLIENTS_RECORD, { clients, last: clock.now() }, { synced: false });
   }

@@ -15,7 +15,7 @@ export class OverloadRecorder {
 
   constructor(private readonly ctx: Context) {}
 
-  /** Records that the overload is happening now. Logs a failure instead of rejecting. */
+  /** Records an ongoing overload with the current time. Logs a failure instead of rejecting. */
   record(cause: OverloadEvent["cause"], node: NodeId | null = null): Promise<void> {
     this.queue = this.queue
       .then(() => this.write({ cause, node, at: this.ctx.clock.now() }))

@@ -24,8 +24,8 @@ const before: ReplicationPositions = {
   },
 };
 
-describe("notePositions", () => {
-  it("has how far a master's files went, so that another steward finds its last writes", () => {
+describe("updatePositions", () => {
+  it("records the master's AOF position, so that a later supervisor can find its last writes", () => {
     const { snapshot } = buildDefaultCluster();
     const appended = { bytes: 7, rewritten: 5 };
     const persistence = {
@@ -41,7 +41,7 @@ describe("notePositions", () => {
     expect(positions.nodes["redis-slave-1"]).not.toHaveProperty("appended");
   });
 
-  it("notes the master and the replicas in sync, with the name of their data", () => {
+  it("records the master and the synced replicas with their data IDs", () => {
     const { snapshot } = createClusterBuilder()
       .master("redis-master", { offset: 10, keys: { db0: 2, db5: 3 } })
       .replica("redis-slave-1", { offset: 9 })
@@ -65,21 +65,21 @@ describe("notePositions", () => {
       createClusterBuilder().master("m").replica("redis-slave-1", { link: "down", offset: 1 }),
     ],
     ["is syncing", createClusterBuilder().master("m").replica("redis-slave-1", { link: "sync", offset: 1 })],
-    ["loads", createClusterBuilder().master("m").replica("redis-slave-1", { state: "loading" })],
+    ["is loading", createClusterBuilder().master("m").replica("redis-slave-1", { state: "loading" })],
     ["is down", createClusterBuilder().master("m").down("redis-slave-1")],
     [
-      "is a master that the Sentinels do not name",
+      "is a master that the Sentinels do not report",
       createClusterBuilder().master("m").master("redis-slave-1"),
     ],
-    ["is a master behind the fence", createClusterBuilder().master("redis-slave-1", { fenced: true })],
-  ])("keeps what it knew of a node that %s", (_, built) => {
+    ["is a fenced master", createClusterBuilder().master("redis-slave-1", { fenced: true })],
+  ])("keeps the previous position of a node that %s", (_, built) => {
     const { snapshot } = built.sentinels(3);
     expect(updatePositions(before, snapshot, createDataIds("redis-slave-1")).nodes["redis-slave-1"]).toEqual(
       before.nodes["redis-slave-1"],
     );
   });
 
-  it("never goes back in epochs and keeps the last master while none is named", () => {
+  it("never lowers the epoch, and keeps the last master if the Sentinels report none", () => {
     const { snapshot } = createClusterBuilder()
       .master("redis-slave-1")
       .sentinels(1, { epoch: 2 })
@@ -91,8 +91,8 @@ describe("notePositions", () => {
   });
 });
 
-describe("saysMore", () => {
-  it("is false when only time has passed", () => {
+describe("havePositionsChanged", () => {
+  it("returns false if only the timestamps differ", () => {
     const [position] = Object.values(before.nodes);
     const later = { ...before, at: 99, nodes: { "redis-slave-1": { ...position!, at: 99 } } };
     expect(havePositionsChanged(before, later)).toBe(false);
@@ -108,7 +108,7 @@ describe("saysMore", () => {
 const O_DOWN = { flags: ["master", "s_down", "o_down"] };
 const UNSYNCED = { priority: 0, link: "down" as const, offset: 1 };
 
-/** The master is gone; three replicas have restarted and none may be promoted. */
+/** Builds a cluster whose master is down and whose three replicas have restarted and are not promotable. */
 function clusterWithoutMaster() {
   return createClusterBuilder()
     .down("redis-master")
@@ -131,7 +131,10 @@ const createPosition = (
   ...overrides,
 });
 
-/** The cluster's records: redis-slave-2 is ahead. `nodes` and `seen` are merged over it. */
+/**
+ * Builds records in which redis-slave-2 is the most advanced replica. The arguments override individual
+ * positions and node records.
+ */
 function createRecords(
   nodes: Record<string, ReplicationPosition | undefined> = {},
   recordOverrides: Record<string, Partial<RedisRecord>> = {},
@@ -176,25 +179,25 @@ function selectFreshest(
     : [];
 }
 
-describe("the freshest replica", () => {
-  it("is the one that was furthest when it was last seen in sync", () => {
+describe("selecting the freshest replica", () => {
+  it("selects the replica with the highest recorded offset", () => {
     expect(selectFreshest(clusterWithoutMaster())).toEqual(["redis-slave-2"]);
   });
 
-  it("may be several that were equally far", () => {
+  it("selects all replicas that share the highest offset", () => {
     expect(
       selectFreshest(clusterWithoutMaster(), createRecords({ "redis-slave-3": createPosition(110) })),
     ).toEqual(["redis-slave-2", "redis-slave-3"]);
   });
 
-  it("is not one that was wiped: the next one is", () => {
+  it("skips a wiped replica and selects the next best", () => {
     const wiped = createRecords({}, { "redis-slave-2": { dataId: "new" } });
     expect(selectFreshest(clusterWithoutMaster(), wiped)).toEqual(["redis-slave-1", "redis-slave-3"]);
     const empty = createRecords({}, { "redis-slave-2": { hasData: false } });
     expect(selectFreshest(clusterWithoutMaster(), empty)).toEqual(["redis-slave-1", "redis-slave-3"]);
   });
 
-  it("is nobody while one that was further is down: it may come back", () => {
+  it("selects none while a more advanced replica is down", () => {
     const built = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1", UNSYNCED)
@@ -204,7 +207,7 @@ describe("the freshest replica", () => {
     expect(selectFreshest(built)).toEqual([]);
   });
 
-  it("is nobody whose data is of another history than the master's", () => {
+  it("selects none if the best replica has a different replication ID than the master", () => {
     expect(
       selectFreshest(
         clusterWithoutMaster(),
@@ -213,11 +216,11 @@ describe("the freshest replica", () => {
     ).toEqual([]);
   });
 
-  it("is nobody while a node was never seen: it may hold anything", () => {
+  it("selects none if a node has no recorded position", () => {
     expect(selectFreshest(clusterWithoutMaster(), createRecords({ "redis-slave-1": undefined }))).toEqual([]);
   });
 
-  it("is found without the master's own record only when all replicas were of one history", () => {
+  it("requires a common replication ID if the master has no recorded position", () => {
     expect(selectFreshest(clusterWithoutMaster(), createRecords({ "redis-master": undefined }))).toEqual([
       "redis-slave-2",
     ]);
@@ -228,7 +231,7 @@ describe("the freshest replica", () => {
     expect(selectFreshest(clusterWithoutMaster(), diverged)).toEqual([]);
   });
 
-  it("is nobody when the records are older than the last failover", () => {
+  it("selects none if the records predate the last failover", () => {
     const moved = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1", UNSYNCED)
@@ -239,7 +242,7 @@ describe("the freshest replica", () => {
     expect(selectFreshest(clusterWithoutMaster(), { ...createRecords(), positions: null })).toEqual([]);
   });
 
-  it("is never one that its owner does not want promoted", () => {
+  it("never selects a replica that is configured with priority 0", () => {
     const built = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1", UNSYNCED)
@@ -250,7 +253,7 @@ describe("the freshest replica", () => {
   });
 });
 
-describe("nobody is helped", () => {
+describe("deciding whether a freshest replica is needed", () => {
   const addReplicas = (built: ReturnType<typeof createClusterBuilder>, first = {}) =>
     built
       .replica("redis-slave-1", { ...UNSYNCED, ...first })
@@ -269,7 +272,7 @@ describe("nobody is helped", () => {
       ).sentinels(3, O_DOWN),
     ],
     [
-      "while a minority takes it for down",
+      "while only a minority of the Sentinels reports the master down",
       addReplicas(createClusterBuilder().down("redis-master"))
         .sentinel("a", O_DOWN)
         .sentinel("b")
@@ -282,11 +285,11 @@ describe("nobody is helped", () => {
         O_DOWN,
       ),
     ],
-  ])("%s", (_, built) => {
+  ])("selects no replica %s", (_, built) => {
     expect(selectFreshest(built)).toEqual([]);
   });
 
-  it("but a master that keeps ending is gone before the Sentinels take it for down", () => {
+  it("treats a master that keeps exiting as down before the Sentinels do", () => {
     const exited = addReplicas(createClusterBuilder().down("redis-master")).sentinels(3);
     const running = addReplicas(createClusterBuilder().master("redis-master")).sentinels(3);
     const isNeededAfter = (before: typeof exited) =>
@@ -294,7 +297,7 @@ describe("nobody is helped", () => {
     expect([isNeededAfter(running), isNeededAfter(exited)]).toEqual([false, true]);
   });
 
-  it("but a master that waits to start, because its data is gone, is as good as down", () => {
+  it("treats a master that waits to start because it lost its data as down", () => {
     const built = addReplicas(createClusterBuilder().down("redis-master", { state: "waiting" })).sentinels(
       3,
       O_DOWN,

@@ -4,10 +4,10 @@ import type { ReplicationPosition, ReplicationPositions, NodeRecords } from "../
 import { getSentinelMajority, type NodeId, type Topology } from "../topology/model.ts";
 
 /**
- * The steward's regular note of how far every node is, with what this look adds to the last note.
+ * Returns the recorded replication positions of all nodes, updated from a snapshot.
  *
- * Only a confirmed master and replicas with a live link are noted: a node that has restarted and not synced
- * reports offset 1 whatever it holds, and must not overwrite what is known of its data.
+ * Updates only a confirmed master and replicas whose link is up. A restarted node that has not synced reports
+ * offset 1 regardless of its data, and must not overwrite its earlier position.
  */
 export function updatePositions(
   previous: ReplicationPositions | null,
@@ -23,7 +23,10 @@ export function updatePositions(
   return { at: snapshot.observedAt, epoch, master: snapshot.master?.node ?? previous?.master ?? null, nodes };
 }
 
-/** Whether two notes differ in more than their times: an idle cluster is not written down again and again. */
+/**
+ * Returns true if the positions differ in more than their timestamps, so that an idle cluster causes no
+ * writes.
+ */
 export function havePositionsChanged(
   previous: ReplicationPositions | null,
   next: ReplicationPositions,
@@ -53,10 +56,11 @@ function serializeWithoutTimes(positions: ReplicationPositions): string {
 }
 
 /**
- * The replicas that may be promoted although they have not synced in this life: those whose recorded positions
- * prove that no other surviving node holds newer data.
+ * Returns the replicas that may be promoted although they have not synced since their restart: those whose
+ * recorded positions show that no surviving node has newer data.
  *
- * Asked only when nothing better can happen (`needsFreshest`). Live offsets are worthless here, since all restart at 1.
+ * A last resort, used only if `needsFreshestReplica` is true. Live offsets are useless here, because they all
+ * restart at 1.
  */
 export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, records: NodeRecords): NodeId[] {
   const master = snapshot.master?.node ?? null;
@@ -66,7 +70,7 @@ export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, rec
   const candidates = topology.redis.nodes.filter((node) => node.id !== master);
   const replId =
     positions.nodes[master]?.replId ?? getCommonReplId(candidates.map((node) => positions.nodes[node.id]));
-  // A node of which nothing was ever recorded may hold anything.
+  // A node without a recorded position may have newer data.
   if (replId === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
   const intact = candidates.filter((node) => hasRecordedData(node.id, records, positions));
   const bestOffset = Math.max(...intact.map((node) => positions.nodes[node.id]?.offset ?? -1));
@@ -78,12 +82,12 @@ export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, rec
 }
 
 /**
- * Whether nothing better can happen: the named master is gone, and no replica is promotable. Worth the reading of every
- * node's records.
+ * Returns true if the master is down and no replica is promotable, which justifies reading every node's
+ * records to find the freshest replica.
  *
- * Gone is one that a majority of the Sentinels takes for down. One that has ended again since the look `before`, as a server
- * does that cannot read its data, is so too: the Sentinels' first attempt must find somebody, for the next comes only after
- * twice their failover-timeout.
+ * The master counts as down if a majority of the Sentinels flags it, or if it was also down in the snapshot
+ * `before`, like a server that keeps exiting because it cannot read its data. The Sentinels' first failover
+ * attempt must find a candidate, because the next one comes only after twice `failover-timeout`.
  */
 export function needsFreshestReplica(
   topology: Topology,
@@ -104,7 +108,10 @@ function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | nul
   return nodes.find((node) => node.node === master?.node)?.state ?? null;
 }
 
-/** After a wipe the directory has a new name, or none. A node that is down keeps what its directory holds. */
+/**
+ * Returns true if the node still has the data set whose position was recorded. A wipe changes or removes the
+ * data ID; being down does not.
+ */
 function hasRecordedData(id: NodeId, records: NodeRecords, positions: ReplicationPositions): boolean {
   const record = records.redis.find((each) => each.node === id);
   const dataId = positions.nodes[id]?.dataId ?? null;

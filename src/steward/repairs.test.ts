@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../test/kit/cluster.ts";
 import { findStartupRepairs, trackRepairs, type PendingRepair } from "./repairs.ts";
 
-describe("a fence that nobody lifted", () => {
+describe("a leftover fence", () => {
   const fenced = () =>
     createClusterBuilder()
       .master("redis-master", { fenced: true }, { minReplicas: 1 })
@@ -21,47 +21,53 @@ describe("a fence that nobody lifted", () => {
 
   it.each<[string, ReturnType<typeof createClusterBuilder>]>([
     [
-      "while one is failing over",
+      "while a Sentinel is failing over",
       fenced()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "failover_in_progress"] }),
     ],
     [
-      "while as many as the quorum take it for down",
+      "while a quorum of Sentinels reports the master down",
       fenced()
         .sentinels(2, { flags: ["master", "s_down"] })
         .sentinel("s"),
     ],
     [
-      "while one knows that it is objectively down",
+      "while a Sentinel reports the master objectively down",
       fenced()
         .sentinels(2)
         .sentinel("s", { flags: ["master", "o_down"] }),
     ],
-    ["while one names another node", fenced().sentinels(2).sentinel("s", { masterNode: "redis-slave-1" })],
-    ["while one is at an older epoch", fenced().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 })],
-    ["while too few answer", fenced().sentinel("a").sentinelDown("b").sentinelDown("c")],
     [
-      "on a node that they do not name",
+      "while a Sentinel reports another master",
+      fenced().sentinels(2).sentinel("s", { masterNode: "redis-slave-1" }),
+    ],
+    [
+      "while a Sentinel is at an older epoch",
+      fenced().sentinels(2, { epoch: 2 }).sentinel("s", { epoch: 1 }),
+    ],
+    ["while too few Sentinels are reachable", fenced().sentinel("a").sentinelDown("b").sentinelDown("c")],
+    [
+      "on a node that the Sentinels do not report as master",
       fenced().sentinels(3).reportedMaster({ host: "h", port: 1, node: "redis-slave-1" }),
     ],
-  ])("stays %s", (_, { topology, snapshot }) => {
+  ])("stays in place %s", (_, { topology, snapshot }) => {
     expect(findStartupRepairs(topology, snapshot)).toEqual([]);
   });
 
-  it("stays while the node has a restart hold", () => {
+  it("stays in place while the node has a restart hold", () => {
     const { topology, snapshot } = fenced().sentinels(3);
     expect(findStartupRepairs(topology, snapshot, ["redis-master"])).toEqual([]);
   });
 
-  it("is lifted although one Sentinel cannot reach it", () => {
+  it("is lifted even if one Sentinel cannot reach the master", () => {
     const { topology, snapshot } = fenced()
       .sentinels(2)
       .sentinel("s", { flags: ["master", "s_down"] });
     expect(findStartupRepairs(topology, snapshot)).toHaveLength(1);
   });
 
-  it("is lifted although a minority is down, and with a single Sentinel", () => {
+  it("is lifted if a minority of the Sentinels is down, or if there is only one Sentinel", () => {
     const minority = fenced().sentinels(2).sentinelDown("c");
     expect(findStartupRepairs(minority.topology, minority.snapshot)).toHaveLength(1);
     const one = fenced().sentinels(1);
@@ -69,8 +75,8 @@ describe("a fence that nobody lifted", () => {
   });
 });
 
-describe("a priority that nobody gave back", () => {
-  it("is given to a replica in sync, as the topology has it", () => {
+describe("a leftover replica priority of 0", () => {
+  it("is restored to the configured value once the replica is in sync", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0 }, { configuredPriority: 50 })
@@ -80,7 +86,7 @@ describe("a priority that nobody gave back", () => {
     ]);
   });
 
-  it("is not given before the sync, nor to one that shall never be promoted, nor where nothing is missing", () => {
+  it("is not restored before the sync, if 0 is configured, or if it is already correct", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 0, link: "sync" })

@@ -2,12 +2,14 @@ import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
 import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../topology/model.ts";
 
 /**
- * Settings that safe start left on a node and that its own helper should have taken back. If that helper died,
- * the steward does it; both come to the same, so it does no harm when they meet.
+ * A repair that reverts temporary settings that safe start left on a node.
+ *
+ * The start script's helper normally reverts them, and the supervisor does so if that helper died. Both set
+ * the same values, so running both is harmless.
  */
 export interface StartupRepair {
   node: NodeId;
-  /** CONFIG SET name value … */
+  /** Alternating names and values for CONFIG SET. */
   settings: string[];
   reason: string;
   /** How long every observation must call for this repair before it is applied (ms). */
@@ -27,7 +29,10 @@ export interface PendingRepair extends StartupRepair {
  */
 const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };
 
-/** Repairs that this look asks for. `trackRepairs` decides when each is due. */
+/**
+ * Returns the repairs that a snapshot calls for, skipping nodes with a restart hold. `trackRepairs` decides
+ * when each is due.
+ */
 export function findStartupRepairs(
   topology: Topology,
   snapshot: Snapshot,
@@ -81,7 +86,7 @@ function planFenceRepair(
       sentinel.epoch === snapshot.epoch &&
       !sentinel.flags.some((flag) => flag === "o_down" || flag === "failover_in_progress"),
   );
-  // One Sentinel that cannot reach the master can do nothing alone; as many as the quorum can begin a failover.
+  // One Sentinel that cannot reach the master is harmless, but a quorum of them can start a failover.
   const down = reachable.filter((each) => each.flags.includes("s_down"));
   const effectiveQuorums = reachable.map(({ quorum }) => quorum ?? topology.sentinel.quorum);
   if (down.length >= Math.min(topology.sentinel.quorum, ...effectiveQuorums)) return [];

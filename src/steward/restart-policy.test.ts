@@ -21,7 +21,7 @@ function createInput(overrides: Partial<RestartPolicyInput> = {}): RestartPolicy
   };
 }
 
-/** How long after its end it is started again: ms; and as what it is told of. */
+/** Returns the delay between exit and restart in ms, and the crash-loop reason. */
 function decide(overrides: Partial<RestartPolicyInput> = {}) {
   const input = createInput(overrides);
   const { at, crashLoopReason } = decideRestart(input);
@@ -32,13 +32,13 @@ const FREQUENT_RESTARTS = { restarts: [50_000, 60_000, 70_000, 80_000, 90_000] }
 const CORRUPT_AOF = "Bad file format reading the append only file appendonly.aof.2.incr.aof";
 
 describe("decideRestart", () => {
-  it("restarts a replica or Sentinel at once the first time, and waits longer after each restart", () => {
+  it("restarts a replica or Sentinel immediately the first time, then with increasing delays", () => {
     expect(decide()).toEqual({ after: 0, failing: null });
     expect([0, 1, 2, 3, 4, 9].map(getRestartBackoffMs)).toEqual([0, 500, 1000, 2000, 4000, 30_000]);
     expect(decide({ restarts: [90_000, 95_000] })).toEqual({ after: 1_000, failing: null });
   });
 
-  it("tells of a node that ended too often within the window, and only within it, and tries it again", () => {
+  it("reports a crash loop only if too many exits fall within the window, and still retries", () => {
     expect(decide(FREQUENT_RESTARTS)).toEqual({ after: 10_000, failing: "it ended 6 times within 60 s" });
     expect(decide({ restarts: [30_000, ...FREQUENT_RESTARTS.restarts.slice(1)] }).failing).toBeNull();
     const exitReason = "bind: Address already in use";
@@ -47,7 +47,7 @@ describe("decideRestart", () => {
     );
   });
 
-  it("never gives up, and tries less and less often, however long ago the last try was", () => {
+  it("retries a crash-looping node indefinitely with increasing delays", () => {
     expect([0, 1, 2, 5, 500].map(getCrashLoopDelayMs)).toEqual([10_000, 20_000, 40_000, 300_000, 300_000]);
     expect(decide({ restarts: [], crashLoopRetries: 3 })).toEqual({
       after: 80_000,
@@ -57,14 +57,14 @@ describe("decideRestart", () => {
   });
 
   it.each([CORRUPT_AOF, "Can't handle RDB format version 12"])(
-    "tells at once of a node that cannot read its data, also of a master that another could replace: %s",
+    "immediately reports a node that cannot load its data, even a replaceable master: %s",
     (exitReason) => {
       expect(decide({ exitReason })).toEqual({ after: 300_000, failing: exitReason });
       expect(decide({ exitReason, isMaster: true })).toEqual({ after: 300_000, failing: exitReason });
     },
   );
 
-  it("leaves a dead master to the Sentinels while another can take its place, and while they may decide", () => {
+  it("delays a master's restart for the failover only if another node can replace it", () => {
     expect(decide({ isMaster: true }).after).toBe(25_000);
     expect(decide({ isMaster: true, ...FREQUENT_RESTARTS }).after).toBe(25_000);
     expect(decide({ isMaster: true, replaceable: false }).after).toBe(0);

@@ -1,50 +1,53 @@
 import { isDataLoadFailure, classifyFailure } from "../cluster/trouble.ts";
 
 /**
- * When a node that ended is started again.
+ * The inputs of the policy that decides when an exited node is restarted.
  *
- * A node that ends by itself comes back at once, then with growing pauses. One that keeps ending is told of as such and
- * tried less and less often, but for ever: what was wrong (a full disk, the kernel short of memory) may pass at night, and a
- * server that cannot start must not hide behind a busy loop. One that cannot read its data is told of at once and tried
- * seldom: with much of it each vain attempt takes minutes, in which it answers -LOADING.
+ * A node restarts immediately the first time, then with exponential backoff. A crash-looping node is reported
+ * and retried less and less often, but indefinitely: the cause (a full disk, low memory) may clear
+ * unattended, and a busy loop would hide a server that cannot start. A node that cannot load its data is
+ * reported immediately and retried rarely, because with a large data set each attempt spends minutes replying
+ * -LOADING.
  *
- * The named master is different. While another node can take its place it is not restarted before the Sentinels have
- * decided: a restart may bring back older data (RDB only), and a master that loads for minutes answers -LOADING,
- * which Sentinel takes for alive, so nobody would fail over. See docs/decisions/master-crash-waits-for-sentinel.md.
+ * The current master is an exception. While another node can replace it, it is not restarted before the
+ * Sentinels have decided. A restart may bring back older data (RDB only), and Sentinel treats -LOADING as
+ * alive, so no failover would happen during a long load. See
+ * docs/decisions/master-crash-waits-for-sentinel.md.
  */
 export interface RestartPolicyInput {
-  /** Monotonic ms. */
+  /** The current time (monotonic ms). */
   now: number;
-  /** When the process was found ended: monotonic ms. */
+  /** When the exit was detected (monotonic ms). */
   exitedAt: number;
-  /** Why it ended, in its own words; null when they do not tell. */
+  /** The exit reason from the node's log; null if the log gives none. */
   exitReason: string | null;
-  /** When this node was restarted before: monotonic ms, oldest first. */
+  /** Times of the node's earlier restarts (monotonic ms), oldest first. */
   restarts: readonly number[];
-  /** How often it was tried since it was told of as one that keeps ending; null when it is none. */
+  /** Number of restarts since the node was reported as crash-looping; null if it is not crash-looping. */
   crashLoopRetries: number | null;
   limit: { restarts: number; windowMs: number };
-  /** The Sentinels still name this node master. */
+  /** True if the Sentinels still report this node as master. */
   isMaster: boolean;
-  /** They can still put another node in its place. */
+  /** True if the Sentinels can promote another node in its place. */
   replaceable: boolean;
-  /** How long Sentinel may take to move the master, with one failed attempt: ms. */
+  /** The time that Sentinel may need for a failover, including one failed attempt, in ms. */
   failoverWaitMs: number;
 }
 
 export interface RestartDecision {
-  /** From when on it may be started: monotonic ms. */
+  /** The earliest restart time (monotonic ms). */
   at: number;
-  /** Why it is told of as one that keeps ending; null when it is none. */
+  /** Why the node is reported as crash-looping; null if it is not. */
   crashLoopReason: string | null;
 }
 
 const FIRST_BACKOFF_MS = 500;
 const MAX_BACKOFF_MS = 30_000;
-/** Of one that keeps ending, as Kubernetes has them. */
+/** Retry delays for a crash-looping node, in ms. They match CrashLoopBackOff in Kubernetes. */
 const FIRST_CRASH_LOOP_DELAY_MS = 10_000;
 const MAX_CRASH_LOOP_DELAY_MS = 300_000;
 
+/** Decides when an exited node may be restarted and whether it counts as crash-looping. */
 export function decideRestart(facts: RestartPolicyInput): RestartDecision {
   const { exitedAt, exitReason, crashLoopRetries } = facts;
   const recent = facts.restarts.filter((at) => facts.now - at < facts.limit.windowMs).length;
@@ -72,12 +75,12 @@ function getCrashLoopReason(
   return exitReason === null ? frequency : `${frequency}: ${exitReason}`;
 }
 
-/** 0, 0.5, 1, 2, 4 … s. */
+/** Returns the delay in ms after a number of recent restarts: 0, 0.5, 1, 2, 4 … s, up to 30 s. */
 export function getRestartBackoffMs(restarts: number): number {
   return restarts === 0 ? 0 : Math.min(FIRST_BACKOFF_MS * 2 ** (restarts - 1), MAX_BACKOFF_MS);
 }
 
-/** 10, 20, 40 … s, up to 5 min. */
+/** Returns the delay in ms before retrying a crash-looping node: 10, 20, 40 … s, up to 5 min. */
 export function getCrashLoopDelayMs(tries: number): number {
   return Math.min(FIRST_CRASH_LOOP_DELAY_MS * 2 ** tries, MAX_CRASH_LOOP_DELAY_MS);
 }

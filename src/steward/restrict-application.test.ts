@@ -16,7 +16,10 @@ import { ConnectionSlotGuard } from "./strangers.ts";
 const ENABLED = "supervise: { restrictApplication: on }";
 const { snapshot: healthy } = buildDefaultCluster();
 
-/** One fake server plays every node and Sentinel. `changes` collects the commands that affect clients. */
+/**
+ * Sets up one fake server that acts as every node and Sentinel. `changes` collects the commands that affect
+ * clients.
+ */
 async function setUp(yaml: string, clientUser = "app") {
   const changes: string[] = [];
   const clients = Array.from(
@@ -74,14 +77,14 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
     ({ ctx, pool }) => new ConnectionSlotGuard(ctx, pool).onSnapshot(full),
   ],
 ])("with %s", (_, command, supervise) => {
-  it("the supervisor changes nothing by default", async () => {
+  it("changes nothing by default", async () => {
     const fixture = await setUp("");
     await supervise(fixture);
     expect(fixture.changes).toEqual([]);
     expect(await fixture.store.read(SENTINEL_BLOCK_RECORD)).toBeNull();
   });
 
-  it(`the supervisor sends ${command} when restrictApplication is on`, async () => {
+  it(`sends ${command} when restrictApplication is on`, async () => {
     const fixture = await setUp(ENABLED);
     await supervise(fixture);
     expect(fixture.changes).toContain(command);

@@ -45,23 +45,27 @@ function listReplacedAfter(initial: StaleMasterState, events: Event[]): string[]
 
 const HEALTHY = { looks: { [A]: MASTER, [B]: REPLICA, [C]: REPLICA, [D]: REPLICA } };
 
-describe("replaced masters are", () => {
+describe("tracking replaced masters", () => {
   it.each<[string, Event[], string[]]>([
-    ["nobody while the master is master", [HEALTHY], []],
+    ["no node while the master is unchanged", [HEALTHY], []],
     ["a master that froze and was replaced", [HEALTHY, { looks: {} }, { named: B, epoch: 2 }], [A]],
-    ["a living master that was replaced", [HEALTHY, { named: B, epoch: 2 }, { looks: { [A]: MASTER } }], [A]],
     [
-      "nobody who was promoted before a majority has heard of it",
+      "a running master that was replaced",
+      [HEALTHY, { named: B, epoch: 2 }, { looks: { [A]: MASTER } }],
+      [A],
+    ],
+    [
+      "no node if a promotion is not yet known to a majority",
       [HEALTHY, { looks: { [B]: MASTER, [C]: REPLICA } }],
       [],
     ],
     [
-      "whoever was promoted by an attempt that another one overtook",
+      "a node promoted by a failover attempt that was superseded",
       [HEALTHY, { looks: { [A]: REPLICA, [B]: MASTER, [C]: REPLICA } }, { named: C, epoch: 3 }],
       [B],
     ],
     [
-      "each of two that froze one after the other",
+      "both masters if two froze in succession",
       [HEALTHY, { looks: {} }, { named: B, epoch: 2 }, { named: C, epoch: 3 }],
       [A, B],
     ],
@@ -74,12 +78,12 @@ describe("replaced masters are", () => {
       [A],
     ],
     [
-      "a master that froze after a look from before its promotion",
+      "a master that froze after a snapshot that predates its promotion",
       [HEALTHY, { named: B, epoch: 2 }, HEALTHY, { looks: { [A]: REPLICA } }, { named: C, epoch: 3 }],
       [B],
     ],
     [
-      "nobody whom somebody else has made a replica",
+      "no node if the old master was demoted externally",
       [
         HEALTHY,
         { named: B, epoch: 2 },
@@ -88,36 +92,36 @@ describe("replaced masters are", () => {
       ],
       [],
     ],
-    ["nobody who gave way", [HEALTHY, { named: B, epoch: 2 }, { obeys: A }], []],
+    ["no node if the old master stepped down", [HEALTHY, { named: B, epoch: 2 }, { obeys: A }], []],
     [
-      "nobody who ended: it asks before it starts",
+      "no node if the old master exited, since it queries the Sentinels on start",
       [HEALTHY, { named: B, epoch: 2 }, { looks: { [A]: { state: "down", role: null } } }],
       [],
     ],
     [
-      "nobody who is held back by safe start",
+      "no node if the old master is fenced by safe start",
       [HEALTHY, { named: B, epoch: 2 }, { looks: { [A]: { ...MASTER, fenced: true } } }],
       [],
     ],
     [
-      "nobody on the word of Sentinels that have lost their state",
+      "no node if the decision comes from Sentinels that lost their state",
       [HEALTHY, { named: B, epoch: 2 }, { obeys: A }, { named: A, epoch: 0 }],
       [],
     ],
-  ])("%s", (_, events, expected) => {
+  ])("lists %s", (_, events, expected) => {
     expect(listReplacedAfter(createStaleMasterState(NODES, { master: A, epoch: 1 }), events)).toEqual(
       expected,
     );
   });
 
-  it("for a new steward everybody who is silent and may have been master when the record was written", () => {
+  it("lists an unreachable node that may have been master before the supervisor started", () => {
     const initial = createStaleMasterState(NODES, { master: A, epoch: 1 });
     expect(
       listReplacedAfter(initial, [{ looks: { [B]: MASTER, [C]: REPLICA } }, { named: B, epoch: 2 }]),
     ).toContain(A);
   });
 
-  it("for a new steward nobody who was replaced in the meantime, and follows", () => {
+  it("omits a master that was replaced and demoted before the supervisor started", () => {
     const initial = createStaleMasterState(NODES, { master: A, epoch: 1 });
     const statuses = { [A]: REPLICA, [B]: MASTER, [C]: REPLICA, [D]: REPLICA };
     expect(
@@ -134,7 +138,7 @@ describe("replaced masters are", () => {
     ).toEqual([A]);
   });
 
-  it("nobody without a record: the first decision that is seen may be older than the master", () => {
+  it("lists no node without a recorded decision, because the first one observed may be outdated", () => {
     expect(
       listReplacedAfter(createStaleMasterState(NODES, null), [
         { looks: { [B]: MASTER } },
@@ -144,17 +148,21 @@ describe("replaced masters are", () => {
   });
 });
 
-describe("a decision", () => {
+describe("the Sentinels' majority decision", () => {
   const reply = (id: string, epoch: number | null) => ({ master: built.getAddress(id), epoch });
   const noReply = { master: null, epoch: null };
 
   it.each([
-    ["is what a majority names", [reply(B, 2), reply(B, 2), reply(A, 1)], { master: B, epoch: 2 }],
-    ["is there while one is silent", [reply(B, 2), noReply, reply(B, 2)], { master: B, epoch: 2 }],
-    ["is not what one says", [reply(B, 2), noReply, noReply], null],
-    ["is not what they all said before one heard better", [reply(A, 1), reply(A, 1), reply(B, 2)], null],
     [
-      "is there when its leader has not counted it yet",
+      "returns the master that a majority reports",
+      [reply(B, 2), reply(B, 2), reply(A, 1)],
+      { master: B, epoch: 2 },
+    ],
+    ["tolerates one unreachable Sentinel", [reply(B, 2), noReply, reply(B, 2)], { master: B, epoch: 2 }],
+    ["returns null if only one Sentinel replies", [reply(B, 2), noReply, noReply], null],
+    ["returns null if a minority has a newer epoch", [reply(A, 1), reply(A, 1), reply(B, 2)], null],
+    [
+      "uses the highest epoch if the leader has not updated its own yet",
       [reply(B, 1), reply(B, 2), noReply],
       { master: B, epoch: 2 },
     ],

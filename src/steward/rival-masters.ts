@@ -4,18 +4,21 @@ import type { NodeId, Topology } from "../topology/model.ts";
 import { findMajorityMaster } from "../cluster/assemble.ts";
 
 /**
- * The nodes that hold themselves for master, beside the one that the Sentinels have named.
+ * Tracks the nodes that act as master in addition to the one that the Sentinels report.
  *
- * A node that was master when it froze still is one in its own eyes. One that was just promoted is in its own eyes
- * before a majority has heard of it. What tells the two apart is the epoch up to which each was right.
+ * A master that froze still considers itself master, and so does a newly promoted node before a majority
+ * knows about it. The epoch in which each was the legitimate master distinguishes the two.
  */
 export interface StaleMasterState {
   latestDecision: MasterDecision | null;
-  /** The config epoch of the latest decision when the node was last master by rights, or was first seen to be one. */
+  /**
+   * For each node, the latest decision's config epoch at the time that the node was last the legitimate
+   * master, or was first observed as a master.
+   */
   masterEpochs: ReadonlyMap<NodeId, number>;
 }
 
-/** The state before the first look: nobody was seen yet, so everybody may be frozen as master. */
+/** Returns the state before the first observation, in which any node may be a frozen master. */
 export function createStaleMasterState(
   nodes: readonly NodeId[],
   recorded: MasterDecision | null,
@@ -26,7 +29,7 @@ export function createStaleMasterState(
   };
 }
 
-/** Takes note of a look. A node that does not answer stays what it was. */
+/** Updates the stale master state from a snapshot. Unreachable nodes keep their previous state. */
 export function applySnapshotToMasterState(
   state: StaleMasterState,
   { nodes, master, epoch }: Pick<Snapshot, "nodes" | "master" | "epoch">,
@@ -36,8 +39,9 @@ export function applySnapshotToMasterState(
   for (const status of nodes) {
     if (status.state === "unreachable") continue;
     if (status.node === latest?.master) {
-      // It may take writes right after a look that shows it starting, and a look may be older than the decision. Or later: then it was
-      // replaced while nobody looked, and follows.
+      // Keep tracking the decided master: it may accept writes right after a snapshot shows it starting, and
+      // the snapshot may predate the decision. If a newer snapshot shows it as a replica, it was replaced
+      // between observations.
       const predatesDecision = master?.node !== latest.master && (epoch ?? 0) <= latest.epoch;
       if (status.role === "replica" && !predatesDecision) masterEpochs.delete(status.node);
       else masterEpochs.set(status.node, latest.epoch);
@@ -47,7 +51,10 @@ export function applySnapshotToMasterState(
   return { ...state, masterEpochs };
 }
 
-/** Takes note of a decision. Sentinels that know less than is on record have lost their state: they are not followed. */
+/**
+ * Updates the stale master state with a decision. Ignores a decision that is not newer than the recorded one;
+ * an older one comes from Sentinels that lost their state.
+ */
 export function applyMasterDecision(state: StaleMasterState, decision: MasterDecision): StaleMasterState {
   if (!isNewerDecision(decision, state.latestDecision)) return state;
   return {
@@ -56,14 +63,14 @@ export function applyMasterDecision(state: StaleMasterState, decision: MasterDec
   };
 }
 
-/** It follows the master that was decided on, as it was told. */
+/** Records that a node has obeyed the demotion and now replicates from the decided master. */
 export function markMasterDemoted(state: StaleMasterState, node: NodeId): StaleMasterState {
   const masterEpochs = new Map(state.masterEpochs);
   masterEpochs.delete(node);
   return { ...state, masterEpochs };
 }
 
-/** Those that a later decision has replaced, and that have not been seen to give way. */
+/** Lists the masters that a later decision has replaced and that are not yet known to have stepped down. */
 export function listReplacedMasters({ latestDecision: latest, masterEpochs }: StaleMasterState): NodeId[] {
   if (latest === null) return [];
   return [...masterEpochs].flatMap(([node, epoch]) =>
@@ -71,24 +78,32 @@ export function listReplacedMasters({ latestDecision: latest, masterEpochs }: St
   );
 }
 
-/** Which node of ours a majority of the Sentinels names, and the config epoch of that decision. */
+/**
+ * The managed node that a majority of the Sentinels reports as master, and the config epoch of that decision.
+ */
 export interface MasterDecision {
   master: NodeId;
   epoch: number;
 }
 
-/** Every move of the master has an epoch of its own, higher than any before. */
+/**
+ * Returns true if `decision` is newer than the other one. Every master change has a higher epoch than all
+ * earlier ones.
+ */
 function isNewerDecision(decision: MasterDecision, other: MasterDecision | null): boolean {
   return other === null || decision.epoch > other.epoch;
 }
 
-/** One Sentinel's opinion of the master. */
+/** The master address and config epoch that one Sentinel reports. */
 export interface SentinelMasterReply {
   master: Address | null;
   epoch: number | null;
 }
 
-/** Null without a majority, and while a Sentinel knows of a later decision than that: the others are about to hear of it. */
+/**
+ * Returns the master that a majority of the Sentinels reports. Returns null without a majority, or if any
+ * Sentinel has a newer epoch, which the others are about to adopt.
+ */
 export function getMajorityDecision(
   topology: Topology,
   replies: readonly SentinelMasterReply[],

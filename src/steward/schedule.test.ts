@@ -16,8 +16,8 @@ const nightly = (change: Partial<CronSchedule> = {}): CronSchedule => ({
   ...change,
 });
 
-describe("a schedule", () => {
-  it("knows the last time that was due, in the schedule's time zone", () => {
+describe("a cron schedule", () => {
+  it("returns the last scheduled time in the schedule's time zone", () => {
     expect(getLastScheduledTime(nightly(), parseTime("2026-03-10T02:00:00Z"))).toBe(
       parseTime("2026-03-10T02:00:00Z"),
     );
@@ -33,7 +33,7 @@ describe("a schedule", () => {
     );
   });
 
-  it("begins once for each time, a little later, and makes up for what was missed", () => {
+  it("starts once per scheduled time after the jitter, and catches up on a missed run", () => {
     const due = parseTime("2026-03-10T02:00:00Z");
     const jitter = getScheduleJitterMs(nightly(), due);
     expect(jitter).toBeGreaterThan(0);
@@ -49,7 +49,7 @@ describe("a schedule", () => {
     expect(planScheduledRun(nightly(), yesterday, later)?.handled).toBe(parseTime("2026-03-12T02:00:00Z"));
   });
 
-  it("tries again what failed or was cut short, less and less often, and gives it up in the end", () => {
+  it("retries a failed or interrupted run with backoff, up to the attempt limit", () => {
     const due = parseTime("2026-03-10T02:00:00Z");
     let record = { handled: due, at: due, running: false, tries: 1, failed: "no room" as string | null };
     const waits: number[] = [];

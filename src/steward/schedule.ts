@@ -3,36 +3,45 @@ import { Cron } from "croner";
 import type { ScheduledTaskStatus } from "../cluster/upkeep-seen.ts";
 
 export interface CronSchedule {
-  /** Tells its work from that of other clusters, which would begin at the same moment. */
+  /** Seeds the jitter, so that jobs of different clusters do not start at the same time. */
   name: string;
   cron: string;
-  /** An IANA name; null: this machine's. */
+  /** An IANA time zone name; null for the host's time zone. */
   timeZone: string | null;
-  /** Up to so much later: ms. */
+  /** Maximum delay after the scheduled time, in ms. */
   jitterMs: number;
 }
 
-/** A work may fail because an operation was under way, or a bucket away: ms until it is tried again, doubled each time. */
+/**
+ * Delay before the first retry of a failed job, in ms; doubles each time. A job may fail because an operation
+ * is running or S3 is unreachable.
+ */
 const FIRST_RETRY_DELAY_MS = 10 * 60_000;
 const MAX_ATTEMPTS = 4;
 
-/** The last time at or before `now` at which a schedule wants its work: wall clock ms. */
+/** Returns the latest scheduled time at or before `now`, as Unix time in ms; null if there is none. */
 export function getLastScheduledTime({ cron, timeZone }: CronSchedule, now: number): number | null {
   const times = new Cron(cron, { paused: true, ...(timeZone !== null && { timezone: timeZone }) });
-  // A run that is due at this very second counts: croner looks strictly before its reference.
+  // Add a second to include a run that is due right now, because croner searches strictly before the
+  // reference time.
   const last = times.previousRuns(2, new Date(now + 1_000)).find((each) => each.getTime() <= now);
   return last?.getTime() ?? null;
 }
 
-/** How much later than that it begins, the same at every look and in every life of the steward: ms. */
+/**
+ * Returns the delay of a scheduled run, in ms. The delay is deterministic, so it stays the same across
+ * observations and supervisor restarts.
+ */
 export function getScheduleJitterMs({ name, jitterMs }: CronSchedule, due: number): number {
   const hash = createHash("sha256").update(`${name} ${due}`).digest().readUInt32BE(0);
   return Math.floor((hash / 2 ** 32) * jitterMs);
 }
 
 /**
- * The note of a work that is to begin now, or null when none is. One that was missed, for whatever reason, is made up for
- * once, however many were missed; one that failed, or was cut short, is tried again some times.
+ * Returns the state record for a scheduled job that should start now, or null if none is due.
+ *
+ * Any number of missed runs results in one catch-up run. A failed or interrupted run is retried up to
+ * `MAX_ATTEMPTS` attempts in total.
  */
 export function planScheduledRun(
   schedule: CronSchedule,
@@ -48,7 +57,10 @@ export function planScheduledRun(
   return { ...started, handled: before.handled, tries: before.tries + 1 };
 }
 
-/** The note made when somebody has just wished for a schedule: what was due before is not missed. */
+/**
+ * Returns the initial state record of a newly configured schedule, in which earlier scheduled times do not
+ * count as missed.
+ */
 export function createScheduleRecord(schedule: CronSchedule, now: number): ScheduledTaskStatus {
   return {
     handled: getLastScheduledTime(schedule, now) ?? now,

@@ -9,27 +9,36 @@ import { getConnectTarget, type NodeId, type SentinelNode } from "../topology/mo
 import { areSentinelsStalled } from "../cluster/replaceable.ts";
 import { BackgroundTask } from "./chore.ts";
 
-/** A Sentinel reads what we say after all that each of its clients has sent, which may take it minutes: ms. */
+/**
+ * Timeout for commands to an overloaded Sentinel, in ms. It first processes everything that its other clients
+ * sent, which can take minutes.
+ */
 const BUSY_SENTINEL_TIMEOUT_MS = 5_000;
-/** Sentinel's timer, twice: ms. */
+/** Long enough for two ticks of Sentinel's timer, in ms. */
 const TWO_TICKS_MS = 250;
 const STOP_TIMEOUT_MS = 5_000;
 
 /**
- * Shuts the application out of the Sentinels while they are too busy with its questions to replace a master that is gone. Until there is
- * another one they have nothing to tell it; then it is let in at once.
+ * Blocks the application on the Sentinels while its queries keep them too busy to fail over a dead master.
+ * They have no useful answer until there is a new master, and the block is then lifted immediately.
  *
- * Blocking requires `supervise.restrictApplication: on`. An existing block is lifted regardless of that setting.
+ * Blocking requires `supervise.restrictApplication: on`. An existing block is lifted regardless of that
+ * setting.
  */
 export class SentinelAccessBlocker {
-  /** Made while all is calm: a new connection would take a busy Sentinel three rounds. */
+  /**
+   * Connections opened in advance, because a busy Sentinel needs three event loop rounds to set up a new one.
+   */
   private readonly pool = new ConnectionPool();
   private readonly reportError = (reason: string) =>
     this.ctx.report(`could not see to who may ask the Sentinels: ${reason}`);
-  /** Both take longer than from one look to the next, and nobody is let in later for it: over one connection the last word counts. */
+  /**
+   * Separate tasks, because both can outlast an observation interval and blocking must not delay unblocking.
+   * They share one connection per Sentinel, so the last command wins.
+   */
   private readonly blockTask = new BackgroundTask(this.reportError);
   private readonly unblockTask = new BackgroundTask(this.reportError);
-  /** Monotonic ms. */
+  /** Since when the cluster has had no master (monotonic ms); null while it has one. */
   private masterlessSince: number | null = null;
   private readonly lastRestartAt = new Map<NodeId, number>();
 
@@ -65,7 +74,8 @@ export class SentinelAccessBlocker {
     if (master?.state === "up" && master.role === "master") return true;
     const { downAfterMs, failoverTimeoutMs } = topology.sentinel;
     const blockedMs = clock.now() - since;
-    return blockedMs < 0 || blockedMs > downAfterMs + 3 * failoverTimeoutMs; // with one attempt that failed
+    // enough for a failover with one failed attempt
+    return blockedMs < 0 || blockedMs > downAfterMs + 3 * failoverTimeoutMs;
   }
 
   private async block(snapshot: Snapshot, before: SentinelBlock | null): Promise<void> {
@@ -86,7 +96,10 @@ export class SentinelAccessBlocker {
     await this.restart(unresponsive.filter(isRunning));
   }
 
-  /** Ends all questions of the application, and has the Sentinel act again once it has heard from its nodes. */
+  /**
+   * Disables and disconnects the application user on a Sentinel, waits for fresh ping replies from the nodes,
+   * then makes the Sentinel leave TILT mode.
+   */
   private async blockOnSentinel(node: SentinelNode): Promise<void> {
     const { clock, topology } = this.ctx;
     const { ping, tilt } = topology.sentinel.periods;
@@ -102,11 +115,14 @@ export class SentinelAccessBlocker {
     await redis.callPipelined([["SENTINEL", "DEBUG", "tilt-period", tilt]]);
   }
 
-  /** Those that do not come to hear us. They start without the application (`asOfNow`), and with what they knew. */
+  /**
+   * Restarts the Sentinels that did not process the block in time. They keep their state and start with the
+   * application disabled (`applyTemporaryOverrides`).
+   */
   private async restart(unresponsive: readonly NodeId[]): Promise<void> {
     const { clock, runtime, topology, report } = this.ctx;
     const now = clock.monotonic();
-    // It has to see for itself that the master is gone, and must have the time for it.
+    // A restarted Sentinel needs time to detect the dead master and fail over before it is restarted again.
     const cooldownMs = topology.sentinel.startDownAfterMs + 2 * topology.sentinel.failoverTimeoutMs;
     const due = unresponsive.filter((id) => now - (this.lastRestartAt.get(id) ?? -Infinity) > cooldownMs);
     if (due.length === 0 || this.masterlessSince === null) return;
@@ -130,7 +146,8 @@ export class SentinelAccessBlocker {
     const results = await Promise.allSettled(
       nodes.map(async (node) => {
         const redis = await this.getConnection(node);
-        // It has perhaps written down that nobody comes in. What it hears first may keep it from answering for a while.
+        // Flush the configuration, because the Sentinel may have persisted the block. Earlier commands may
+        // delay its reply.
         await redis.callPipelined(
           [
             ["ACL", "SETUSER", topology.security.application.name, "on"],
@@ -140,9 +157,10 @@ export class SentinelAccessBlocker {
         );
       }),
     );
-    // A Sentinel that is down is told when it is back.
+    // A Sentinel that is down stays in the record and is unblocked when it is back.
     const remaining = nodes.filter((_, index) => results[index]?.status === "rejected").map(({ id }) => id);
-    const isSameBlock = (await runtime.store.read(SENTINEL_BLOCK_RECORD))?.since === since; // it was not shut out again meanwhile
+    // false if a new block started in the meantime
+    const isSameBlock = (await runtime.store.read(SENTINEL_BLOCK_RECORD))?.since === since;
     if (remaining.length === nodes.length || !isSameBlock) return;
     report("the application may ask the Sentinels again");
     const record = remaining.length === 0 ? null : { since, sentinels: remaining };

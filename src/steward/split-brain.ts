@@ -17,35 +17,43 @@ import {
 import { queryNodeBatch, type ObserveOptions } from "../cluster/ask.ts";
 import { parseMasterAddress, parseSentinelMaster } from "../redis/sentinel-replies.ts";
 
-/** How long after a refused connection the node is tried again, and after a script that keeps it busy: ms. */
+/** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
 const RETRY_DELAY_MS = 50;
 const BUSY_RETRY_DELAY_MS = 5;
-/** Longer than its last writes take to be read; should we end meanwhile, it is as before: ms. */
+/**
+ * Duration of the fence, in ms. Long enough to read the node's last writes, and expires by itself if the
+ * supervisor exits.
+ */
 const FENCE_MS = 10_000;
 
 export interface SplitBrainGuardEvents {
   /**
-   * A master that lives was replaced, and is about to be told. What is given back is done once the node takes no more writes,
-   * and before it follows: for what it has in memory alone.
+   * Called before a running master that was replaced is demoted.
+   *
+   * @returns null, or a function that runs after the node stops accepting writes and before it becomes a
+   *   replica, to save data that is only in memory
    */
   onMasterReplaced(node: NodeId, epoch: number): (() => Promise<void>) | null;
-  /** A master that had been replaced has woken, or come back into reach, and follows the new one. */
+  /**
+   * Called when a replaced master has resumed or become reachable again, and now replicates from the new
+   * master.
+   */
   onDemoted(node: NodeId, decision: MasterDecision): void;
 }
 
 /**
- * Sees to it that a master which was replaced takes no more writes.
+ * Ensures that a replaced master accepts no more writes.
  *
- * Left to Sentinel, one that wakes from a freeze or comes back into reach goes on as a master for four publish periods
- * and an INFO period, some 10 s, and clients that kept their connections lose all that they write. So the Sentinels'
- * decision is left for it to read before anything else.
+ * With Sentinel alone, a master that resumes from a freeze or becomes reachable again stays master for four
+ * publish periods plus one INFO period (about 10 s), and connected clients lose all writes in that time. The
+ * guard therefore sends the demotion in advance, so that the node reads it before anything else.
  */
 export class SplitBrainGuard {
   private state: StaleMasterState;
   private readonly demotions: ReadonlyMap<NodeId, PendingDemotion>;
-  /** The decision that a node is being told. */
+  /** The decision for which each node's demotion is in progress. */
   private readonly demoting = new Map<NodeId, MasterDecision>();
-  /** The epoch of the last decision that was sent to each. */
+  /** The epoch of the last decision sent to each node. */
   private readonly sentEpochs = new Map<NodeId, number>();
   private closed = false;
 
@@ -59,21 +67,22 @@ export class SplitBrainGuard {
     this.state = createStaleMasterState([...this.demotions.keys()], recorded);
   }
 
-  /** Learns from a look, and keeps a connection to every node that answers. */
+  /** Updates the state from a snapshot, and keeps a connection open to every reachable node. */
   onSnapshot(snapshot: Snapshot): void {
     this.state = applySnapshotToMasterState(this.state, snapshot);
     const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
     const undelivered = listReplacedMasters(this.state).filter(
       (id) => responsive.includes(id) && this.demoting.has(id),
     );
-    // It answers and has not heard: what was sent is on its way through a network that was cut.
+    // These nodes respond but have not received the demotion, which is stuck on a connection from before a
+    // network partition.
     for (const id of undelivered) this.demotions.get(id)?.withdraw();
     for (const id of responsive) void this.demotions.get(id)?.prepare();
     const decision = getMajorityDecision(this.ctx.topology, snapshot.sentinels);
     if (decision !== null) this.enforceDecision(decision, snapshot.operation);
   }
 
-  /** A Sentinel has announced another master: asks whether a majority agrees. */
+  /** Handles a Sentinel's announcement of a new master by checking whether a majority agrees. */
   async onMasterAnnounced(): Promise<void> {
     const { topology, access, clock, pool, runtime } = this.ctx;
     const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, ...(pool && { pool }) };
@@ -84,10 +93,10 @@ export class SplitBrainGuard {
     if (decision !== null) this.enforceDecision(decision, operation);
   }
 
-  /** Tells every other node that still acts as master to follow the one that was decided on. */
+  /** Records a decision and demotes every replaced master to a replica of the decided one. */
   enforceDecision(decision: MasterDecision, operation: OperationStatus | null): void {
     this.state = applyMasterDecision(this.state, decision);
-    // A switchover demotes the old master itself, once its last write is accounted for.
+    // A switchover demotes the old master itself, after its last write is accounted for.
     if (operation?.kind === "move-master") return;
     for (const id of listReplacedMasters(this.state)) void this.demoteWithRetry(id);
   }
@@ -97,7 +106,10 @@ export class SplitBrainGuard {
     for (const demotion of this.demotions.values()) demotion.close();
   }
 
-  /** Never rejects. Ends when the node obeys, turns out to be no master any more, or is told of a later decision. */
+  /**
+   * Retries a node's demotion until it succeeds, the node is no longer a master, or a newer decision takes
+   * over. Does not reject on Redis errors.
+   */
   private async demoteWithRetry(id: NodeId): Promise<void> {
     const decision = this.state.latestDecision;
     if (decision === null || this.demoting.get(id)?.epoch === decision.epoch) return;
@@ -111,14 +123,17 @@ export class SplitBrainGuard {
         this.state = markMasterDemoted(this.state, id);
         this.events.onDemoted(id, decision);
       } else if (error !== null) {
-        // A script keeps it busy: the moment it has ended, clients are served again.
+        // Retry quickly on BUSY, because the node serves clients again as soon as the script ends.
         await this.ctx.clock.sleep(error.reply === "BUSY" ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS);
       }
     }
     if (this.demoting.get(id) === decision) this.demoting.delete(id);
   }
 
-  /** Null once the node follows the master that was decided on. */
+  /**
+   * Makes one attempt to demote a node. Returns null once it replicates from the decided master, or else the
+   * Redis error.
+   */
   private async tryDemote(
     id: NodeId,
     { master, epoch }: MasterDecision,
@@ -146,7 +161,10 @@ export class SplitBrainGuard {
   }
 }
 
-/** Asks the Sentinels, and returns as soon as a majority agrees: one that hangs keeps nobody waiting. Null without one. */
+/**
+ * Queries the Sentinels and returns as soon as a majority agrees, so that a hung Sentinel causes no delay.
+ * Returns null without a majority.
+ */
 async function queryMajorityDecision(
   topology: Topology,
   options: ObserveOptions,

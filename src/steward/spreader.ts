@@ -27,7 +27,10 @@ import {
 } from "./spreading.ts";
 import { PAUSE_RECORD } from "../runtimes/notes.ts";
 
-/** A failover that no operation of ours asked for and the steward carried on. Times are ms since it chose the replica. */
+/**
+ * A failover that no Vedette operation requested and that the supervisor propagated. Durations are in ms
+ * since the leader selected the replica.
+ */
 export interface PropagatedFailover {
   leader: NodeId;
   from: NodeId | null;
@@ -38,22 +41,23 @@ export interface PropagatedFailover {
 
 export interface FailoverPropagatorEvents {
   getLastSnapshot(): Snapshot | null;
-  /** Whether the steward itself has asked for a failover that is under way. */
+  /** Returns true while a failover that the supervisor itself requested is in progress. */
   isRequestingFailover(): boolean;
-  /** Which failovers are ours to spread, where not all are. */
+  /** Selects the failovers to propagate. If omitted, all are considered. */
   shouldPropagate?(decided: DecidedFailover): boolean;
-  /** Right before the others are told: from now on a look may show the new master. */
+  /** Called right before propagation. From then on, an observation may show the new master. */
   onPropagating(to: NodeId, epoch: number): void;
   onPropagated(result: PropagatedFailover): void;
 }
 
 /**
- * Follows what each Sentinel tells, and when one that was elected has had its replica promoted, carries its decision
- * to the other Sentinels and replicas. Left to itself it would notice after its next INFO poll, up to 1 s later.
+ * Follows each Sentinel's events and, once an elected leader's replica is promoted, propagates the decision
+ * to the other Sentinels and replicas. The leader would notice the promotion only at its next INFO poll, up
+ * to 1 s later.
  */
 export class FailoverPropagator {
   private readonly progress = new Map<NodeId, SentinelProgress>();
-  /** Leader and epoch: an attempt is taken up once. */
+  /** The attempts already handled, keyed by leader and epoch. */
   private readonly handled = new Set<string>();
 
   constructor(
@@ -78,7 +82,10 @@ export class FailoverPropagator {
     this.progress.delete(sentinel);
   }
 
-  /** Never rejects: nobody waits for it. */
+  /**
+   * Propagates a failover, under the repair lease if no operation is active. Runs in the background, so it
+   * logs errors and never rejects.
+   */
   private async propagate(decided: DecidedFailover): Promise<void> {
     let skipReason: string | null = null;
     try {
@@ -106,13 +113,14 @@ export class FailoverPropagator {
     return pause === null ? null : describePause(pause, now);
   }
 
-  /** Null when it was spread, else why not. */
+  /** Waits for the promotion and propagates it. Returns null on success, or else the reason for skipping. */
   private async tryPropagate(
     decided: DecidedFailover,
     operation: OperationStatus | null,
   ): Promise<string | null> {
     const { ctx } = this;
-    // Operations that ask for a failover spread it themselves, and so does the steward in a drill. A pod that a drill ends does not.
+    // An operation propagates the failover that it requests, and so does the supervisor during a drill. A pod
+    // that a drill terminates does not.
     const isOwnedByOperation =
       operation !== null && (operation.kind !== "practise" || this.events.isRequestingFailover());
     if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` has asked for it`;
@@ -124,7 +132,7 @@ export class FailoverPropagator {
     ]);
     if (!promoted) return "it told of the promotion itself, or there was none";
     const promotedMs = elapsedMs();
-    // `test-failover` and drills make the master fail to see what the cluster does, and this is part of it.
+    // `test-failover` and drills fail the master to test the cluster's response, which includes propagation.
     const blockedReason = await this.findBlockedReason(operation);
     const lastSnapshot = this.events.getLastSnapshot();
     const decision = decidePropagation(ctx.topology, decided, {
@@ -150,7 +158,10 @@ export class FailoverPropagator {
     return null;
   }
 
-  /** True once the chosen replica answers as master while its leader still stands by its choice. */
+  /**
+   * Waits until the selected replica reports the master role. Returns false on timeout, or if the leader's
+   * attempt ends first.
+   */
   private async waitForPromotion(decided: DecidedFailover): Promise<boolean> {
     const { ctx } = this;
     const node = findNodeByAddress(ctx.topology, decided.selectedReplica.host, decided.selectedReplica.port);
@@ -182,8 +193,11 @@ export class FailoverPropagator {
   }
 
   /**
-   * Resolves once the leader and a majority have answered; the list has later answers as they come. A machine that is lost takes a Sentinel
-   * along with the master, and to wait for that one took as long as spreading saves.
+   * Queries all Sentinels and resolves once the leader and a majority have replied. Later replies are
+   * appended to the returned array.
+   *
+   * A failed host takes a Sentinel down with the master, and waiting for that Sentinel would cost as much
+   * time as propagation saves.
    */
   private querySentinels({ leader }: DecidedFailover): Promise<SentinelFailoverReply[]> {
     const { topology } = this.ctx;

@@ -49,8 +49,8 @@ function decide(
   return decision.action === "skip" ? decision.reason : decision;
 }
 
-describe("a failover that a Sentinel leads", () => {
-  it("is spread under its leader's id, to the replicas beside the promoted one", () => {
+describe("propagating a failover that a Sentinel leads", () => {
+  it("uses the leader's ID and targets the replicas other than the promoted one", () => {
     const decision = decide();
     expect(decision).toMatchObject({ action: "spread", id: "id2", promoted: { id: "redis-slave-2" } });
     expect(decision).toHaveProperty("others.length", 2);
@@ -58,7 +58,7 @@ describe("a failover that a Sentinel leads", () => {
     expect(decision).toHaveProperty("others.1.id", "redis-slave-3");
   });
 
-  it("points no replica that was not up, and never the old master", () => {
+  it("skips replicas that were down, and the old master", () => {
     const { topology: _, snapshot } = buildDefaultCluster();
     const dead = snapshot.nodes.find((each) => each.node === "redis-slave-1");
     Object.assign(dead ?? {}, { state: "down", role: null });
@@ -66,14 +66,14 @@ describe("a failover that a Sentinel leads", () => {
     expect(decide({ lastSnapshot: snapshot })).toMatchObject({ others: [{ id: "redis-slave-3" }] });
   });
 
-  it("is spread with one Sentinel dead, and where Redis 6.2 tells no periods", () => {
+  it("propagates if one Sentinel is down, or if Redis 6.2 reports no ping period", () => {
     expect(decide({ replies: [reply(2), reply(3)] })).toMatchObject({ action: "spread" });
     expect(decide({ replies: [reply(2, { pingMs: null }), reply(3, { pingMs: null })] })).toMatchObject({
       action: "spread",
     });
   });
 
-  it("is spread with short periods", () => {
+  it("propagates with short down-after and ping periods", () => {
     const fast = { downAfterMs: 1000, pingMs: 250 };
     expect(decide({ replies: [reply(1, fast), reply(2, fast), reply(3, fast)] })).toMatchObject({
       action: "spread",
@@ -81,50 +81,50 @@ describe("a failover that a Sentinel leads", () => {
   });
 
   it.each<[string, string, Partial<PropagationInput>]>([
-    ["an operation is at work", "`restore` is at work", { blockedReason: "`restore` is at work" }],
-    ["we were frozen", "we were frozen, or the promotion took too long", { ageMs: 3001 }],
-    ["no quorum answers", "only 1 Sentinels answer", { replies: [reply(2)] }],
+    ["an operation is in progress", "`restore` is at work", { blockedReason: "`restore` is at work" }],
+    ["the supervisor was suspended", "we were frozen, or the promotion took too long", { ageMs: 3001 }],
+    ["fewer Sentinels than the quorum reply", "only 1 Sentinels answer", { replies: [reply(2)] }],
     [
       "the leader does not answer",
       "redis-sentinel-2, which leads it, does not answer",
       { replies: [reply(1), reply(3)] },
     ],
     [
-      "it is over",
+      "the failover has finished",
       "redis-sentinel-2 leads no failover any more",
       { replies: [reply(1), reply(2, { flags: ["master"] })] },
     ],
     [
-      "another Sentinel knows a later one",
+      "another Sentinel has a newer epoch",
       "redis-sentinel-1 is at epoch 4 already",
       { replies: [reply(1, { epoch: 4 }), reply(2)] },
     ],
     [
-      "it is told already",
+      "another Sentinel already has this epoch",
       "redis-sentinel-3 is at epoch 3 already",
       { replies: [reply(2), reply(3, { epoch: 3 })] },
     ],
     [
-      "a Sentinel watches no such master",
+      "a Sentinel does not monitor this master",
       "redis-sentinel-1 is at epoch unknown already",
       { replies: [reply(1, { epoch: null }), reply(2)] },
     ],
     [
-      "rule A does not hold on a restarted Sentinel",
+      "a restarted Sentinel's down-after is too short",
       "the down-after of redis-sentinel-3 is too short for its ping period",
       { replies: [reply(2), reply(3, { downAfterMs: 1000 })] },
     ],
     [
-      "rule A does not hold with the stock period of Redis 6.2",
+      "down-after is too short for the default ping period of Redis 6.2",
       "the down-after of redis-sentinel-3 is too short for its ping period",
       { replies: [reply(2), reply(3, { downAfterMs: 1000, pingMs: null })] },
     ],
-    ["nobody has looked yet", "the steward has not looked around yet", { lastSnapshot: null }],
-  ])("is left alone when %s", (_, reason, changes) => {
+    ["there is no snapshot yet", "the steward has not looked around yet", { lastSnapshot: null }],
+  ])("skips when %s", (_, reason, changes) => {
     expect(decide(changes)).toBe(reason);
   });
 
-  it("is left alone when a stranger was chosen, or when spreading is off", () => {
+  it("skips if the selected replica is not a managed Redis node, or if propagation is off", () => {
     expect(decide({}, { selectedReplica: { host: "10.9.9.9", port: 1 } })).toBe(
       "the chosen replica is no node of this cluster",
     );

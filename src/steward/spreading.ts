@@ -4,28 +4,31 @@ import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from ".
 import type { Snapshot } from "../cluster/snapshot.ts";
 import type { DecidedFailover } from "./election.ts";
 
-/** The answer of one Sentinel while the chosen replica was being promoted. */
+/** A Sentinel's reply while the selected replica is being promoted. */
 export interface SentinelFailoverReply {
   node: NodeId;
-  /** The id under which it votes, which is not the run id of its INFO. */
+  /** The ID that the Sentinel votes with (`SENTINEL MYID`), which differs from the run ID in its INFO. */
   id: string;
   flags: readonly string[];
-  /** config-epoch of the master's entry. */
+  /** The `config-epoch` of the Sentinel's master entry. */
   epoch: number | null;
   downAfterMs: number | null;
   quorum: number | null;
-  /** Null when it cannot tell (Redis 6.2): then it is the stock one. */
+  /**
+   * The ping period in ms. Null if the Sentinel cannot report it (Redis 6.2), in which case the default
+   * applies.
+   */
   pingMs: number | null;
 }
 
 export interface PropagationInput {
-  /** Why nothing may be done now, as a clause, or null. */
+  /** The operation or pause that blocks propagation, as text for a message; null if there is none. */
   blockedReason: string | null;
-  /** Since we heard of the choice: ms, monotonic. */
+  /** Time since the `+selected-slave` event was received, in ms. */
   ageMs: number;
-  /** Those that answered. */
+  /** The replies of the Sentinels that responded. */
   replies: readonly SentinelFailoverReply[];
-  /** The last look, which may be from before the failover. */
+  /** The latest snapshot, which may predate the failover. */
   lastSnapshot: Snapshot | null;
 }
 
@@ -33,13 +36,19 @@ export type PropagationDecision =
   | { action: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
   | { action: "skip"; reason: string };
 
-/** A promotion takes a few of Sentinel's ticks; whoever learns of it later than this was frozen, or it failed: ms. */
+/**
+ * Maximum time from replica selection to promotion, in ms. A promotion takes a few Sentinel ticks; any longer
+ * means that it failed or the supervisor was suspended.
+ */
 export const PROMOTION_TIMEOUT_MS = 3_000;
 
-/** sentinel_ping_period where nobody can change it: ms. */
+/** The default `sentinel_ping_period`, in ms, for versions in which it cannot be changed. */
 const DEFAULT_PING_PERIOD_MS = 1000;
 
-/** Judges whether the steward carries a Sentinel's own decision to the others. In every doubt it is left alone. */
+/**
+ * Decides whether the supervisor propagates a Sentinel's failover decision to the other Sentinels and
+ * replicas. Skips in every doubtful case, and Sentinel then completes the failover at its own pace.
+ */
 export function decidePropagation(
   topology: Topology,
   decided: DecidedFailover,
@@ -73,7 +82,7 @@ function findSupervisorBlocker(
   return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
 }
 
-/** Whether they could elect a leader. */
+/** Returns true if enough Sentinels replied to elect a leader. */
 export function hasEnoughSentinelReplies(
   topology: Topology,
   replies: readonly SentinelFailoverReply[],
@@ -95,7 +104,10 @@ function findSentinelBlocker(
   return later === undefined ? null : `${later.node} is at epoch ${later.epoch ?? "unknown"} already`;
 }
 
-/** Rule A on what is in force: otherwise a Sentinel that is told early takes the new master for down. */
+/**
+ * Returns a reason to skip if a Sentinel's effective down-after is too short for its ping period (see
+ * `getMinDownAfterMs`). Such a Sentinel would mark the new master down if it learned about it early.
+ */
 function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string | null {
   const tooShort = replies.find(
     ({ downAfterMs, pingMs }) => (downAfterMs ?? 0) < getMinDownAfterMs(pingMs ?? DEFAULT_PING_PERIOD_MS),
@@ -105,7 +117,7 @@ function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string 
     : `the down-after of ${tooShort.node} is too short for its ping period`;
 }
 
-/** Every replica that was up, but for the old master and the new one. */
+/** Lists the replicas that were up in the snapshot, except the old and the new master. */
 function listReplicasToReconfigure(
   topology: Topology,
   { from }: DecidedFailover,

@@ -29,9 +29,9 @@ import type { PropagatedFailover } from "./spreader.ts";
 import { ProcessRestarter, type CrashLoopUpdate } from "./supervisor.ts";
 import { getRequestedFailoverFlag, MasterChangeDetector } from "./unrecorded-moves.ts";
 
-/** The steward's needs of the place where the nodes run, beside the runtime interface. */
+/** What the supervisor needs from its environment in addition to the `Runtime` interface. */
 export interface SupervisorEnvironment {
-  /** False once another steward, or nobody, holds the cluster: then we stop. */
+  /** Returns false once this supervisor no longer holds the supervisor lock and must stop. */
   holdsLock(): boolean;
   describeExit(node: NodeId, pid: number | null): string | null;
   readPositions(): ReplicationPositions | null;
@@ -39,25 +39,31 @@ export interface SupervisorEnvironment {
   recordCrashLoop(node: NodeId, reason: string, nextTryAt: number | null): void;
   clearCrashLoop(node: NodeId): void;
   rotateLogs(): void;
-  /** Told after each look at the whole cluster. */
+  /** Called after each observation of the cluster. */
   onSnapshot?(snapshot: Snapshot): void;
 }
 
-/** How often processes are looked at, and how often the whole cluster: ms. */
+/** Intervals in ms for checking the processes and for observing the whole cluster. */
 const PASS_INTERVAL_MS = 500;
 const OBSERVE_INTERVAL_MS = 1_000;
-/** While the cluster is whole there is less to see, and looking is most of what the steward costs: ms. */
+/**
+ * Observation interval while the cluster is healthy, in ms. Observations account for most of the supervisor's
+ * load.
+ */
 const HEALTHY_OBSERVE_INTERVAL_MS = 2_000;
 const HOUSEKEEPING_INTERVAL_MS = 10_000;
 
-/** A pass that comes this late means that we were frozen or the clock jumped: then everybody looks dead. */
+/**
+ * A gap between passes longer than this (ms) means that the supervisor was suspended or the clock jumped,
+ * which makes every node look dead.
+ */
 const TILT_THRESHOLD_MS = 3_000;
 
 /**
- * The steward: watches every process and the whole cluster, brings back what ended, writes down what happened.
+ * Monitors the processes and the cluster, restarts processes that exit, and records events in the history.
  *
- * It decides nothing about who is master. As Sentinel does, it observes always and acts conditionally: after a
- * freeze of its own it looks once more before it acts.
+ * The supervisor never chooses the master. Like Sentinel in TILT mode, it keeps observing after it was
+ * suspended, but acts only after another observation.
  */
 export class Supervisor {
   private readonly nodeRestarter: ProcessRestarter;
@@ -65,7 +71,7 @@ export class Supervisor {
   private readonly masterWatcher: MasterWatcher;
   private readonly timing: SentinelTimingReconciler;
   private readonly failoverListener: FailoverListener;
-  /** Ends the rest between two passes. */
+  /** The sleep between two passes, which events can interrupt. */
   private readonly passSleep: WakeableSleep;
   private masterMayHaveExited = false;
   private readonly masterChanges: MasterChangeDetector;
@@ -112,7 +118,7 @@ export class Supervisor {
     );
   }
 
-  /** Runs until `signal` aborts or the cluster is no longer ours. */
+  /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
   async run(signal: AbortSignal): Promise<void> {
     this.recordEvent({ kind: "steward", cause: "started" });
     while (!signal.aborted && this.environment.holdsLock()) {
@@ -123,19 +129,25 @@ export class Supervisor {
     if (this.environment.holdsLock()) this.recordEvent({ kind: "steward", cause: "stopped" });
   }
 
-  /** Told that something has happened to a node's process. */
+  /** Starts the next pass early because a node's process changed. */
   onProcessChanged(): void {
     this.passSleep.wake();
   }
 
-  /** Told that a kept connection has ended. Only a hint: what counts is whether the process is there. */
+  /**
+   * Starts the next pass early because a pooled connection closed. This is only a hint; the process status
+   * decides whether a node exited.
+   */
   onConnectionClosed(host: string, port: number): void {
     if (findNodeByAddress(this.ctx.topology, host, port)?.id === this.snapshot?.master?.node)
       this.masterMayHaveExited = true;
     this.passSleep.wake();
   }
 
-  /** The master has moved: until we have looked we would not know its successor's death for what it is. */
+  /**
+   * Triggers an immediate observation after a master change. Until then, an exit of the new master would not
+   * be recognized as a master's exit.
+   */
   private requestObservation(): void {
     this.lastObservedAt = -Infinity;
     this.passSleep.wake();
@@ -162,10 +174,10 @@ export class Supervisor {
         this.environment.rotateLogs();
       }
     } catch (error) {
-      // A full disk must not end supervision.
+      // Keep supervising after errors such as a full disk.
       this.ctx.report(`this pass failed: ${describeError(error)}`);
     }
-    // A pass that takes long because it waits for others is no freeze of ours.
+    // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
     this.lastPassAt = this.ctx.clock.monotonic();
   }
 
@@ -215,14 +227,14 @@ export class Supervisor {
         : OBSERVE_INTERVAL_MS;
     await this.recordPositions(snapshot);
     const due = await this.findDueRepairs(snapshot, startedAt, tilted);
-    // An operation sets priorities and periods of its own and takes them back.
+    // An operation may set its own priorities and periods, and reverts them itself.
     if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
     if (!tilted && getActiveOperation(snapshot.operation) === null && snapshot.pause === null) {
       for (const repair of due) await this.applyRepair(repair);
       await this.makeFreshestPromotable(before, snapshot);
     }
     if (tilted || snapshot.operation !== null) return;
-    // A switchover whose command died: what it changed must not stay.
+    // Clean up the changes of a switchover whose command died.
     const outcome = await concludeAbandonedSwitchover(this.ctx, snapshot);
     if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
   }
@@ -259,7 +271,7 @@ export class Supervisor {
       // The start script keeps the fence during a restart hold. An unreadable hold counts as active.
       if (fenced && (await runtime.isHeld(node).catch(() => true))) held.push(node);
     }
-    // The time that this process was frozen confirms nothing.
+    // Time during which the supervisor was suspended does not count toward a repair's delay.
     const before = tilted ? [] : this.pendingRepairs;
     const observation = { startedAt, finishedAt: clock.monotonic() };
     const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot, held), observation);
@@ -286,7 +298,8 @@ export class Supervisor {
       const cause = "may be promoted: by the recorded positions no surviving node holds newer data";
       this.recordEvent({ kind: "config", node: id, epoch: snapshot.epoch, cause });
     }
-    // By their last poll, which may be 10 s old, nobody may be promoted. `timing` takes it back.
+    // The Sentinels' last INFO poll may be 10 s old and show no promotable replica. `Supervisor.timing`
+    // restores the period later.
     if (freshest.length > 0) await shortenInfoPeriod(this.ctx);
   }
 
@@ -327,7 +340,7 @@ export class Supervisor {
   }
 
   private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
-    // The state was deleted under us: it must not come back because we had something to write down.
+    // If the state directory was deleted, writing the history must not recreate it.
     if (!this.environment.holdsLock()) return;
     this.ctx.runtime.store
       .appendEvent({

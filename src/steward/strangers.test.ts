@@ -1,7 +1,9 @@
 import { describe, expect, it } from "vitest";
 import { areConnectionSlotsScarce, selectClientsToKill } from "./strangers.ts";
 
-/** As Redis 7.0.15 has them: two that have said nothing or the wrong thing, one that came in, and the one who asks. */
+/**
+ * CLIENT LIST output of Redis 7.0.15: three unauthenticated clients, an application client, and the caller.
+ */
 const LIST = [
   "id=3 addr=127.0.0.1:5001 name= age=11 idle=11 flags=N db=0 cmd=NULL user=default redir=-1 resp=2",
   "id=4 addr=127.0.0.1:5002 name= age=4 idle=0 flags=N db=0 cmd=ping user=default redir=-1 resp=2",
@@ -11,24 +13,24 @@ const LIST = [
   "",
 ].join("\n");
 
-describe("strangers", () => {
-  it("are asked for where places become few", () => {
+describe("freeing connection slots", () => {
+  it("inspects the clients once more than half of the slots are in use", () => {
     expect(areConnectionSlotsScarce({ clients: 501, maxClients: 1000 })).toBe(true);
     expect(areConnectionSlotsScarce({ clients: 500, maxClients: 1000 })).toBe(false);
     expect(areConnectionSlotsScarce({ clients: null, maxClients: null })).toBe(false);
   });
 
-  it("are those who have not said who they are for a while, a shorter one where there is hardly a place left", () => {
+  it("closes unauthenticated clients after a grace period, which is shorter on a nearly full node", () => {
     expect(selectClientsToKill(LIST, "acl", "app", { clients: 60, maxClients: 100 })).toEqual(["3"]);
     expect(selectClientsToKill(LIST, "acl", "app", { clients: 99, maxClients: 100 })).toEqual(["3", "4"]);
   });
 
-  it("are only those who never said a word where all have one password, and nobody where there is none", () => {
+  it("closes only clients that never sent a command with a shared password, and none without authentication", () => {
     expect(selectClientsToKill(LIST, "password", "app", { clients: 99, maxClients: 100 })).toEqual(["3"]);
     expect(selectClientsToKill(LIST, "off", "app", { clients: 99, maxClients: 100 })).toEqual([]);
   });
 
-  it("are followed by the application's where no place is left, those first that have been idle for longest", () => {
+  it("closes the application's longest-idle clients on a full node", () => {
     const client = (id: number, user: string, flags = "N") =>
       `id=${id} addr=127.0.0.1:${id} name= age=900 idle=${id} flags=${flags} db=0 cmd=subscribe user=${user} redir=-1 resp=2`;
     const apps = Array.from({ length: 96 }, (_, index) => client(index, "app", index % 2 ? "P" : "N"));

@@ -5,21 +5,27 @@ import type { ConnectionPool } from "../redis/pool.ts";
 import { getConnectTarget, type NodeId } from "../topology/model.ts";
 import type { AuthMode } from "../topology/security.ts";
 
-/** ms. */
+/** Delay between rounds of closing connections, in ms. */
 const ROUND_INTERVAL_MS = 500;
-/** Of those that are ended: a server looks each up among all. */
+/** Number of CLIENT KILL commands per batch. The server scans all clients for each one. */
 const KILL_BATCH_SIZE = 500;
 
 /**
- * Ends connections that say nothing of who they are before they have all places of a node or Sentinel, and those of an application that
- * takes the last ones. Anybody can open them, and a full node refuses a replica, a Sentinel and whoever wants to mend it: so this goes over the steward's kept connections.
+ * Closes unauthenticated connections before they use up the connection slots of a node or Sentinel, and
+ * application connections that take the last slots.
+ *
+ * An attacker needs no credentials to open connections, and a full node refuses replicas, Sentinels and
+ * operators. The guard therefore uses the supervisor's pooled connections.
  *
  * The application's connections are closed only with `supervise.restrictApplication: on`.
  */
 export class ConnectionSlotGuard {
-  /** Nodes that are being asked: an answer may take longer than from one look to the next. */
+  /** Nodes for which a cleanup is in progress. A cleanup can outlast an observation interval. */
   private readonly inProgress = new Set<NodeId>();
-  /** One list at a time: those of all nodes, each of some megabytes, were more than the steward's heap. */
+  /**
+   * Serializes CLIENT LIST calls. Each reply can be several megabytes, and those of all nodes together exceed
+   * the supervisor's heap.
+   */
   private queue: Promise<unknown> = Promise.resolve();
 
   constructor(
@@ -42,7 +48,8 @@ export class ConnectionSlotGuard {
     try {
       let totalKilled = 0;
       let current = slots;
-      // Clients that fill a node come again at once: until then a replica or the proxy's next check may have found a place.
+      // Clients that fill a node reconnect immediately, so repeat. Each round gives a replica or the proxy's
+      // health check a chance to get a slot.
       for (;;) {
         const before = this.queue;
         const round = before.then(() => this.killExcessClients(id, current));
@@ -88,27 +95,37 @@ export class ConnectionSlotGuard {
   }
 }
 
-/** How many clients a node has, and takes. */
+/** A node's current number of clients and its `maxclients` limit. */
 export interface ConnectionSlots {
   clients: number | null;
   maxClients: number | null;
 }
 
-/** From here on it is worth to ask who they are: below, a list of thousands holds a node for longer than strangers do. */
+/**
+ * Fraction of `maxclients` above which the clients are listed. Below it, a CLIENT LIST of thousands costs the
+ * node more than the unauthenticated clients do.
+ */
 const INSPECT_THRESHOLD = 0.5;
-/** From here on whoever of ours comes next may be turned away. */
+/** Fraction of `maxclients` above which the next replica, Sentinel or Vedette connection may be refused. */
 const NEARLY_FULL_THRESHOLD = 0.9;
 
-/** From here on clients of the application have to make room, and so much of all places is theirs. */
+/**
+ * Above the first fraction of `maxclients`, application connections are closed until usage is down to the
+ * second.
+ */
 const FULL_THRESHOLD = 0.97;
 const TARGET_USAGE = 0.95;
 
-/** A line of thousands; no field before these can hold a space. */
+/** Matches one line of CLIENT LIST. No field before the captured ones can contain a space. */
 const CLIENT_LINE = /^id=(\d+) .*? age=(\d+) idle=(\d+) flags=(\S+) .*? cmd=(\S+) (?:.*? )?user=(\S*)/gm;
 
-/** How long somebody may be there without saying who he is: whole seconds. With TLS on a busy machine it may take some. */
+/**
+ * How long a connection may stay unauthenticated, in whole seconds. A TLS handshake on a busy host can take
+ * several.
+ */
 const AUTH_GRACE_SECONDS = { scarce: 10, nearlyFull: 2 };
 
+/** Returns true if more than half of a node's connection slots are in use. */
 export function areConnectionSlotsScarce({ clients, maxClients }: ConnectionSlots): boolean {
   return clients !== null && maxClients !== null && clients > INSPECT_THRESHOLD * maxClients;
 }
@@ -118,14 +135,15 @@ function areSlotsNearlyFull({ clients, maxClients }: ConnectionSlots): boolean {
 }
 
 /**
- * Of a `CLIENT LIST` the ids of those that are to go, to let in whoever runs the cluster.
+ * Returns the IDs of the clients in a `CLIENT LIST` reply that should be closed to keep slots free for the
+ * cluster's own connections.
  *
- * First who takes a place and has not said who he is. Redis does not tell that of a client (catClientInfoString). With users it is one
- * that is still `default`, which is off. With one password for all everybody is `default`, and only who has never sent a command is
- * known for a stranger.
+ * Unauthenticated clients come first. Redis does not report whether a client has authenticated
+ * (`catClientInfoString`). With ACLs, such a client is still the disabled `default` user. With a shared
+ * password, every client is `default`, so only one that has never sent a command counts.
  *
- * Then, where there is no place left, clients of the application: one that opens them without end would keep Sentinels and replicas
- * from coming back. Those that have been idle for longest, who notice it least.
+ * If the node is still full, the application's longest-idle clients follow, since they are affected least. An
+ * application that leaks connections would otherwise prevent Sentinels and replicas from reconnecting.
  *
  * @param application the application's user name, or null if its connections must stay open
  */
@@ -142,7 +160,7 @@ export function selectClientsToKill(
   let count = 0;
   for (const [, id = "", age, idle, flags = "", cmd, user] of list.matchAll(CLIENT_LINE)) {
     count += 1;
-    if (/[MS]/.test(flags)) continue; // a master or a replica
+    if (/[MS]/.test(flags)) continue; // never close a replication link
     const isUnauthenticated = auth === "acl" ? user === "default" : cmd === "NULL";
     if (isUnauthenticated && Number(age) >= graceSeconds) unauthenticated.push(id);
     else if (auth === "acl" && user === application) applicationClients.push({ id, idle: Number(idle) });

@@ -4,7 +4,7 @@ import type { Context } from "../operations/context.ts";
 import type { ProcessUsage } from "../runtimes/node-host.ts";
 import { StuckNodeKiller } from "./stuck-nodes.ts";
 
-/** Looks once a second for a minute; tells which nodes were killed. */
+/** Observes a node once per second for a minute and returns the nodes that were killed. */
 async function observeForOneMinute(
   status: Partial<RedisStatus>,
   usage: (second: number) => ProcessUsage | null,
@@ -36,16 +36,16 @@ async function observeForOneMinute(
 }
 const busy = () => ({ isRunnable: true, memoryBytes: 100 });
 
-it("ends a node that computes and hears nobody, after the Sentinels had their time", async () => {
+it("kills a busy, unresponsive node after the Sentinels have had time to fail over", async () => {
   expect(await observeForOneMinute({}, busy)).toEqual(["redis-master"]);
 });
 
-it("ends it all the same while a few of its pages go every second", async () => {
+it("kills a stuck node even if its memory shrinks slightly every second", async () => {
   const dwindling = (second: number) => ({ isRunnable: true, memoryBytes: 20e6 - second * 40_000 });
   expect(await observeForOneMinute({}, dwindling)).toEqual(["redis-master"]);
 });
 
-it("leaves alone who answers, reads or saves data, is frozen, waits for a disk or gives memory back", async () => {
+it("spares a node that responds, loads or saves data, is frozen, waits for the disk or releases memory", async () => {
   expect(await observeForOneMinute({ state: "up" }, busy)).toEqual([]);
   expect(
     await observeForOneMinute({ progress: { work: "save", done: 1, total: null, unit: "bytes" } }, busy),
@@ -59,7 +59,7 @@ it("leaves alone who answers, reads or saves data, is frozen, waits for a disk o
   expect(await observeForOneMinute({}, () => null)).toEqual([]);
 });
 
-it("leaves alone what has the only copy in its memory, and all while somebody else acts", async () => {
+it("spares a node that has the only copy of the data, and all nodes during an operation", async () => {
   expect(await observeForOneMinute({}, busy, { appendOnly: false })).toEqual([]);
   expect(await observeForOneMinute({}, busy, { snapshot: { operation: { waits: false } as never } })).toEqual(
     [],

@@ -4,30 +4,35 @@ import { describeError } from "../errors.ts";
 import type { Context } from "../operations/context.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** Beyond what Sentinels may take to move the master: ms. */
+/** Extra wait in addition to the time that the Sentinels may need for a failover, in ms. */
 const GRACE_PERIOD_MS = 10_000;
 
-/** Less than this goes all the time, as the allocator returns pages and the kernel takes some back (4 kB to 4 MB were seen): bytes. */
+/**
+ * Minimum drop in memory that counts as freeing data, in bytes. Smaller drops occur constantly as the
+ * allocator and the kernel reclaim pages (4 kB to 4 MB measured).
+ */
 const MIN_MEMORY_DROP_BYTES = 16 * 1024 * 1024;
 
 interface UnresponsiveState {
   pid: number;
-  /** Monotonic ms. */
+  /** Since when the node has been unresponsive and busy (monotonic ms). */
   since: number;
   memoryBytes: number;
 }
 
 /**
- * Ends data nodes that compute without an end and hear nobody, so that they are started again. A script that is in one function of Lua,
- * such as `string.find` with a pattern of many `.-`, hears no SCRIPT KILL (the hook of luaMaskCountHook counts steps of Lua alone) and no
- * SIGTERM, and an application can have one run at every node: then nobody is left to be promoted.
+ * Kills data nodes that stay busy on the CPU and unresponsive, so that they are restarted.
+ *
+ * A script inside a single Lua function call, such as `string.find` with many `.-` patterns, ignores SCRIPT
+ * KILL and SIGTERM, because `luaMaskCountHook` counts only Lua instructions. An application can run such a
+ * script on every node, leaving no replica to promote.
  */
 export class StuckNodeKiller {
   private readonly unresponsive = new Map<NodeId, UnresponsiveState>();
 
   constructor(
     private readonly ctx: Context,
-    /** Told who is about to be killed: what they are started with may have to change first. */
+    /** Called before the nodes are killed, so that their start configuration can be changed first. */
     private readonly onStuck: (nodes: readonly NodeId[], snapshot: Snapshot) => Promise<void>,
   ) {}
 
@@ -55,8 +60,9 @@ export class StuckNodeKiller {
       this.unresponsive.delete(node);
       return false;
     }
-    // A node that gives memory back empties its data: that ends. Small keys free no page until the last (5 GB: none in 34 s); a replica
-    // that empties them for its master's has that file open, and shows `progress`.
+    // A node that releases memory is flushing its data, which will finish. Small keys free no page until the
+    // end (5 GB: none in 34 s), but a replica that flushes for a full resync has the RDB file open and
+    // reports `progress`.
     if (known?.pid !== pid || known.memoryBytes - usage.memoryBytes > MIN_MEMORY_DROP_BYTES) {
       this.unresponsive.set(node, { pid, since: now, memoryBytes: usage.memoryBytes });
       return false;
@@ -65,7 +71,7 @@ export class StuckNodeKiller {
     return now - known.since > GRACE_PERIOD_MS + downAfterMs + 2 * failoverTimeoutMs;
   }
 
-  /** Not one that has the only copy in its memory. */
+  /** Kills a node, unless its memory may hold the only copy of the data. */
   private async kill(node: NodeId, { nodes, master }: Snapshot): Promise<void> {
     const { runtime, report } = this.ctx;
     const hasOtherMaster = nodes.some(

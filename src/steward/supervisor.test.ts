@@ -14,14 +14,14 @@ let table: Map<string, NodeProcess>;
 let events: string[];
 let restarter: ProcessRestarter;
 let operation: string | null;
-/** The operation only waits. */
+/** True if the current operation is only waiting. */
 let isWaiting: boolean;
 let heldLeases: number;
-/** The hook that runs when a node is started; the table then holds the result. */
+/** Runs when a node is started, and updates the process table. */
 let onStart: (node: string) => void;
-/** The words in the ended node's log. */
+/** The exit reason in the log of the node that exited. */
 let exitReason: string | null;
-/** The actions of others just before we have the lease. */
+/** Simulates what another process does just before the restarter gets the lease. */
 let beforeLease: () => void;
 
 const { topology } = createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(1);
@@ -67,7 +67,7 @@ beforeEach(() => {
         const when = nextTryAt === null ? "runs" : `again after ${nextTryAt - now} ms`;
         if (isFirstReport || nextTryAt !== null)
           events.push(`${isFirstReport ? "fails" : "still fails"} ${node}: ${reason}; ${when}`);
-        // The steward writes it down.
+        // Simulate the supervisor storing the restart state.
         table.set(node, {
           ...(table.get(node) ?? createProcess(node, null)),
           failing: { why: reason, nextTryAt },
@@ -104,13 +104,13 @@ async function runPass(
   return events;
 }
 
-describe("the supervisor", () => {
-  it("says nothing of what it finds running", async () => {
+describe("ProcessRestarter", () => {
+  it("reports nothing for processes that are already running", async () => {
     expect(await runPass()).toEqual([]);
     expect(await runPass()).toEqual([]);
   });
 
-  it("brings back at once what ended, and says how it ended", async () => {
+  it("restarts an exited process immediately and reports how it exited", async () => {
     await runPass();
     simulateExit("redis-slave-1");
     expect(await runPass()).toEqual(["down redis-slave-1: its process is gone", "start redis-slave-1"]);
@@ -120,7 +120,7 @@ describe("the supervisor", () => {
     expect(heldLeases).toBe(0);
   });
 
-  it("leaves a node to the operation that acts, and brings it back beside one that only waits", async () => {
+  it("restarts no node during an active operation, but does while the operation only waits", async () => {
     await runPass();
     simulateExit("redis-slave-1");
     operation = "reinit redis-slave-2";
@@ -130,26 +130,26 @@ describe("the supervisor", () => {
     expect(heldLeases).toBe(0);
   });
 
-  it("starts what was down before it came, without a word of an end it has not seen", async () => {
+  it("starts a node that was already down without reporting an exit", async () => {
     simulateExit("redis-slave-1");
     expect(await runPass()).toEqual(["start redis-slave-1"]);
   });
 
-  it("leaves alone what shall be down", async () => {
+  it("does not restart a node that was stopped on request", async () => {
     await runPass();
     simulateExit("redis-slave-1", { wanted: false });
     expect(await runPass()).toEqual(["down redis-slave-1: stopped on request"]);
     expect(await runPass()).toEqual([]);
   });
 
-  it("only looks when it may not act, and acts on what it saw later", async () => {
+  it("only observes while it may not act, and restarts the node afterward", async () => {
     await runPass();
     simulateExit("redis-slave-1");
     expect(await runPass({ act: false })).toEqual(["down redis-slave-1: its process is gone"]);
     expect(await runPass()).toEqual(["start redis-slave-1"]);
   });
 
-  it("lets the Sentinels decide first about a master that ended while it was held", async () => {
+  it("gives the Sentinels their full time for a master that exited during a pause", async () => {
     const snapshot = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -167,7 +167,7 @@ describe("the supervisor", () => {
     expect(await runPass({ snapshot })).toContain("start redis-master");
   });
 
-  it("does nothing while an operation is at work, and counts no attempt", async () => {
+  it("neither restarts nor counts attempts while an operation is in progress", async () => {
     await runPass();
     simulateExit("redis-slave-1");
     operation = "down";
@@ -177,7 +177,7 @@ describe("the supervisor", () => {
     expect(await runPass()).toEqual(["start redis-slave-1"]);
   });
 
-  it("does not start what was stopped on request while it waited for the lease", async () => {
+  it("does not start a node that was stopped on request while waiting for the lease", async () => {
     await runPass();
     const staleStatus = createProcess("redis-slave-1", null);
     simulateExit("redis-slave-1", { wanted: false });
@@ -187,17 +187,18 @@ describe("the supervisor", () => {
     expect(heldLeases).toBe(0);
   });
 
-  it("leaves the named master to the Sentinels while a replica could be promoted", async () => {
+  it("delays the master's restart while the Sentinels can promote a replica", async () => {
     const { snapshot } = createClusterBuilder().down("redis-master").replica("redis-slave-1").sentinels(1);
     const withMaster = { ...snapshot, master: { host: "127.0.0.1", port: 6379, node: "redis-master" } };
     await runPass({ snapshot: withMaster });
     simulateExit("redis-master");
     expect(await runPass({ snapshot: withMaster })).toEqual(["down redis-master: ended by SIGKILL"]);
     expect(await runPass({ snapshot: withMaster, after: 24_000 })).toEqual([]);
-    expect(await runPass({ snapshot: withMaster, after: 2_000 })).toEqual(["start redis-master"]); // 5 s + 2 x 10 s are over
+    // down-after (5 s) + 2 x failover-timeout (10 s) have passed
+    expect(await runPass({ snapshot: withMaster, after: 2_000 })).toEqual(["start redis-master"]);
   });
 
-  it("brings the master back at once when nobody could be promoted", async () => {
+  it("restarts the master immediately if no replica can be promoted", async () => {
     const { snapshot } = createClusterBuilder()
       .down("redis-master")
       .replica("redis-slave-1", { priority: 0 })
@@ -208,9 +209,9 @@ describe("the supervisor", () => {
     expect(await runPass({ snapshot: withMaster })).toContain("start redis-master");
   });
 
-  it("tells, once, of what keeps ending, tries it less and less often, and brings it back an hour later", async () => {
+  it("reports a crash loop once, retries with backoff, and recovers the node an hour later", async () => {
     await runPass();
-    onStart = () => {}; // it ends before anybody sees it: the disk is full
+    onStart = () => {}; // the process exits before it is observed, as on a full disk
     simulateExit("redis-slave-1");
     const all: string[] = [];
     for (let i = 0; i < 10_000; i++) all.push(...(await runPass({ after: 400 })));
@@ -227,7 +228,7 @@ describe("the supervisor", () => {
     expect(await runPass()).toContain("start redis-slave-1");
   });
 
-  it("does not take for well what reads its data, or ends again before the window is over", async () => {
+  it("clears a crash loop only after the node has been up, and not loading, for the whole window", async () => {
     const loading = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { state: "loading" })
@@ -243,7 +244,7 @@ describe("the supervisor", () => {
     expect(await runPass({ after: 1_000 })).toEqual(["holds redis-slave-1"]);
   });
 
-  it("tells at once of what cannot read its data, but not of what somebody has started since it looked", async () => {
+  it("immediately reports a node that cannot load its data, unless it was started in the meantime", async () => {
     await runPass();
     exitReason = "Bad file format reading the append only file";
     simulateExit("redis-slave-1");
@@ -259,15 +260,15 @@ describe("the supervisor", () => {
     expect(heldLeases).toBe(0);
   });
 
-  it("begins anew when somebody starts what kept ending, even if it has ended again before the next pass", async () => {
+  it("resets a crash loop after a manual start, even if the node exits again before the next pass", async () => {
     const failing = { why: "x", nextTryAt: now + 60_000 };
     simulateExit("redis-slave-1", { failing });
     expect(await runPass()).toEqual([expect.stringContaining("still fails")]);
-    simulateExit("redis-slave-1"); // `vedette start` forgets the note; the server ended within the pass
+    simulateExit("redis-slave-1"); // `vedette start` cleared the restart state, and the server exited before this pass
     expect(await runPass()).toContain("start redis-slave-1");
   });
 
-  it("tells of a start that failed and tries again later", async () => {
+  it("reports a failed start and retries later", async () => {
     await runPass();
     onStart = () => {
       throw new Error("no disk");
@@ -275,7 +276,7 @@ describe("the supervisor", () => {
     simulateExit("redis-slave-1");
     expect(await runPass()).toContain("failed redis-slave-1: no disk");
     expect(heldLeases).toBe(0);
-    expect(await runPass()).toEqual([]); // the pause has begun
+    expect(await runPass()).toEqual([]); // still within the backoff delay
     expect(await runPass({ after: 600 })).toEqual(["start redis-slave-1", "failed redis-slave-1: no disk"]);
   });
 });

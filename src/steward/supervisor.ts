@@ -6,35 +6,35 @@ import type { Context } from "../operations/context.ts";
 import type { NodeId } from "../topology/model.ts";
 import { decideRestart } from "./restart-policy.ts";
 
-/** Where the processes are: nodes, or companions. */
+/** A set of processes that can be inspected and started: the nodes or the auxiliary services. */
 export interface StartableProcesses {
   inspect(): Promise<NodeProcess[]>;
   start(node: NodeId): Promise<unknown>;
 }
 
-/** Events for the steward to write down. */
+/** Callbacks through which the restarter reports events for the supervisor to record. */
 export interface ProcessRestarterEvents {
   onDown(node: NodeId, cause: string): void;
   onUp(node: NodeId, pid: number): void;
-  /** It ends again and again. */
+  /** Called when a node is crash-looping, and again whenever its next retry time changes. */
   onCrashLoop(node: NodeId, reason: string, status: CrashLoopUpdate): void;
-  /** It did, and has run for long enough since. */
+  /** Called when a node that was crash-looping has stayed up for the whole restart window. */
   onRecovered(node: NodeId): void;
   onStartFailed(node: NodeId, reason: string): void;
 }
 
 export interface CrashLoopUpdate {
-  /** Wall clock ms; null while it runs. */
+  /** Time of the next restart, as Unix time in ms; null while the node runs. */
   nextTryAt: number | null;
-  /** Nobody was told yet. */
+  /** True for the first report of this crash loop. */
   isFirstReport: boolean;
 }
 
-/** The known facts of how a process ended; null where nobody knows. */
+/** Provides details about how a process exited. Each method returns null if they are unknown. */
 export interface ExitInfoSource {
-  /** Its exit code or signal. */
+  /** Describes the exit code or signal. */
   describeExit(node: NodeId, pid: number | null): string | null;
-  /** Why, in its own words. */
+  /** Returns the exit reason from the process's log. */
   readExitReason(node: NodeId): Promise<string | null>;
 }
 
@@ -42,24 +42,26 @@ interface WatchedProcess {
   pid: number | null;
   exitedAt: number | null;
   restarts: number[];
-  /** Since when it is up without an end: monotonic ms. */
+  /** Since when the process has been up without interruption (monotonic ms). */
   upSince: number | null;
   crashLoop: CrashLoopState | null;
 }
 
 interface CrashLoopState {
   reason: string;
-  /** How often it was started since. */
+  /** Number of restarts since the crash loop was detected. */
   tries: number;
-  /** Of which end that was written down, and whether the note was seen: what is looked at may be older than it. */
+  /**
+   * The time of the exit that was last reported, and whether the stored restart state has shown up in a
+   * process status yet. A status may predate the report.
+   */
   reportedExitAt: number | null;
   recordObserved: boolean;
 }
 
-/** ms. */
 const KILL_TIMEOUT_MS = 10_000;
 
-/** Watches processes and brings back those that are meant to be up, one at a time, under the lease. */
+/** Watches processes and restarts those that should be running, one at a time, under the repair lease. */
 export class ProcessRestarter {
   private readonly watched = new Map<NodeId, WatchedProcess>();
 
@@ -70,7 +72,10 @@ export class ProcessRestarter {
     private readonly processes: StartableProcesses = ctx.runtime,
   ) {}
 
-  /** One pass over all processes. `act` false observes only: after a clock jump, or when held. */
+  /**
+   * Checks every process once and restarts those that are due. With `canAct` false (after a clock jump or
+   * during a pause), only observes.
+   */
   async runPass(
     processes: readonly NodeProcess[],
     snapshot: Snapshot | null,
@@ -80,19 +85,20 @@ export class ProcessRestarter {
       await this.reportExit(process);
       const watched = this.updateWatched(process);
       this.checkRecovery(process, watched, snapshot);
-      // The end of a process while we were held counts from when we may act: the Sentinels, held as well, decide first.
+      // While restarts are suspended, keep resetting the exit time. The Sentinels were paused too and must
+      // get their full time to decide first.
       if (!canAct && process.pid === null) watched.exitedAt = this.ctx.clock.monotonic();
-      const managesRestarts = this.ctx.runtime.restartsByItself !== "always"; // Kubernetes brings it back, at its own pace
+      const managesRestarts = this.ctx.runtime.restartsByItself !== "always"; // Kubernetes restarts it with its own backoff
       if (process.state === "stopped" && process.wanted && canAct && managesRestarts) {
         await this.restartIfDue(process.node, watched, snapshot);
       }
     }
   }
 
-  /** How it ended, and what it said last. */
+  /** Reports a process exit, with its exit status and the reason from its log. */
   private async reportExit({ node, pid, wanted }: NodeProcess): Promise<void> {
     const previousPid = this.watched.get(node)?.pid ?? null;
-    // Docker starts a container again before anybody has looked.
+    // A changed PID also counts as an exit, because Docker can restart a container between two passes.
     if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.restartsByItself))
       return;
     if (!wanted && pid === null) return this.events.onDown(node, "stopped on request");
@@ -112,7 +118,8 @@ export class ProcessRestarter {
     };
     this.watched.set(process.node, watched);
     const now = this.ctx.clock.monotonic();
-    // A start takes the note away: that is a new beginning, even if it has ended again.
+    // A manual start deletes the restart state. That resets the failure history, even if the process has
+    // exited again.
     if (process.failing && watched.crashLoop !== null) watched.crashLoop.recordObserved = true;
     else if (watched.crashLoop?.recordObserved === true)
       Object.assign(watched, { crashLoop: null, restarts: [] });
@@ -126,7 +133,10 @@ export class ProcessRestarter {
     return watched;
   }
 
-  /** A node that kept ending is well once it has answered for the whole window; a server that only reads its data does not. */
+  /**
+   * Clears a node's crash loop once it has been up for the whole restart window. Time spent loading data does
+   * not count.
+   */
   private checkRecovery(process: NodeProcess, watched: WatchedProcess, snapshot: Snapshot | null): void {
     const now = this.ctx.clock.monotonic();
     watched.upSince = isUp(process, snapshot) ? (watched.upSince ?? now) : null;
@@ -141,7 +151,7 @@ export class ProcessRestarter {
     watched: WatchedProcess,
     snapshot: Snapshot | null,
   ): Promise<void> {
-    if (getActiveOperation(await this.ctx.runtime.store.getOperation()) !== null) return; // it knows what it does
+    if (getActiveOperation(await this.ctx.runtime.store.getOperation()) !== null) return; // the active operation manages the nodes
     const { supervise, sentinel } = this.ctx.topology;
     const { clock } = this.ctx;
     const { at, crashLoopReason } = decideRestart({
@@ -160,10 +170,13 @@ export class ProcessRestarter {
       await this.withLeaseIfStopped(node, () => this.reportCrashLoop(node, watched, crashLoopReason, at));
   }
 
-  /** Does `work` if the node is still down and meant to be up: somebody may have started it since we looked. */
+  /**
+   * Runs `work` under the repair lease if the node is still stopped and should be running. It may have been
+   * started since the last check.
+   */
   private async withLeaseIfStopped(node: NodeId, work: () => Promise<void>): Promise<void> {
     const lease = await this.ctx.runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
-    if (lease === null) return; // an operation has just begun; we look again at the next pass
+    if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       const process = (await this.processes.inspect()).find((each) => each.node === node);
       if (process?.wanted && process.state === "stopped") await work();
@@ -186,7 +199,8 @@ export class ProcessRestarter {
       nextTryAt: clock.now() + restartAt - clock.monotonic(),
       isFirstReport,
     });
-    // Each vain attempt reads all data, and answers -LOADING meanwhile, which Sentinel takes for alive.
+    // Stop the runtime's own restarts. Each futile attempt loads all data and replies -LOADING, which
+    // Sentinel treats as alive.
     if (runtime.restartsByItself) await runtime.stop(node, "kill", KILL_TIMEOUT_MS);
   }
 
@@ -200,14 +214,14 @@ export class ProcessRestarter {
       this.events.onStartFailed(node, describeError(error));
     } finally {
       watched.exitedAt = null;
-      // A start would have that forgotten, and this is no new beginning.
+      // Starting a node deletes its restart state, so record it again: the crash loop is not over.
       if (crashLoop !== null)
         this.events.onCrashLoop(node, crashLoop.reason, { nextTryAt: null, isFirstReport: false });
     }
   }
 }
 
-/** The previous steward's notes. */
+/** Restores the crash-loop state that a previous supervisor recorded. */
 function restoreCrashLoopState({ failing }: NodeProcess): WatchedProcess["crashLoop"] {
   return failing ? { reason: failing.why, tries: 0, reportedExitAt: null, recordObserved: true } : null;
 }

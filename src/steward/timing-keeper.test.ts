@@ -9,7 +9,7 @@ const findSetBackNode = (build: (built: ReturnType<typeof createClusterBuilder>)
   return findSentinelWithClockSetBack(built.snapshot)?.node ?? null;
 };
 
-it("Sentinels whose clock was set back are restarted one at a time, and outside of pauses", () => {
+it("selects one Sentinel whose clock was set back, unless another is down or the cluster is paused", () => {
   expect(findSetBackNode((it) => it.sentinels(3))).toBeNull();
   expect(findSetBackNode((it) => it.sentinels(1).sentinels(2, CLOCK_SET_BACK))).toBe("redis-sentinel-2");
   expect(findSetBackNode((it) => it.sentinels(2).sentinel("asks nobody", { silentMs: 60_000 }))).toBe(

@@ -13,10 +13,9 @@ import { getActivePause } from "../cluster/pause.ts";
 import { endExpiredPause } from "../operations/actions/sentinel-timing/pause-timing.ts";
 import { PAUSE_RECORD } from "../runtimes/notes.ts";
 
-/** ms. */
 const STOP_TIMEOUT_MS = 10_000;
 
-/** The Sentinels that do not run with the topology's periods and down-after. */
+/** Lists the reachable Sentinels whose periods or down-after differ from the desired values. */
 export function findSentinelsWithTimingDrift(topology: Topology, snapshot: Snapshot): SentinelNode[] {
   return topology.sentinel.nodes.filter((node) => {
     const status = snapshot.sentinels.find((each) => each.node === node.id);
@@ -25,17 +24,26 @@ export function findSentinelsWithTimingDrift(topology: Topology, snapshot: Snaps
   });
 }
 
-/** The Sentinel to restart because its clock was set back: one at a time, while all others are there. */
+/**
+ * Returns one Sentinel that needs a restart because its clock was set back. Returns null during a pause or
+ * while any Sentinel is down.
+ */
 export function findSentinelWithClockSetBack({ sentinels, pause }: Snapshot): SentinelStatus | null {
   if (pause !== null || sentinels.some(({ up }) => !up)) return null;
   return sentinels.find(isSentinelClockSetBack) ?? null;
 }
 
-/** Sets the Sentinels' timing again where a look shows that it has changed: by a restart, or by hand. */
+/**
+ * Restores the Sentinels' timing settings when a restart or a manual change has altered them, and restarts
+ * Sentinels whose clock was set back.
+ */
 export class SentinelTimingReconciler {
-  /** Told once per Sentinel, not at every look. */
+  /** Sentinels whose error has been reported, so that it is not repeated at every observation. */
   private readonly failing = new Set<NodeId>();
-  /** Whose clock the last look found set back. One that was frozen looks the same until its next PING. */
+  /**
+   * The Sentinel whose clock appeared set back in the last observation. A second observation must confirm it,
+   * because a Sentinel that was frozen looks the same until its next PING.
+   */
   private suspectedSentinel: NodeId | null = null;
 
   constructor(private readonly ctx: Context) {}
@@ -50,11 +58,14 @@ export class SentinelTimingReconciler {
     if (isConfirmed) await this.restart(suspect);
   }
 
-  /** It forgets the times that lie in its future. It stays wanted: whoever looks after us starts it, should we die. */
+  /**
+   * Restarts a Sentinel to clear its timestamps that now lie in the future. Its desired state stays "up", so
+   * the next supervisor starts it if this one dies.
+   */
   private async restart({ node }: SentinelStatus): Promise<void> {
     const { runtime } = this.ctx;
     const lease = await runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
-    if (lease === null) return; // an operation has just begun; we look again at the next pass
+    if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       this.ctx.report(`${node}: its clock was set back; restarts it`);
       await runtime.stop(node, "graceful", STOP_TIMEOUT_MS);
@@ -77,7 +88,10 @@ export class SentinelTimingReconciler {
   }
 }
 
-/** The pause in force. One that is over is put back here, unless an operation is at work, which does so itself. */
+/**
+ * Returns the active pause, or null. Ends an expired pause and restores its settings, unless an operation is
+ * running, which does that itself.
+ */
 export async function reconcilePause(ctx: Context): Promise<PauseStatus | null> {
   const { runtime, clock } = ctx;
   const record = await runtime.store.read(PAUSE_RECORD);

@@ -19,14 +19,14 @@ beforeEach(() => {
   detector = new MasterChangeDetector(createMemoryStore({}, records));
 });
 
-/** A look that finds this master, with or without an operation at work. */
+/** Builds a snapshot with the given master and, optionally, a running operation. */
 function createSnapshot(master: string | null, operation: string | null = null): Snapshot {
   const builder = buildDefaultCluster();
   builder.reportedMaster(master === null ? null : { ...builder.getAddress(master), node: master });
   return (operation === null ? builder : builder.operation(operation)).snapshot;
 }
 
-/** A switchover from A to B that a Sentinel was asked for. */
+/** Stores the record of a switchover from A to B whose failover has been requested from a Sentinel. */
 function storeSwitchover(change: Partial<SwitchoverRecord>): void {
   const base = {
     from: A,
@@ -41,21 +41,21 @@ function storeSwitchover(change: Partial<SwitchoverRecord>): void {
 
 const moved = { promoted: B, epoch: 1 } as MasterMoveResult;
 
-describe("a move of the master", () => {
-  it("is to be told of when nobody else does", async () => {
+describe("detecting master changes", () => {
+  it("reports a change that no other component records", async () => {
     expect(await detector.detect(A, createSnapshot(A))).toBeNull();
     expect(await detector.detect(null, createSnapshot(B))).toBeNull();
     expect(await detector.detect(A, createSnapshot(null))).toBeNull();
     expect(await detector.detect(A, createSnapshot(B))).toEqual(CHANGE);
   });
 
-  it("is not, once, when one of us tells of it", async () => {
+  it("skips a change once after it was marked as recorded", async () => {
     detector.markRecorded(B, 1);
     expect(await detector.detect(A, createSnapshot(B))).toBeNull();
     expect(await detector.detect(A, createSnapshot(B))).toEqual(CHANGE);
   });
 
-  it("is a switchover's that has recorded it", async () => {
+  it("skips a change that a switchover has recorded", async () => {
     storeSwitchover({ moved });
     expect(await detector.detect(A, { ...createSnapshot(B, "switchover"), epoch: moved.epoch })).toBeNull();
     expect(await detector.detect(B, createSnapshot(B))).toBeNull();
@@ -64,12 +64,12 @@ describe("a move of the master", () => {
   it.each([
     ["a switchover", () => storeSwitchover({ moved, state: "done" })],
     ["a failover", () => detector.markRecorded(B, 1)],
-  ])("is to be told of though %s of before went the same way", async (_, before) => {
+  ])("reports a change even if %s promoted the same node earlier", async (_, before) => {
     before();
     expect(await detector.detect(A, { ...createSnapshot(B), epoch: 3 })).toEqual(CHANGE);
   });
 
-  it("is left open while a switchover is at work, and is its own once that has recorded it", async () => {
+  it("defers a change during a switchover, and skips it once the switchover has recorded it", async () => {
     storeSwitchover({});
     expect(await detector.detect(A, createSnapshot(B, "switchover"))).toBeNull();
     storeSwitchover({ moved, state: "done" });
@@ -78,9 +78,9 @@ describe("a move of the master", () => {
   });
 
   it.each<[string, Partial<SwitchoverRecord>]>([
-    ["failed after it, and was finished", { state: "done" }],
+    ["failed after the promotion and was cleaned up", { state: "done" }],
     ["died", {}],
-  ])("is to be told of when the switchover %s", async (_, outcome) => {
+  ])("reports the change if the switchover %s", async (_, outcome) => {
     storeSwitchover({});
     expect(await detector.detect(A, createSnapshot(B, "switchover"))).toBeNull();
     storeSwitchover(outcome);
@@ -88,13 +88,13 @@ describe("a move of the master", () => {
     expect(await detector.detect(B, createSnapshot(B))).toBeNull();
   });
 
-  it("is to be told of when the switchover under way had asked nobody yet", async () => {
+  it("reports the change if the running switchover has not requested a failover yet", async () => {
     storeSwitchover({ requestedSentinel: null });
     expect(await detector.detect(A, createSnapshot(B, "switchover"))).toEqual(CHANGE);
   });
 });
 
-it("a failover was asked for when its old master was stopped by name, and not when it died", () => {
+it("marks a failover as requested if the old master was stopped on request, but not if it crashed", () => {
   const snapshotWithDownMaster = (desired: boolean) =>
     createClusterBuilder().down(A, { wanted: desired }).replica(B).sentinels(1).snapshot;
   expect(getRequestedFailoverFlag({ kind: "failover", from: A }, snapshotWithDownMaster(false))).toEqual({

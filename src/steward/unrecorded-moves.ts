@@ -5,7 +5,10 @@ import type { ClusterStore } from "../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../runtimes/history.ts";
 import type { NodeId } from "../topology/model.ts";
 
-/** Stopping the master by name is a request for the failover, which nobody need be told of. */
+/**
+ * Returns `{ onRequest: true }` for a failover whose old master was stopped on request. Such a failover is
+ * intentional and needs no alert.
+ */
 export function getRequestedFailoverFlag(
   { kind, from }: Pick<HistoryEvent, "kind" | "from">,
   snapshot: Snapshot | null,
@@ -14,27 +17,32 @@ export function getRequestedFailoverFlag(
   return getDesiredRunStates(snapshot)?.get(from) === false ? { onRequest: true } : {};
 }
 
-/** A move that stands in the history, or is about to, with its config epoch. */
+/** A master change that is or will shortly be in the history, with its config epoch. */
 interface RecordedChange {
   promoted: NodeId;
   epoch: number;
 }
 
-/** Finds the moves of the master that nobody else writes down, so that each stands in the history once. */
+/**
+ * Detects master changes that no other component records, so that each appears in the history exactly once.
+ */
 export class MasterChangeDetector {
-  /** A failover that we have told of already. */
+  /** A failover that the supervisor has already recorded. */
   private recorded: RecordedChange | null = null;
-  /** The node that the master has left, while a switchover is at work that may have moved it. */
+  /** The previous master, kept while a running switchover may be responsible for the change. */
   private pendingFrom: NodeId | null = null;
 
   constructor(private readonly store: ClusterStore) {}
 
-  /** The move to this node is told of by somebody else of us. */
+  /** Marks a promotion as recorded by another part of the supervisor. */
   markRecorded(promoted: NodeId, epoch: number): void {
     this.recorded = { promoted, epoch };
   }
 
-  /** The move that a look shows and that is to be told of; null for none. `last` was master before. */
+  /**
+   * Returns the master change that a snapshot shows if it still needs to be recorded; otherwise null.
+   * @param last the previous master
+   */
   async detect(
     last: NodeId | null,
     { master, epoch, operation }: Snapshot,
@@ -44,7 +52,7 @@ export class MasterChangeDetector {
     if (from === null || to === null) return null;
     this.pendingFrom = null;
     if (from === to) return null;
-    // A later failover may go the same way as one that was told of, and is another one.
+    // Compare epochs too, because a later failover may promote the same node as a recorded one.
     const isSameChange = (change: RecordedChange) =>
       change.promoted === to && (epoch === null || epoch <= change.epoch);
     const owner = await this.getChangeOwner(from, isSameChange, operation !== null);
@@ -56,8 +64,10 @@ export class MasterChangeDetector {
   }
 
   /**
-   * A switchover writes its own event once all Sentinels were told, and we hear of the move from the first. It may still
-   * fail in between: then nobody else tells.
+   * Determines whether a switchover is responsible for recording a master change.
+   *
+   * A switchover records its event after all Sentinels have the new master, but the supervisor sees the
+   * change at the first one. If the switchover fails in between, the supervisor must record the change.
    */
   private async getChangeOwner(
     from: NodeId,

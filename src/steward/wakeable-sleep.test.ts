@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { systemClock, MAX_TIMER_MS } from "../clock.ts";
 import { WakeableSleep } from "./wakeable-sleep.ts";
 
-it("ends when it is woken, also just before, and when its signal aborts", async () => {
+it("returns when woken during or before the sleep, or when its signal aborts", async () => {
   const [sleeper, controller] = [new WakeableSleep(systemClock), new AbortController()];
   sleeper.wake();
   await sleeper.sleep(MAX_TIMER_MS, controller.signal);
@@ -15,7 +15,7 @@ it("ends when it is woken, also just before, and when its signal aborts", async 
   }
 });
 
-it("leaves nothing with a signal that lives as long as the steward", async () => {
+it("leaks no listeners or state on a long-lived signal", async () => {
   const [sleeper, { signal }] = [new WakeableSleep(systemClock), new AbortController()];
   const inspectSignal = () =>
     inspect(Object.getOwnPropertySymbols(signal).map((key) => Reflect.get(signal, key)));

@@ -1,6 +1,6 @@
 import type { Clock } from "../clock.ts";
 
-/** A sleep that ends early when something happens, also if it happened just before. */
+/** A sleep that `wake()` interrupts. A call to `wake()` before the sleep makes it return immediately. */
 export class WakeableSleep {
   private waker = new AbortController();
   private woken = false;
@@ -12,11 +12,12 @@ export class WakeableSleep {
     this.waker.abort();
   }
 
-  /** Returns after `ms`, or once it is woken or `signal` aborts. */
+  /** Waits for `ms`, or until woken or `signal` aborts. */
   async sleep(ms: number, signal: AbortSignal): Promise<void> {
     const waker = new AbortController();
     this.waker = waker;
-    // Not AbortSignal.any: Node.js 20 keeps 57 bytes of each call for as long as `signal` lives, which was 10 MB a day.
+    // Avoid `AbortSignal.any`: Node.js 20 retains 57 bytes per call for the lifetime of `signal`, which
+    // leaked 10 MB per day.
     const onAbort = () => waker.abort();
     signal.addEventListener("abort", onAbort);
     if (!this.woken && !signal.aborted) await this.clock.sleep(ms, waker.signal);

@@ -4,7 +4,7 @@ import { trackWriteOutage } from "./writes-watch.ts";
 const firstFailure = { at: 1_000, reason: "the master a does not answer" };
 const MIN = 60_000;
 
-it("tells once that writes have stopped, after a second look, and once that they work again", () => {
+it("reports an outage once at the second failed observation, and once when writes recover", () => {
   expect(trackWriteOutage(null, firstFailure, 1_000)).toEqual({ events: [], outage: null });
   const started = trackWriteOutage(null, firstFailure, 2_000);
   expect(started).toEqual({
@@ -19,7 +19,7 @@ it("tells once that writes have stopped, after a second look, and once that they
   });
 });
 
-it("ends what another steward saw begin where that one saw it last, and begins anew if it is still so", () => {
+it("ends a previous supervisor's outage at its last observation after a long gap", () => {
   const inherited = { since: 1_000, seenAt: 5_000 };
   const endEvent = {
     time: 5_000,
@@ -31,7 +31,7 @@ it("ends what another steward saw begin where that one saw it last, and begins a
     events: [endEvent],
     outage: null,
   });
-  // A steward that was restarted at once goes on with it.
+  // A supervisor that restarted immediately continues the same outage.
   expect(trackWriteOutage(inherited, { ...firstFailure, at: 8_000 }, 9_000)).toEqual({
     events: [],
     outage: { since: 1_000, seenAt: 9_000 },

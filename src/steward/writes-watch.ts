@@ -6,18 +6,24 @@ import type { HistoryEvent } from "../runtimes/history.ts";
 import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../runtimes/notes.ts";
 import { BackgroundTask } from "./chore.ts";
 
-/** Nobody who was away for longer says that it was one and the same: ms. */
+/**
+ * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended
+ * at its last observation.
+ */
 const MAX_OBSERVATION_GAP_MS = 60_000;
 
-/** The result of a look: events, and what is known from now on. */
+/** The result of one observation: the history events to append, and the new outage state. */
 interface OutageUpdate {
   events: Pick<HistoryEvent, "time" | "kind" | "cause">[];
   outage: WriteOutage | null;
 }
 
 /**
- * @param first when writes were found to be refused: one look alone may have met a busy machine, or the moment of a switchover
- * @param now wall clock ms
+ * Updates the write outage state with one observation. An outage starts only at the second failed
+ * observation, because a single one may be due to a busy host or a switchover.
+ *
+ * @param firstFailure when and why writes were first found to fail; null if they succeed
+ * @param now Unix time in ms
  */
 export function trackWriteOutage(
   outage: WriteOutage | null,
@@ -46,7 +52,7 @@ export function trackWriteOutage(
   };
 }
 
-/** Writes into the history when clients can write no more, whatever the reason, and when they can again. */
+/** Appends a history event when writes start failing, for any reason, and another when they succeed again. */
 export class WriteOutageMonitor {
   private outage: WriteOutage | null | undefined;
   private firstFailure: { at: number; reason: string } | null = null;
@@ -55,13 +61,16 @@ export class WriteOutageMonitor {
     this.ctx.report(`could not write down whether clients can write: ${reason}`),
   );
 
-  /** @param stillOurs false once the cluster's state was deleted: it must not come back because there is something to write down */
+  /**
+   * @param holdsLock returns false once the state directory was deleted, so that a history write does not
+   *   recreate it
+   */
   constructor(
     private readonly ctx: Context,
     private readonly holdsLock: () => boolean,
   ) {}
 
-  /** Told after each look. Never rejects. */
+  /** Checks whether writes succeed after an observation. Never rejects. */
   async onSnapshot(snapshot: Snapshot): Promise<void> {
     await this.task.run(async () =>
       this.recordResult(snapshot, await probeWriteAvailability(this.ctx, snapshot)),
@@ -72,7 +81,7 @@ export class WriteOutageMonitor {
     const { runtime, clock } = this.ctx;
     const { store } = runtime;
     this.hasSucceeded ||= ok === true;
-    // A cluster that is being stopped by name, or started, is not out of order.
+    // Failed writes are not an outage while the cluster is starting or being stopped on request.
     if (ok === null || (!ok && operation !== null && (operation.kind === "stop" || !this.hasSucceeded)))
       return;
     if (!this.holdsLock()) return;

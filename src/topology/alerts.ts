@@ -1,15 +1,18 @@
-/** Every alert there is, with what a topology may set of it. The expressions are in render/alert-rules.ts. */
+/**
+ * The alert severities. This file lists every alert with its configurable defaults; the expressions are in
+ * render/alert-rules.ts.
+ */
 
 export const ALERT_SEVERITIES = ["critical", "warning", "info"] as const;
 export type AlertSeverity = (typeof ALERT_SEVERITIES)[number];
 
 export interface AlertDefault {
   severity: AlertSeverity;
-  /** How long its condition must hold: ms. */
+  /** How long the condition must hold before the alert fires, in ms. */
   forMs: number;
-  /** The limit that the measured value is compared with; null where there is nothing to choose. */
+  /** The limit that the measured value is compared with; null if the alert has no configurable threshold. */
   threshold: number | null;
-  /** The value is a share of something: 0 to 1. */
+  /** True if the threshold is a ratio between 0 and 1. */
   isRatio?: true;
 }
 
@@ -31,33 +34,35 @@ export const ALERT_DEFAULTS = {
   RedisExporterDown: defineAlert("warning", MIN),
   RedisReplicaLinkDown: defineAlert("warning", MIN),
   RedisReplicasMissing: defineAlert("warning", 2 * MIN),
-  /** Bytes. */
+  /** Threshold: replication lag in bytes. */
   RedisReplicationLag: defineAlert("warning", MIN, 10_000_000),
-  /** Seconds since a replica last acknowledged. */
+  /** Threshold: seconds since the replica's last acknowledgment. */
   RedisReplicaSilent: defineAlert("warning", MIN, 10),
-  /** Of each replica within a quarter of an hour. */
+  /** Threshold: full resyncs per replica within 15 minutes. */
   RedisFullResyncs: defineAlert("warning", 0, 2),
-  /** Of each replica within a quarter of an hour. */
+  /** Threshold: link interruptions per replica within 15 minutes. */
   RedisReplicaLinkFlapping: defineAlert("warning", 0, 2),
   RedisSentinelPeersLost: defineAlert("warning", MIN),
-  /** Of maxmemory. */
+  /** Threshold: fraction of `maxmemory` in use. */
   RedisMemoryHigh: { ...defineAlert("warning", 5 * MIN, 0.9), isRatio: true },
   RedisEvicting: defineAlert("warning", 5 * MIN),
-  /** Hits of all lookups. */
+  /** Threshold: fraction of key lookups that are hits. */
   RedisLowHitRate: { ...defineAlert("warning", 15 * MIN, 0.8), isRatio: true },
-  /** Of maxclients. */
+  /** Threshold: fraction of `maxclients` in use. */
   RedisClientsHigh: { ...defineAlert("warning", 5 * MIN, 0.8), isRatio: true },
   RedisClientsRejected: defineAlert("warning", 0),
   RedisFailoverHappened: defineAlert("warning", 30 * S),
-  /** Moves of the master within an hour that nobody asked for. */
+  /** Threshold: unplanned failovers within an hour. */
   RedisFailoverStorm: defineAlert("critical", 0, 3),
   RedisNodeRestarted: defineAlert("info", 0),
   VedetteWritesDropped: defineAlert("warning", 0),
   VedetteKeysFell: defineAlert("warning", 0),
   VedetteBackupFailed: defineAlert("warning", MIN),
-  /** Seconds since the last good backup, where there is no schedule that tells how old it may be. */
+  /**
+   * Threshold: seconds since the last successful backup. Applies only if no backup schedule is configured.
+   */
   VedetteBackupOld: defineAlert("warning", 5 * MIN, 7 * 86_400),
-  /** Of the machine's memory, what processes can still take. */
+  /** Threshold: fraction of the host's memory that is still available. */
   VedetteMemoryLow: { ...defineAlert("warning", 5 * MIN, 0.1), isRatio: true },
   VedetteCertificateExpires: defineAlert("warning", MIN),
   VedetteAlertsUndelivered: defineAlert("warning", 0),

@@ -1,8 +1,11 @@
-/** Said of a change that some nodes have taken, and others not: undone half way it would leave them in two places. */
+/**
+ * Message for an access migration that only some nodes have applied. Undoing the edit at that point would
+ * leave the nodes with different settings.
+ */
 export const PARTIAL_MIGRATION_MESSAGE =
   "some nodes have taken a change of addresses or `security`, and others not";
 
-/** Marks an address change that needs a full restart. */
+/** Message that identifies an address change as requiring a full restart. */
 export const RESTART_REQUIRED_MESSAGE =
   "bind, announce and container addresses cannot change while the cluster runs";
 
@@ -10,10 +13,13 @@ export const RESTART_REQUIRED_MESSAGE =
 export const APPLY_BY_RESTART_ADVICE =
   "vedette restart --all-at-once applies the change (reads and writes stop for some seconds); to keep what runs, undo the edit";
 
-/** The hint on how to have a running cluster take another way in, or other addresses. */
+/** The advice for applying new access settings or addresses to a running cluster. */
 export const APPLY_LIVE_ADVICE = "vedette up applies the change while clients go on";
 
-/** The advice for addresses, or a way in, that differ from what runs. */
+/**
+ * Returns the advice for a message that describes how the configured addresses or access settings differ from
+ * the running cluster.
+ */
 export function getDriftAdvice(drift: string): string {
   if (drift.includes(RESTART_REQUIRED_MESSAGE)) return APPLY_BY_RESTART_ADVICE;
   return drift.includes(PARTIAL_MIGRATION_MESSAGE)

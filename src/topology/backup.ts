@@ -21,9 +21,12 @@ import { tryOrNull } from "../errors.ts";
 export const BACKUP_COMPRESSIONS = ["gzip", "none"] as const;
 export type BackupCompression = (typeof BACKUP_COMPRESSIONS)[number];
 
-/** Of the seed: a day of hours, a week of days, a month of weeks, a year of months. */
+/** The default backup retention: 24 hourly, 7 daily, 4 weekly and 12 monthly backups. */
 export const DEFAULT_BACKUP_RETENTION = { hourly: 24, daily: 7, weekly: 4, monthly: 12 };
-/** How many backups are kept of each kind: the newest of each of the last so many hours, days, weeks and months. */
+/**
+ * A backup retention policy: for how many recent hours, days, weeks and months the newest backup of each is
+ * kept.
+ */
 export type BackupRetention = typeof DEFAULT_BACKUP_RETENTION;
 
 function cronKey(description: string, example: string) {
@@ -31,7 +34,10 @@ function cronKey(description: string, example: string) {
   return optionalKey(createSchema, "never", `${description}: a cron expression`);
 }
 
-/** Five fields, as cron has them: seconds would have a backup made every second. */
+/**
+ * Returns true for a valid five-field cron expression. A sixth field for seconds is rejected, because it
+ * could schedule a backup every second.
+ */
 function isCronExpression(expression: string): boolean {
   if (expression.trim().split(/\s+/).length !== 5) return false;
   return tryOrNull(() => new Cron(expression, { paused: true }).nextRun()) !== null;
@@ -89,7 +95,7 @@ const s3Key: ConfigKey<S3Settings | null> = {
 export type BackupSettings = ResolvedValues<typeof BACKUP_KEYS>;
 
 const BACKUP_KEYS = {
-  /** A bucket in place of `backupDir`. */
+  /** An S3 bucket to use instead of `backupDir`. */
   s3: s3Key,
   compression: enumKey(BACKUP_COMPRESSIONS, "gzip"),
   recipients: plainKey<string[]>(
@@ -121,10 +127,13 @@ const BACKUP_KEYS = {
   archiveKeepMs: durationKey("archiveKeep", "7d", "How far back the archive reaches"),
 };
 
-/** How backups are made and kept. */
+/** The `backup` section of `vedette.yaml`, which configures how backups are created and retained. */
 export const BACKUP_SECTION = defineSection(BACKUP_KEYS, "How backups are made and kept");
 
-/** Without the times in it nobody could say how far of an append-only file to go. */
+/**
+ * Returns the Redis directives that point-in-time recovery needs. AOF timestamps determine how far to replay
+ * the file.
+ */
 export function getPointInTimeDirectives({ pointInTime }: BackupSettings): DirectiveSet {
   return pointInTime ? { "aof-timestamp-enabled": [["yes"]] } : {};
 }

@@ -6,7 +6,9 @@ import { PROXY_ID, type ProxySettings } from "./proxy.ts";
 
 const LOOPBACK_NAMES = ["localhost", "127.0.0.1", "::1"];
 
-/** Under which clients may call the proxy. */
+/**
+ * Returns the host names and addresses that clients may use for the proxy, which its certificate must cover.
+ */
 export function listProxyCertificateNames({ name, runtime }: Topology, { bind }: ProxySettings): string[] {
   const bound = bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
   const containerNames = runtime === "docker" ? [getContainerName(name, PROXY_ID)] : [];
@@ -14,9 +16,10 @@ export function listProxyCertificateNames({ name, runtime }: Topology, { bind }:
 }
 
 /**
- * Under which browsers may call the console: nodes have the addresses by which others know this machine.
+ * Returns the host names and addresses that browsers may use for the console. Includes the nodes' announced
+ * addresses, by which other hosts know this one.
  *
- * @param own all addresses of this machine, on which it listens where it listens on all
+ * @param hostAddresses all addresses of this host, included if the console binds to a wildcard address
  */
 export function listConsoleCertificateNames(
   { redis }: Topology,
@@ -31,7 +34,7 @@ export function listConsoleCertificateNames(
   return [...new Set([...bound.filter((address) => !isWildcardAddress(address)), ...LOOPBACK_NAMES])];
 }
 
-/** Every name and address under which somebody may call a node, which its certificate must have. */
+/** Returns the host names and addresses that clients may use for a node, which its certificate must cover. */
 export function listNodeCertificateNames(topology: Topology, node: ClusterNode): string[] {
   const bound = node.bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
   const containerNames = topology.runtime === "docker" ? [getContainerName(topology.name, node.id)] : [];

@@ -7,14 +7,17 @@ import { createConfigJsonSchema, listConfigKeys } from "./schema.ts";
 
 const FILE = "/nowhere/vedette.yaml";
 
-/** A topology without what may differ between a file and no file: where its values came from. */
+/**
+ * Removes the file path and the origins of values, so that a loaded file can be compared with the built-in
+ * defaults.
+ */
 function stripOrigins(topology: Topology): unknown {
   return JSON.parse(
     JSON.stringify({ ...topology, file: null }, (key, value: unknown) => (key === "origin" ? null : value)),
   );
 }
 
-/** The commented file with its commented-out settings switched on. */
+/** Returns the template with its example settings uncommented. */
 function uncommentTemplate(): string {
   return renderConfigTemplate()
     .split("\n")
@@ -22,19 +25,19 @@ function uncommentTemplate(): string {
     .join("\n");
 }
 
-describe("the commented topology", () => {
-  it("is exactly the defaults", () => {
+describe("configuration template", () => {
+  it("resolves to the built-in defaults", () => {
     const { topology } = parseTopology(renderConfigTemplate(), FILE, "vedette.yaml");
     expect(stripOrigins(topology)).toEqual(stripOrigins(loadTopology(null, "/nowhere").topology));
   });
 
-  it("is that with security: on, where it is asked for", () => {
+  it("resolves to the defaults plus security: on when the secure variant is requested", () => {
     const { topology } = parseTopology(renderConfigTemplate(null, true), FILE, "vedette.yaml");
     const secured = parseTopology("security: on", FILE, "vedette.yaml").topology;
     expect(stripOrigins(topology)).toEqual(stripOrigins(secured));
   });
 
-  it("mentions every key that there is", () => {
+  it("mentions every configuration key", () => {
     const text = uncommentTemplate();
     for (const sectionPath of [
       [],
@@ -63,7 +66,7 @@ describe("the commented topology", () => {
       expect(text).toMatch(new RegExp(`^ {6}${key}:`, "m"));
   });
 
-  it("has examples in its comments that are valid when switched on", () => {
+  it("contains examples that are valid when uncommented", () => {
     expect(parse(uncommentTemplate())).toMatchObject({
       redis: { nodes: { "redis-slave-2": { port: 6390 } } },
     });
@@ -72,20 +75,20 @@ describe("the commented topology", () => {
     expect(topology.redis.nodes[2]).toMatchObject({ port: 6390, priority: 50, dataDir: "/mnt/disk2/redis" });
   });
 
-  it("stands at the root of the repository", async () => {
+  it("matches vedette.yaml at the repository root", async () => {
     await expect(renderConfigTemplate("schema/vedette.schema.json")).toMatchFileSnapshot(
       "../../vedette.yaml",
     );
   });
 });
 
-describe("the JSON Schema", () => {
-  it("stands in schema/", async () => {
+describe("JSON Schema", () => {
+  it("matches the file in schema/", async () => {
     const text = `${JSON.stringify(createConfigJsonSchema(), null, 2)}\n`;
     await expect(text).toMatchFileSnapshot("../../schema/vedette.schema.json");
   });
 
-  it("is strict about keys and offers directives, but not those that Vedette owns", () => {
+  it("rejects unknown keys and lists only the directives that Vedette does not manage", () => {
     const schema = createConfigJsonSchema();
     expect(schema.additionalProperties).toBe(false);
     const text = JSON.stringify(schema);

@@ -1,13 +1,13 @@
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "./images.ts";
 
 /**
- * The file that `vedette init` writes: every key with its default and what it is for.
+ * Returns the configuration file that `vedette init` writes, with every key, its default and a description.
  *
- * Values that others follow from (quorum from count, maxmemory from size) stand in comments, so that changing
- * what they follow from has its effect.
+ * Derived values (`quorum` from `count`, `maxmemory` from `size`) are commented out, so that they follow
+ * changes to the settings they depend on.
  *
- * @param schema where editors find the JSON Schema, relative to the file
- * @param secure with `security: on`, which is not the default
+ * @param schemaPath path of the JSON Schema for editors, relative to the configuration file
+ * @param secure whether to write `security: on`, which is not the default
  */
 export function renderConfigTemplate(schemaPath: string | null = null, secure = false): string {
   const modeline = schemaPath === null ? "" : `# yaml-language-server: $schema=${schemaPath}\n`;

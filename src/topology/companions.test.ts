@@ -5,8 +5,8 @@ import { listAuxServices, hasNodeOrAuxService } from "./companions.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
 
-describe("what watches a cluster", () => {
-  it("is by default the seed's, and Sentinels' exporters after those of the nodes", () => {
+describe("auxiliary services", () => {
+  it("uses the default names and ports, with Sentinel exporters after data node exporters", () => {
     const services = listAuxServices(load(""));
     expect(services.map(({ id, port }) => `${id} ${port}`)).toEqual([
       "redis-console 6500",
@@ -23,7 +23,7 @@ describe("what watches a cluster", () => {
     expect(hasNodeOrAuxService(load(""), "redis-prometheus")).toBe(true);
   });
 
-  it("is nothing when it is off, as a whole or in part", () => {
+  it("omits the services that are disabled", () => {
     expect(listAuxServices(load("monitoring: off\nconsole: off"))).toEqual([]);
     const kinds = listAuxServices(load("monitoring: { prometheus: off, grafana: off }\nconsole: off")).map(
       ({ kind }) => kind,
@@ -63,11 +63,11 @@ describe("what watches a cluster", () => {
     ["monitoring: { alerts: { RedisNoMastr: off } }", "RedisNoMaster"],
     ["monitoring: { pace: 0 }", "from 0.01 to 10"],
     ["monitoring: 5", "must be on, off or a mapping"],
-  ])("is refused: %s", (text, problem) => {
+  ])("rejects %s", (text, problem) => {
     expect(() => load(text)).toThrow(problem);
   });
 
-  it("tells everybody that the topology names, and leaves secrets in their files", () => {
+  it("configures the Slack and email receivers and references their secrets by file path", () => {
     const text = `monitoring: { alertmanager: { slack: { channel: '#r', urlFile: url }, email: { to: a@b, from: c@d, smarthost: 'm:25', passwordFile: pw } } }`;
     const settings = load(text).monitoring?.alertmanager;
     if (settings == null) throw new Error("it has an Alertmanager");

@@ -15,29 +15,43 @@ export const AUX_SERVICE_KINDS = [
 ] as const;
 export type AuxServiceKind = (typeof AUX_SERVICE_KINDS)[number];
 
-/** A process beside the nodes that watches them, shows them, or leads clients. It takes no part in the cluster and may be missing. */
+/**
+ * An auxiliary service: the proxy, the web console or a monitoring process. It takes no part in replication
+ * or failover, and the cluster works without it.
+ */
 export interface AuxService {
   id: NodeId;
   kind: AuxServiceKind;
   port: number;
-  /** The node that an exporter asks; null for all others. */
+  /** The node that an exporter scrapes; null for all other services. */
   target: ClusterNode | null;
 }
 
-/** A companion that watches, and is there with `monitoring` alone. */
+/**
+ * An exporter, Prometheus, Alertmanager or Grafana. These services exist only when `monitoring` is enabled.
+ */
 export interface MonitoringService extends AuxService {
   kind: Exclude<AuxServiceKind, "proxy" | "console">;
 }
 
-/** A companion that is in a container where the nodes are: all but the console, which is a program of ours and has no image. */
+/**
+ * An auxiliary service that runs in a container when the nodes do. This excludes the console, which is part
+ * of Vedette and has no image.
+ */
 export interface ContainerAuxService extends AuxService {
   kind: Exclude<AuxServiceKind, "console">;
 }
 
-/** Everything listens here: none of it asks who is there, except Grafana. */
+/**
+ * The address on which all monitoring services listen. It is loopback because only Grafana requires
+ * authentication.
+ */
 export const MONITORING_HOST = "127.0.0.1";
 
-/** The companions that a topology wants, in the order in which they start: for the proxy clients wait. */
+/**
+ * Returns the configured auxiliary services in start order. The proxy comes first because clients are waiting
+ * for it.
+ */
 export function listAuxServices(topology: Topology): AuxService[] {
   const { console: consoleSettings, runtime } = topology;
   const consoleServices: AuxService[] =
@@ -47,7 +61,7 @@ export function listAuxServices(topology: Topology): AuxService[] {
   return [...listProxyServices(topology), ...consoleServices, ...listMonitoringServices(topology)];
 }
 
-/** Of those, what has a container with `runtime: docker`. */
+/** Returns the auxiliary services that get a container with `runtime: docker`. */
 export function listContainerAuxServices(topology: Topology): ContainerAuxService[] {
   return [...listProxyServices(topology), ...listMonitoringServices(topology)];
 }
@@ -56,7 +70,10 @@ function listProxyServices({ proxy }: Topology): ContainerAuxService[] {
   return proxy === null ? [] : [{ id: PROXY_ID, kind: "proxy", port: proxy.writePort, target: null }];
 }
 
-/** Of those, what watches. */
+/**
+ * Returns the exporters, followed by Alertmanager, Prometheus and Grafana if they are enabled. Empty when
+ * monitoring is off.
+ */
 export function listMonitoringServices({ monitoring, redis, sentinel }: Topology): MonitoringService[] {
   if (monitoring === null) return [];
   const { prometheus, alertmanager, grafana, exporterPort } = monitoring;
@@ -79,27 +96,36 @@ export function listMonitoringServices({ monitoring, redis, sentinel }: Topology
   ];
 }
 
+/** Returns whether an auxiliary service is an exporter, Prometheus, Alertmanager or Grafana. */
 export function isMonitoringService(service: AuxService): service is MonitoringService {
   return service.kind !== "proxy" && service.kind !== "console";
 }
 
-/** Of a topology with something that watches. */
+/** Returns the monitoring settings. Throws if monitoring is off. */
 export function requireMonitoring({ monitoring }: Topology): MonitoringSettings {
   if (monitoring === null) throw new Error("what watches is there with `monitoring` alone");
   return monitoring;
 }
 
-/** `redis-slave-1` → `redis-exporter-slave-1` */
+/** Returns the ID of a node's exporter: `redis-slave-1` → `redis-exporter-slave-1`. */
 export function getExporterId(node: NodeId): NodeId {
   return node.replace(/^redis-/, "redis-exporter-");
 }
 
-/** The companion of that name, or a refusal. */
+/**
+ * Returns the auxiliary service with this ID.
+ *
+ * @throws UsageError if the cluster has no such service
+ */
 export function requireAuxService(topology: Topology, id: NodeId): AuxService {
   return requireServiceIn(listAuxServices(topology), topology, id);
 }
 
-/** The same of those in containers. */
+/**
+ * Returns the containerized auxiliary service with this ID.
+ *
+ * @throws UsageError if the cluster has no such service
+ */
 export function requireContainerAuxService(topology: Topology, id: NodeId): ContainerAuxService {
   return requireServiceIn(listContainerAuxServices(topology), topology, id);
 }
@@ -116,12 +142,12 @@ function requireServiceIn<Of extends AuxService>(
   });
 }
 
-/** Whether a topology has a node or a companion of that name. */
+/** Returns whether the ID belongs to one of the cluster's nodes or auxiliary services. */
 export function hasNodeOrAuxService(topology: Topology, id: NodeId): boolean {
   return findNode(topology, id) !== null || listAuxServices(topology).some((entry) => entry.id === id);
 }
 
-/** Every address on which a companion listens, as this machine reaches it. */
+/** Returns the address of every port on which an auxiliary service listens, as reached from this host. */
 export function listAuxServiceAddresses(
   topology: Topology,
   { kind, port }: AuxService,
@@ -132,7 +158,7 @@ export function listAuxServiceAddresses(
   return listProxyPorts(topology).map((entry) => ({ host: getProxyHost(entry), port: entry.port }));
 }
 
-/** Where people and programs of this machine reach a companion. */
+/** Returns the URL at which an auxiliary service is reached from this host. */
 export function getAuxServiceUrl(
   { proxy, console: consoleSettings, security }: Topology,
   service: AuxService,
@@ -143,7 +169,7 @@ export function getAuxServiceUrl(
   return `redis${security.tls === null ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${service.port}`;
 }
 
-/** Where what watches is reached: from this machine, unless another host is given. */
+/** Returns the HTTP URL of a monitoring service, on loopback unless another host is given. */
 export function getMonitoringUrl({ port }: { port: number }, host: string = MONITORING_HOST): string {
   return `http://${host}:${port}`;
 }

@@ -6,16 +6,16 @@ export interface ConfLine {
   args: string[];
 }
 
-/** A directive and the line (from 1) it was read from. */
+/** A directive with its 1-based line number. */
 export interface NumberedConfLine extends ConfLine {
   line: number;
 }
 
 /**
- * Reads a configuration file as loadServerConfigFromString does: comments only on lines of their own, names in
- * any case, quotes that must balance.
+ * Parses a Redis configuration file like `loadServerConfigFromString` in Redis: comments must be on their own
+ * line, directive names are case-insensitive, and quotes must be balanced.
  *
- * @throws VedetteError naming the line that Redis would refuse
+ * @throws VedetteError with the number of the line that Redis would reject
  */
 export function parseRedisConf(text: string): NumberedConfLine[] {
   return text.split("\n").flatMap((rawLine, index) => {
@@ -37,9 +37,10 @@ const DOUBLE_QUOTE = 0x22;
 const SINGLE_QUOTE = 0x27;
 
 /**
- * The words of one line exactly as Redis' sdssplitargs reads them, or null when its quotes do not balance.
+ * Splits a line into arguments exactly like `sdssplitargs` in Redis. Returns null if the quotes are
+ * unbalanced.
  *
- * It works on bytes, as Redis does: CONFIG REWRITE writes every byte of a non-ASCII character as `\xHH`.
+ * Operates on bytes, because CONFIG REWRITE writes each byte of a non-ASCII character as `\xHH`.
  */
 export function splitArguments(text: string): string[] | null {
   const bytes = truncateAtNul(ENCODER.encode(text));
@@ -57,11 +58,14 @@ export function splitArguments(text: string): string[] | null {
 
 interface Token {
   bytes: number[];
-  /** Index after the word. */
+  /** The index of the first byte after the token. */
   end: number;
 }
 
-/** One word: plain and quoted pieces may follow one another, but a closing quote must end it. */
+/**
+ * Reads one argument. A quoted part may follow an unquoted part, but the closing quote must end the argument.
+ * Returns null on a quoting error.
+ */
 function readToken(text: Uint8Array, start: number): Token | null {
   const bytes: number[] = [];
   let offset = start;
@@ -113,12 +117,12 @@ function readSingleQuoted(text: Uint8Array, start: number, output: number[]): nu
   return null;
 }
 
-/** C's isspace in the C locale, which Redis keeps for character types. */
+/** Matches `isspace` in the C locale, which Redis uses for character classification. */
 function isSpace(byte: number | undefined): boolean {
   return byte === 32 || (byte !== undefined && byte >= 9 && byte <= 13);
 }
 
-/** C strings end at the first NUL. */
+/** Truncates the bytes at the first NUL, where a C string terminates. */
 function truncateAtNul(bytes: Uint8Array): Uint8Array {
   const nul = bytes.indexOf(0);
   return nul === -1 ? bytes : bytes.subarray(0, nul);

@@ -18,15 +18,18 @@ export const CONSOLE_KEY = withEnabledRow(
   switchableSection(defineSection(KEYS), "on", "A page for the browser that shows how the cluster is; on"),
 );
 
-/** The name of its process. */
+/** The process name of the web console. */
 export const CONSOLE_ID = "redis-console";
 
-/** Whether the console listens on loopback only, where it serves plain HTTP. */
+/** Returns whether the console listens on loopback only, in which case it serves plain HTTP. */
 export function isConsoleOnLoopback({ bind }: Pick<ConsoleSettings, "bind">): boolean {
   return isLoopback(bind);
 }
 
-/** Whether reading needs a login. Anonymous access is allowed only where the same user can read Redis directly. */
+/**
+ * Returns whether viewing the console requires a login. Anonymous access is allowed only if the same user
+ * could read Redis directly.
+ */
 export function isLoginRequired(
   settings: Pick<ConsoleSettings, "bind">,
   security: { auth: string },
@@ -34,7 +37,7 @@ export function isLoginRequired(
   return security.auth !== "off" || !isConsoleOnLoopback(settings);
 }
 
-/** Where people and programs of this machine go. */
+/** Returns the URL at which the console is reached from this host. */
 export function getConsoleUrl({ bind, port }: ConsoleSettings): string {
   const host = getLocalConnectHost(bind);
   return `http${isConsoleOnLoopback({ bind }) ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${port}`;

@@ -2,34 +2,45 @@ import { hasIsolatedNetwork, mapNodes, type ClusterNode, type Directive, type To
 import { resolveSecretPaths, type TlsFiles, type SecuritySettings } from "./security.ts";
 import { getKubernetesObjectName, type KubernetesSettings } from "./kubernetes.ts";
 
-/** Where a container keeps what must stay: its volume. */
+/** The mount point of a container's persistent volume. */
 export const CONTAINER_DATA_DIR = "/data";
-/** Working copies and records, beside the data. */
+/** The directory on a node's volume that holds its working configuration files and state records. */
 export const CONTAINER_NODE_DIR = "/data/vedette";
-/** The directory that this machine and a node have in common while it runs, when `vedette up` started it. */
+/** The directory that a running container shares with the host, if `vedette up` started the container. */
 export const CONTAINER_RUN_DIR = "/run/vedette";
-/** Where the others are and how they let it in, in lines that its start script reads. */
+/** The file from which a node's start script reads the addresses and access settings of its peers. */
 export const CONTAINER_PEERS_FILE = `${CONTAINER_RUN_DIR}/places`;
-/** The files of its certificate, read only; where `vedette up` has made it, also its password and its users. */
+/**
+ * The read-only directory with a container's certificate files. If `vedette up` created the directory, it
+ * also holds the password and the ACL users.
+ */
 export const CONTAINER_TLS_DIR = "/run/vedette-tls";
-/** The names that they have there; for exporters and stewards they are the client's. */
+/**
+ * The paths of the TLS files in a container. For exporters and the supervisor, these hold the client
+ * certificate.
+ */
 export const CONTAINER_TLS_FILES: TlsFiles = {
   ca: `${CONTAINER_TLS_DIR}/ca.crt`,
   cert: `${CONTAINER_TLS_DIR}/tls.crt`,
   key: `${CONTAINER_TLS_DIR}/tls.key`,
 };
-/** The state directory of a steward in a container. */
+/** The state directory of a supervisor that runs in a container. */
 export const CONTAINER_STATE_DIR = "/state";
-/** Templates and the start script, read only. */
+/** The read-only directory with a container's configuration templates and start script. */
 export const CONTAINER_CONFIG_DIR = "/vedette";
 
-/** The cluster as it is seen from a container in the nodes' network, with a state directory there. */
+/**
+ * Returns the topology for a container in the nodes' network: nodes are reached directly, and the state
+ * directory is inside the container.
+ */
 export function toContainerNetworkView(topology: Topology): Topology {
   const direct = mapNodes(topology, (node) => ({ ...node, reach: { host: node.host, port: node.port } }));
   return { ...direct, stateDir: `${CONTAINER_STATE_DIR}/${topology.name}` };
 }
 
-/** The cluster as its own processes see it in their containers. */
+/**
+ * Returns the topology with the bind addresses and data directories that nodes use inside their containers.
+ */
 export function toContainerView(topology: Topology): Topology {
   return mapNodes(topology, (node) => ({
     ...bindToAllInterfaces(topology, node),
@@ -38,8 +49,9 @@ export function toContainerView(topology: Topology): Topology {
 }
 
 /**
- * In a network of their own nodes listen on all its addresses: who reaches them from outside is a matter of published
- * ports. Protected mode would refuse the peers, which do not come from 127.0.0.1.
+ * Binds a node to all interfaces if it has its own network namespace, where published ports control outside
+ * access. Also disables protected mode unless the configuration file sets it, because it would reject peers,
+ * which do not connect from 127.0.0.1.
  */
 function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node: Node): Node {
   if (!hasIsolatedNetwork(topology)) return node;
@@ -60,7 +72,10 @@ function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node:
   };
 }
 
-/** How nodes let others in where they are pods. All have one certificate, from a Secret: nobody has to make another one where a node is added. */
+/**
+ * Returns the security settings adapted for Kubernetes. All pods share one certificate from a Secret, so
+ * adding a node does not require a new certificate.
+ */
 export function toPodSecuritySettings(
   settings: SecuritySettings,
   stateDir: string,

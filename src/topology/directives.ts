@@ -1,11 +1,12 @@
 /**
- * Vedette's knowledge of redis.conf and sentinel.conf directives: how a value becomes lines, and names, for editors and
- * for slips of the pen. What a directive accepts, its server tells (operations/rehearsal): no list here can.
+ * The known redis.conf and sentinel.conf directives. The tables define how a value is converted to
+ * configuration lines, and supply names for editor completion and typo suggestions. They cannot validate
+ * values: only the server can do that, in a config dry run.
  */
 
 /**
- * How a value of the topology file is written: `word` one argument, `line` several on one line, `lines` several lines of
- * several each.
+ * How a directive's value in `vedette.yaml` is rendered: `word` is one argument, `line` is several arguments
+ * on one line, and `lines` is several lines with several arguments each.
  */
 type DirectiveShape = "word" | "line" | "lines";
 
@@ -14,7 +15,7 @@ const MULTI_ARG_DIRECTIVES = `bind latency-tracking-info-percentiles oom-score-a
 
 const REPEATABLE_DIRECTIVES = "client-output-buffer-limit include loadmodule rename-command save user";
 
-/** Redis 7.0, config.c */
+/** Directives that take one argument, from config.c in Redis 7.0. */
 const SINGLE_ARG_DIRECTIVES = `acl-pubsub-default aclfile acllog-max-len active-defrag-cycle-max active-defrag-cycle-min
   active-defrag-ignore-bytes active-defrag-max-scan-fields active-defrag-threshold-lower
   active-defrag-threshold-upper active-expire-effort activedefrag activerehashing always-show-logo
@@ -50,7 +51,7 @@ const SINGLE_ARG_DIRECTIVES = `acl-pubsub-default aclfile acllog-max-len active-
   tls-session-cache-size tls-session-cache-timeout tls-session-caching tracking-table-max-keys unixsocket
   unixsocketperm zset-max-listpack-entries zset-max-listpack-value`;
 
-/** Older names that Redis still reads, and the ones under which Vedette writes them. */
+/** Maps the legacy directive names that Redis still accepts to the current names, which Vedette writes. */
 const ALIASES: Record<string, string> = {
   "cluster-slave-no-failover": "cluster-replica-no-failover",
   "cluster-slave-validity-factor": "cluster-replica-validity-factor",
@@ -73,7 +74,10 @@ const ALIASES: Record<string, string> = {
   "zset-max-ziplist-value": "zset-max-listpack-value",
 };
 
-/** Keys of `sentinel.config` that become `sentinel KEY …` lines; `named` ones carry the master's name. */
+/**
+ * Keys of `sentinel.config` that are rendered as `sentinel KEY …` lines. Lines of keys with `named: true`
+ * include the master name.
+ */
 const SENTINEL_DIRECTIVES: Record<string, { shape: DirectiveShape; named: boolean }> = {
   "announce-hostnames": { shape: "word", named: false },
   "client-reconfig-script": { shape: "word", named: true },
@@ -100,22 +104,29 @@ function getDirectiveTables(): Record<ConfFileKind, Map<string, DirectiveShape>>
   return tables;
 }
 
-/** Lower case, and today's name for one of the old ones. */
+/** Returns a directive's name in lowercase, with a legacy alias replaced by the current name. */
 export function normalizeDirectiveName(name: string): string {
   const lower = name.toLowerCase();
   return Object.hasOwn(ALIASES, lower) ? (ALIASES[lower] ?? lower) : lower;
 }
 
-/** Null for a directive that we do not know: of a module, or of a newer Redis. */
+/**
+ * Returns how a directive's value is rendered, or null for an unknown directive, such as one from a module or
+ * a newer Redis version.
+ */
 export function getDirectiveShape(file: ConfFileKind, name: string): DirectiveShape | null {
   return getDirectiveTables()[file].get(name) ?? null;
 }
 
+/** Returns the names of all known directives of redis.conf or sentinel.conf. */
 export function listKnownDirectives(file: ConfFileKind): string[] {
   return [...getDirectiveTables()[file].keys()];
 }
 
-/** `named` when the line reads `sentinel KEY <master name> …`, `global` for `sentinel KEY …`, else `plain`. */
+/**
+ * Returns a directive's syntax in sentinel.conf: `named` for `sentinel KEY <master name> …`, `global` for
+ * `sentinel KEY …`, and otherwise `plain`.
+ */
 export function getSentinelDirectiveForm(name: string): "plain" | "named" | "global" {
   const entry = Object.hasOwn(SENTINEL_DIRECTIVES, name) ? SENTINEL_DIRECTIVES[name] : undefined;
   if (entry === undefined) return "plain";

@@ -6,11 +6,11 @@ import { mustError, sizeSchema, stringSchema } from "./shapes.ts";
 import { isValidClusterSubnet, normalizeSubnet } from "./subnet.ts";
 import { formatSize } from "./units.ts";
 
-/** Whose server the image has: the programs are called after it. */
+/** The server implementations that an image can contain. The engine determines the names of the binaries. */
 const ENGINES = ["redis", "valkey"] as const;
 export type ServerEngine = (typeof ENGINES)[number];
 
-/** In place of an image that follows from the engine. */
+/** Placeholder for the Redis image when its default is derived from `docker.engine`. */
 const IMAGE_FROM_ENGINE = "";
 
 function imageKey(fallback: string, service: string): ConfigKey<string> {
@@ -39,7 +39,7 @@ function cpuCountSchema() {
 }
 
 const KEYS = {
-  /** `bridge`: a network of their own with a fixed address each. `host`: the machine's own. */
+  /** `bridge` gives each node a fixed address in a dedicated network. `host` uses the host's network. */
   network: enumKey(["bridge", "host"], "bridge", "A network of their own, or the machine's (Linux only)"),
   subnet: plainKey(
     subnetSchema,
@@ -58,7 +58,7 @@ const KEYS = {
     },
     "Images, each with a fixed tag",
   ),
-  /** Null: as much as `memoryFor` says. */
+  /** The memory limit of each Redis container, in bytes. If null, `getDefaultMemoryLimit` computes it. */
   memoryBytes: {
     name: "memory",
     ...defineKey(
@@ -71,7 +71,7 @@ const KEYS = {
   cpus: optionalKey(cpuCountSchema, "all", "Cores of each Redis container"),
 };
 
-/** How the nodes of a cluster run in containers. */
+/** The settings for running a cluster's nodes in Docker containers. */
 export type DockerSettings = ResolvedValues<typeof KEYS>;
 
 const dockerSection = defineSection(KEYS);
@@ -88,30 +88,36 @@ export const DOCKER_KEY: ConfigKey<DockerSettings> = {
 };
 
 /**
- * A Redis that saves or copies itself to a replica may need as much again for pages that change meanwhile, and the
- * backlog and buffers stand beside the data.
+ * Returns the default memory limit of a Redis container in bytes, or null if `maxmemory` is unlimited.
+ * Copy-on-write during a save or full resync can double memory use, and the backlog and buffers need
+ * additional space.
  */
 export function getDefaultMemoryLimit(maxMemoryBytes: number): number | null {
   return maxMemoryBytes === 0 ? null : 2 * maxMemoryBytes + 128 * 1024 * 1024;
 }
 
-/** The cluster that has the seed's names in Docker, which are one space for the whole engine. */
+/**
+ * The cluster whose Docker objects have no name prefix. Other clusters need one because names are global to
+ * the Docker engine.
+ */
 const DEFAULT_CLUSTER_NAME = "mymaster";
 
-/** A name in Docker: the seed's own for its cluster, else with the cluster's in front. */
+/** Prefixes the name of a Docker object with the cluster name, except for the default cluster. */
 function prefixWithCluster(cluster: string, name: string): string {
   return cluster === DEFAULT_CLUSTER_NAME ? name : `${cluster}-${name}`;
 }
 
+/** Returns the Docker container name of a node or auxiliary service. */
 export function getContainerName(cluster: string, node: string): string {
   return prefixWithCluster(cluster, node);
 }
 
-/** Where a node keeps data and records. */
+/** Returns the name of the Docker volume that holds a node's data and state records. */
 export function getVolumeName(cluster: string, node: string): string {
   return prefixWithCluster(cluster, `${node}-data`);
 }
 
+/** Returns the name of a cluster's Docker network. */
 export function getDockerNetworkName(cluster: string): string {
   return prefixWithCluster(cluster, "redis-network");
 }

@@ -1,21 +1,24 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument, type Alias, type Document } from "yaml";
 import { ProblemCollector, type SourcePosition } from "./problems.ts";
 
-/** YAML text as plain values, together with the place of every key and value. */
+/** Parses YAML into plain values and records the source position of every key and value. */
 
-/** Deep or alias-multiplied documents are mistakes or attacks; both end here rather than in a full memory. */
+/** Size limits that stop deeply nested documents and alias expansion attacks from exhausting memory. */
 const MAX_NODES = 10_000;
 const MAX_DEPTH = 40;
 
 export interface ParsedYamlDocument {
   /** Null for an empty document. */
   value: unknown;
-  /** False when the text is broken YAML: what was recovered of it is not worth judging. */
+  /** False if the YAML is malformed. The partially recovered value should then not be validated. */
   isWellFormed: boolean;
   problems: ProblemCollector;
 }
 
-/** Parses `text`; what is wrong with it is in `problems`. Never throws. */
+/**
+ * Parses the YAML of a configuration file. Never throws: errors are returned in
+ * `ParsedYamlDocument.problems`.
+ */
 export function parseYamlDocument(text: string, file: string): ParsedYamlDocument {
   const lines = new LineCounter();
   const problems = new ProblemCollector(file);
@@ -48,7 +51,7 @@ function tryParseDocument(
   try {
     return parseDocument(text, { lineCounter, prettyErrors: false, strict: true, uniqueKeys: true });
   } catch (error) {
-    // The parser recurses: thousands of nested brackets end in a RangeError.
+    // The parser is recursive, so thousands of nested brackets cause a RangeError.
     problems.errorAt(
       null,
       null,
@@ -86,7 +89,7 @@ class YamlConverter {
     if (isScalar(node)) return node.value;
     if (isSeq(node)) return node.items.map((item, i) => this.#convertEntry(item, `${key}[${i}]`, depth));
     if (!isMap(node)) return null;
-    // No prototype: a key called __proto__ is then a key like any other.
+    // Without a prototype, `__proto__` is an ordinary key.
     const result: Record<string, unknown> = Object.create(null);
     for (const pair of node.items) {
       const name = isScalar(pair.key) ? pair.key.value : null;

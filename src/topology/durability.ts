@@ -1,21 +1,28 @@
 import type { DirectiveSet } from "./profiles.ts";
 
 /**
- * The durability levels: which failures an acknowledged write survives.
+ * The durability levels, which define the failures that an acknowledged write survives.
  *
- * - `async` adds nothing: the master answers before any replica has the write.
- * - `fenced` bounds what a master that was cut off can take and lose: it refuses writes once it has heard of no
- *   replica for `min-replicas-max-lag` and up to a second more, since it looks once a second.
- * - `confirmed` is for clients that ask with WAIT: a majority of the nodes has what they call written, and a master
- *   without that many replicas refuses writes.
+ * - `async` adds no guarantee: the master replies before any replica has the write.
+ * - `fenced` limits the writes that a partitioned master can accept and then lose. The master rejects writes
+ *   after `min-replicas-max-lag` without contact with any replica, plus up to one second because it checks
+ *   once per second.
+ * - `confirmed` is for clients that use WAIT: a confirmed write is on a majority of the nodes, and a master
+ *   with too few replicas for a majority rejects writes.
  */
 export const DURABILITY_LEVELS = ["async", "fenced", "confirmed"] as const;
 export type Durability = (typeof DURABILITY_LEVELS)[number];
 
-/** Seconds. With it a master that was cut off stops 4 s later at the latest, before a downAfter of 5 s is over. */
+/**
+ * The value of `min-replicas-max-lag`, in seconds. A partitioned master stops accepting writes within 4 s,
+ * before a `downAfter` of 5 s expires.
+ */
 const MAX_LAG_S = 3;
 
-/** Replicas that must be connected for a write: with `confirmed`, those that make a majority of the nodes with it. */
+/**
+ * Returns how many replicas must be connected for the master to accept writes. With `confirmed`, these
+ * replicas and the master form a majority of the nodes.
+ */
 export function getMinReplicasToWrite(durability: Durability, replicas: number): number {
   switch (durability) {
     case "async":
@@ -27,6 +34,7 @@ export function getMinReplicasToWrite(durability: Durability, replicas: number):
   }
 }
 
+/** Returns the `min-replicas-*` directives that implement a durability level. */
 export function getDurabilityDirectives(durability: Durability, replicas: number): DirectiveSet {
   if (durability === "async") return {};
   return {
@@ -36,7 +44,7 @@ export function getDurabilityDirectives(durability: Durability, replicas: number
 }
 
 /**
- * `min-replicas-to-write` of a master whose start the Sentinels have not confirmed yet: more replicas than any
- * cluster has, so every write is refused with NOREPLICAS while replicas may already sync.
+ * The `min-replicas-to-write` value that fences a starting master until the Sentinels confirm its role. No
+ * cluster has this many replicas, so every write fails with NOREPLICAS, while replicas can already sync.
  */
 export const START_FENCE_MIN_REPLICAS = 1000;

@@ -7,12 +7,12 @@ name: shop # short
 docker: { images: { redis: redis:7.4.2 } } # pinned
 `;
 
-it("changes one value, and leaves the rest of the file as it was written", () => {
+it("changes one value and preserves the rest of the file", () => {
   const edited = withConfigKey(FILE, ["docker", "images", "redis"], "valkey/valkey:8.0.2");
   expect(edited).toBe(FILE.replace("redis:7.4.2", "valkey/valkey:8.0.2"));
 });
 
-it("adds what is not there, and takes it out again", () => {
+it("adds a missing key and removes it again", () => {
   const extended = withConfigKey(FILE, ["programs"], "/opt/my redis/bin");
   expect(extended).toBe(`${FILE}programs: /opt/my redis/bin\n`);
   expect(withConfigKey(extended, ["programs"], null)).toBe(FILE);
@@ -25,8 +25,8 @@ function loadYaml(text: string) {
   return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 }
 
-describe("a topology's text", () => {
-  it.each(["", "# nothing\n", "redis:\nsentinel:\n", "name: x\n"])("takes keys that it lacks: %j", (text) => {
+describe("setting several keys", () => {
+  it.each(["", "# nothing\n", "redis:\nsentinel:\n", "name: x\n"])("adds missing keys to %j", (text) => {
     const filled = loadYaml(
       addMissingConfigKeys(text, { "redis.port": 20_000, "redis.replicas": 1, "sentinel.port": 20_100 }),
     );
@@ -34,7 +34,7 @@ describe("a topology's text", () => {
     expect(filled.sentinel.nodes[0].port).toBe(20_100);
   });
 
-  it("keeps what it says, unless it is told otherwise", () => {
+  it("keeps existing values unless the caller overwrites them", () => {
     const text = "redis: { port: 7000, replicas: 0 } # mine\n";
     expect(addMissingConfigKeys(text, { "redis.port": 20_000 })).toContain("port: 7000");
     const overwritten = setConfigKeys(text, { "redis.replicas": 2, "redis.port": undefined });

@@ -1,9 +1,10 @@
 import { isMap, isScalar, parseDocument, stringify } from "yaml";
 
 /**
- * The text of a topology file with another value for one key, and all else as somebody wrote it, comments included.
+ * Returns the text of a configuration file with one key changed. The rest of the file, including comments, is
+ * preserved.
  *
- * @param value null: the key goes
+ * @param value the new value, or null to remove the key
  */
 export function withConfigKey(
   text: string,
@@ -21,7 +22,8 @@ export function withConfigKey(
     return value === null
       ? removeLine(text, from, to)
       : `${ensureTrailingNewline(text)}${stringify({ [key]: value })}`;
-  // Anew and not in the text: where a new key belongs depends on how the file is written.
+  // Serialize the document again instead of patching the text, because the position of a new key depends on
+  // the file's YAML style.
   if (value === null) document.deleteIn(path);
   else document.setIn(path, value);
   return document.toString({ lineWidth: 0 });
@@ -31,22 +33,28 @@ function ensureTrailingNewline(text: string): string {
   return text === "" || text.endsWith("\n") ? text : `${text}\n`;
 }
 
-/** The value of a key of the whole file stands on its line. */
+/** Removes a top-level key by deleting the line that contains its value, given as a range of offsets. */
 function removeLine(text: string, from: number | undefined, to = 0): string {
   if (from === undefined) return text;
   const end = text.indexOf("\n", to);
   return text.slice(0, text.lastIndexOf("\n", from) + 1) + (end === -1 ? "" : text.slice(end + 1));
 }
 
-/** Dotted path of a key → its value; undefined leaves the key alone. */
+/** Maps dotted key paths to values. An undefined value leaves the key unchanged. */
 type ConfigValues = Record<string, string | number | undefined>;
 
-/** The text of a topology with these keys set, whatever it says of them itself. It must be sound YAML. */
+/**
+ * Returns the text of a configuration file with these keys set, overwriting existing values. The text must be
+ * valid YAML.
+ */
 export function setConfigKeys(text: string, values: ConfigValues): string {
   return editKeys(text, values, true);
 }
 
-/** As `setKeys`, but a key that the text has keeps its value. */
+/**
+ * Returns the text of a configuration file with these keys added. Keys that are already set keep their
+ * values.
+ */
 export function addMissingConfigKeys(text: string, values: ConfigValues): string {
   return editKeys(text, values, false);
 }
@@ -63,7 +71,10 @@ function editKeys(text: string, values: ConfigValues, replace: boolean): string 
   return document.toString();
 }
 
-/** `redis:` with nothing behind it is an empty mapping to us, and null to YAML, into which no key can be put. */
+/**
+ * Deletes empty parent sections such as a bare `redis:`. YAML parses them as null, and a key cannot be set
+ * inside null.
+ */
 function removeNullParents(document: ReturnType<typeof parseDocument>, keys: readonly string[]): void {
   for (let depth = 1; depth < keys.length; depth++) {
     const parentPath = keys.slice(0, depth);

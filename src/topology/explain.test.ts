@@ -35,9 +35,9 @@ durability: fenced
     ["redis.nodes.redis-master.bind", "127.0.0.1 | derived: the same for all nodes"],
     ["sentinel.config.notification-script", "/bin/page | vedette.yaml:12:13"],
     ["security.passwordFile", "/srv/pw | vedette.yaml:3:13"],
-  ])("%s", (key, expected) => expect(findRows(key)).toEqual([expected]));
+  ])("shows the value and origin of %s", (key, expected) => expect(findRows(key)).toEqual([expected]));
 
-  it("tells of what is switched off, or to no time at all, where the file says so", () => {
+  it("shows disabled settings and zero durations with their position in the file", () => {
     const file = "monitoring: { grafana: off, alerts: { RedisNodeDown: off, RedisEvicting: { for: 0s } } }";
     const settings = listEffectiveSettings(parseTopology(file, "/srv/vedette.yaml", "vedette.yaml"));
     expect(settings.filter(({ origin }) => origin.startsWith("vedette.yaml"))).toEqual([
@@ -48,13 +48,13 @@ durability: fenced
     ]);
   });
 
-  it("has each key once and hides what may hold a secret", () => {
+  it("lists each key once and hides values that may contain a secret", () => {
     expect(new Set(rows.map(({ key }) => key)).size).toBe(rows.length);
     expect(findRows("redis.config.user")).toEqual(["(hidden) | vedette.yaml:7:5"]);
     expect(JSON.stringify(rows)).not.toContain("0123");
   });
 
-  it("shows defaults as defaults", () => {
+  it("reports only default and derived origins when there is no configuration file", () => {
     const origins = new Set(
       listEffectiveSettings(loadTopology(null, "/x")).map((r) => r.origin.split(":")[0]),
     );
@@ -62,7 +62,7 @@ durability: fenced
   });
 });
 
-it("shows of a link to post alerts to no more than whose it is", () => {
+it("shows only the scheme and host of an alert webhook URL", () => {
   const text =
     "monitoring: { alertmanager: { webhook: 'https://user:pw@chat.example/hooks/T0K3N?key=hush' } }";
   const output = JSON.stringify(

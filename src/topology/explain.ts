@@ -7,14 +7,17 @@ import type { SettingOrigin } from "./values-with-origin.ts";
 
 /** One line of `vedette config show`. */
 export interface ConfigRow {
-  /** As it would be written in the file: `redis.config.maxmemory`. */
+  /** The dotted path of the key in the configuration file, such as `redis.config.maxmemory`. */
   key: string;
   value: string;
-  /** Where the value came from, in words. */
+  /** A human-readable description of where the value came from. */
   origin: string;
 }
 
-/** Every effective value with its origin. Passwords never appear: Vedette knows only the path of their file. */
+/**
+ * Returns every effective setting with its origin. Passwords are never included: the topology holds only the
+ * paths of password files.
+ */
 export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
   const { topology } = resolved;
   return [
@@ -32,7 +35,7 @@ export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
   ];
 }
 
-/** `default`, `profile store`, `vedette.yaml:12:3`, … */
+/** Formats the origin of a value, for example `default`, `profile store` or `vedette.yaml:12:3`. */
 export function describeOrigin(origin: SettingOrigin, topology: Topology): string {
   switch (origin.from) {
     case "default":
@@ -80,7 +83,7 @@ function listSettingRows({
   ];
 }
 
-/** Directives once for all nodes where they agree, and per node where they differ. */
+/** Returns one row for a directive that has the same value on all nodes, and otherwise one row per node. */
 function listDirectiveRows(
   topology: Topology,
   nodes: readonly ClusterNode[],
@@ -126,7 +129,10 @@ function groupDirectives(directives: readonly Directive[], master: string): Map<
   return groups;
 }
 
-/** `sentinel notification-script mymaster /path` is written `notification-script: /path`. */
+/**
+ * Converts a directive to its form in `vedette.yaml`: `sentinel notification-script mymaster /path` becomes
+ * `notification-script: /path`.
+ */
 function toConfigKey({ name, args }: Directive, master: string): { name: string; args: string[] } {
   const [key, ...rest] = args;
   if (name !== "sentinel" || key === undefined) return { name, args };

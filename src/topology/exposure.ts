@@ -14,7 +14,10 @@ export function describeExposure(topology: Topology): string {
   ].join(", ");
 }
 
-/** Whether one of these users (name, then ACL rules) is enabled and needs no password. */
+/**
+ * Returns whether any of these ACL users (each a name followed by its rules) is enabled and needs no
+ * password.
+ */
 export function hasAnonymousUser(users: readonly string[][]): boolean {
   return users.some((rules) => rules.includes("on") && rules.includes("nopass"));
 }
@@ -22,7 +25,8 @@ export function hasAnonymousUser(users: readonly string[][]): boolean {
 /**
  * Returns whether legacy access may stay enabled with the topology's access settings.
  *
- * An earlier version did not record `exposure`. Its legacy access stays unless a passwordless user would be reachable from the network.
+ * Earlier versions did not record `exposure`. In that case legacy access stays enabled unless a passwordless
+ * user would be reachable from the network.
  */
 export function canKeepLegacyAccess(
   topology: Topology,

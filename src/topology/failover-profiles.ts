@@ -1,17 +1,22 @@
 import type { SentinelSettings } from "./node-keys.ts";
 
-/** How soon Sentinel finds a master that is silent, and what it needs for that. */
+/** Presets of Sentinel timing that determine how quickly an unresponsive master is detected. */
 export const FAILOVER_PROFILES = ["standard", "fast"] as const;
 export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
 
-/** Sentinel's own timers, ms. They do not persist in sentinel.conf: `SENTINEL DEBUG` sets them. */
+/**
+ * Sentinel's internal timers, in ms. They are set with `SENTINEL DEBUG` and are not persisted in
+ * sentinel.conf.
+ */
 export type SentinelPeriods = SentinelSettings["periods"];
 
 /**
- * The values that `fast` has in place of the defaults, by key: ms, and replicas at a time.
+ * Returns the settings that `failover: fast` uses instead of the defaults, by configuration key. Durations
+ * are in ms.
  *
- * It finds hangs and dead hosts in about 1.4 s. A failover timeout of 4 s lets a failed attempt be followed by another one
- * after 8 s; all replicas follow at once, for with a short timeout Sentinel would make them anyway.
+ * The profile detects hangs and dead hosts in about 1.4 s. With a failover timeout of 4 s, a failed attempt
+ * is retried after 8 s. All replicas are reconfigured in parallel, which Sentinel would do anyway when the
+ * short timeout expires.
  */
 export function getFastFailoverTiming(replicas: number): Record<string, number> {
   return {
@@ -27,19 +32,26 @@ export function getFastFailoverTiming(replicas: number): Record<string, number> 
 }
 
 /**
- * Rule A: the shortest down-after that does not take a healthy new master for down, for this ping period. ms.
+ * Returns the shortest safe down-after for a ping period, in ms. A shorter one can mark a healthy new master
+ * as down.
  *
- * After a switch a Sentinel may not have reconnected to the new master for one ping period
- * (sentinelReconnectInstance looks at a time that sentinelResetMaster leaves as it was).
+ * After switching masters, a Sentinel may wait one ping period before it connects to the new master, because
+ * `sentinelReconnectInstance` checks a timestamp that `sentinelResetMaster` does not reset.
  */
 export function getMinDownAfterMs(pingMs: number): number {
   return pingMs + 200;
 }
 
-/** The lowest down-after that a Sentinel can start with: it begins with its stock ping period of 1 s, and rule A wants some air. ms. */
+/**
+ * The lowest down-after that is safe when a Sentinel starts, in ms: the built-in ping period of 1 s plus a
+ * margin (see `getMinDownAfterMs`).
+ */
 const MIN_START_DOWN_AFTER_MS = 1500;
 
-/** The down-after that stands on disk: ms. `SENTINEL SET` persists and `SENTINEL DEBUG` does not. */
+/**
+ * Returns the down-after to store in sentinel.conf, in ms. It must be safe with the built-in ping period,
+ * because `SENTINEL SET` persists across restarts and `SENTINEL DEBUG` does not.
+ */
 export function getStartDownAfterMs(downAfterMs: number): number {
   return Math.max(MIN_START_DOWN_AFTER_MS, downAfterMs);
 }

@@ -13,10 +13,13 @@ import { readIncludedLayer, type IncludeContext } from "./included.ts";
 type RawScalar = string | number | boolean;
 type RawValue = RawScalar | RawScalar[];
 
-/** The context that the reading of a `config` mapping needs beside it. */
+/** The dependencies needed to read a `config` mapping: the problem collector and access to included files. */
 export type ConfigReadContext = Pick<IncludeContext, "problems" | "baseDir" | "read">;
 
-/** The `config` mapping at `key` (such as `redis.config`), with every problem of it reported. */
+/**
+ * Converts the `config` mapping at `key` (such as `redis.config`) and its included files to a directive
+ * layer. Reports every invalid entry to `problems`.
+ */
 export function readConfigLayer(
   file: ConfFileKind,
   key: string,
@@ -41,7 +44,10 @@ export function readConfigLayer(
   return mergeOverIncluded(layer, readIncludedLayer(include.lines.flat(), includeContext));
 }
 
-/** A directive that stands beside `include` comes after what the files have; where several lines may be, it adds to them. */
+/**
+ * Merges directives from `vedette.yaml` over those from included files. Repeatable directives are appended
+ * instead of replaced.
+ */
 function mergeOverIncluded(inline: DirectiveLayer, included: DirectiveLayer): DirectiveLayer {
   const layer = mergeDirectiveLayers([included, inline]);
   for (const [name, { lines, origin }] of inline) {
@@ -73,7 +79,10 @@ function readDirective(
   return { lines: parsed.lines, origin: { from: "file", key: path, ...position } };
 }
 
-/** The lines of a directive (each a list of unquoted arguments), or what is wrong with its value. */
+/**
+ * Parses a directive's value into lines, each a list of unquoted arguments. Returns the reason instead if the
+ * value is invalid.
+ */
 export function parseDirectiveValue(
   file: ConfFileKind,
   name: string,

@@ -7,7 +7,7 @@ import { listConfigKeys } from "./schema.ts";
 
 const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
 
-describe("any text", () => {
+describe("loading arbitrary input", () => {
   const leaf = fc.oneof(
     fc.constantFrom(
       "5s",
@@ -32,7 +32,9 @@ describe("any text", () => {
     "name redis sentinel nodes config port bind announce replicas count quorum downAfter periods ping security " +
     "passwordFile profile size logs stateDir redis-master redis-slave-2 redis-sentinel-1 save user __proto__";
   const key = fc.oneof(fc.constantFrom(...KEYS.split(" ")), fc.string());
-  /** Known keys in their places with any values: gets further than random documents do. */
+  /**
+   * Generates known keys with arbitrary values, which reach later validation stages than random documents do.
+   */
   const arbitraryMapping = (keys: readonly string[], value: fc.Arbitrary<unknown>) =>
     fc.dictionary(fc.constantFrom(...keys), value, { maxKeys: 5 });
   const value = fc.oneof(leaf, fc.array(leaf, { maxLength: 3 }));
@@ -71,7 +73,7 @@ describe("any text", () => {
     ),
   })).node;
 
-  /** Loading either works or ends in a UsageError whose problems are all one line each. */
+  /** Asserts that loading either succeeds or throws a `TopologyError` with one line per problem. */
   function expectTopologyOrProblems(text: string): void {
     try {
       load(text);
@@ -82,21 +84,21 @@ describe("any text", () => {
     }
   }
 
-  it("never ends in anything but a topology or a list of problems: documents", () => {
+  it("returns a topology or a list of problems for random documents", () => {
     fc.assert(
       fc.property(document, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 400 },
     );
   });
 
-  it("never ends in anything but a topology or a list of problems: known keys", () => {
+  it("returns a topology or a list of problems for known keys with random values", () => {
     fc.assert(
       fc.property(structuredDocument, (value) => expectTopologyOrProblems(JSON.stringify(value))),
       { numRuns: 500 },
     );
   });
 
-  it("never ends in anything but a topology or a list of problems: text", () => {
+  it("returns a topology or a list of problems for malformed YAML", () => {
     const piece = fc.constantFrom(
       "redis:",
       "\n",

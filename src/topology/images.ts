@@ -1,9 +1,9 @@
 /**
- * The default container images. This is their only definition: the Compose file, the Helm chart and the commented topology are
- * generated from it, and images.test.ts checks the Dockerfile.
+ * The default container images. The Compose file, the Helm chart and the configuration template are generated
+ * from this definition, and a unit test checks the Dockerfile against it.
  *
- * Tags are pinned, because a moving tag would replace the servers of a running cluster. Update them together with the minimum versions
- * in cluster/doctor/versions.ts.
+ * Tags are pinned, because a moving tag would replace the servers of a running cluster. Update them together
+ * with the minimum versions that `vedette doctor` checks.
  */
 
 export const ENGINE_IMAGES = {
@@ -11,7 +11,10 @@ export const ENGINE_IMAGES = {
   valkey: "valkey/valkey:8.0.14",
 } as const;
 
-/** Alert rules and dashboards were written for these release lines. */
+/**
+ * The default images of the auxiliary services. The alert rules and dashboards were written for these release
+ * lines.
+ */
 export const AUX_SERVICE_IMAGES = {
   proxy: "haproxy:2.8.31",
   exporter: "oliver006/redis_exporter:v1.67.0-alpine",
@@ -20,5 +23,8 @@ export const AUX_SERVICE_IMAGES = {
   grafana: "grafana/grafana:11.4.8",
 } as const;
 
-/** Runs Vedette in containers. On a host, Vedette also supports older versions (`engines` in package.json). */
+/**
+ * The Node.js image that runs Vedette in containers. On a host, Vedette also supports older versions
+ * (`engines` in package.json).
+ */
 export const NODE_IMAGE = "node:24.22.3-bookworm-slim";

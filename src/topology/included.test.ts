@@ -28,7 +28,7 @@ function listProblems(yaml: string): string[] {
 const getLines = (directives: readonly Directive[], name: string) =>
   directives.filter((directive) => directive.name === name).map(({ args }) => args.join(" "));
 
-it("included files are part of the topology: over the defaults, under what stands beside them", () => {
+it("applies included directives over the defaults and under the directives in vedette.yaml", () => {
   writeConf("deeper.conf", "user deep on nopass\nHZ 20\n");
   writeConf(
     "base.conf",
@@ -49,7 +49,7 @@ it("included files are part of the topology: over the defaults, under what stand
   expect(hz && describeOrigin(hz, topology)).toBe(join(dir, "deeper.conf:2"));
 });
 
-it("a Sentinel's are read without their prefix", () => {
+it("reads included Sentinel directives and substitutes the cluster's master name", () => {
   writeConf(
     "sentinel.conf",
     "sentinel notification-script other /x.sh\nsentinel resolve-hostnames yes\nloglevel debug\n",
@@ -60,7 +60,7 @@ it("a Sentinel's are read without their prefix", () => {
   expect(getLines(directives, "loglevel")).toEqual(["debug"]);
 });
 
-it("what Vedette writes itself counts for nothing there, unless somebody relies on it", () => {
+it("ignores included address directives, and rejects other managed or invalid directives", () => {
   writeConf("whole.conf", "port 6379\nbind 0.0.0.0\nmaxclients 500\n");
   const { advice } = load("redis: { config: { include: whole.conf } }");
   expect(advice.map(({ message }) => message.replaceAll(dir, "DIR"))).toEqual([
@@ -82,7 +82,7 @@ it("what Vedette writes itself counts for nothing there, unless somebody relies 
   expect(problems.join("")).not.toContain("hunter2");
 });
 
-it("what cannot be read is left to the server, so that everything but a start goes on; and no circle is endless", () => {
+it("leaves unreadable files for the server to include, and rejects circular includes", () => {
   writeConf("quotes.conf", 'dbfilename "a\n');
   for (const name of ["quotes.conf", "none.conf", "*.conf"]) {
     const { directives } = load(`redis: { config: { include: "${name}" } }`).topology.redis.nodes[0];

@@ -16,32 +16,36 @@ import type { ProblemCollector } from "./problems.ts";
 import type { SettingOrigin } from "./values-with-origin.ts";
 
 /**
- * Included files, read into the topology.
+ * Reads the files named by `include` directives into the topology.
  *
- * Redis itself must not: it writes what it has read from them into its own configuration, which then wins over the file,
- * and a `user` line that stands in both keeps it from starting.
+ * Redis must not include them itself. It would copy their directives into its own configuration file, where
+ * they would override later edits to the included file. A `user` line that is in both files also prevents
+ * Redis from starting.
  */
 
-/** Gives the text of a file by its absolute path, or throws as fs does. */
+/** Returns the text of the file at an absolute path. Throws the same errors as `node:fs`. */
 export type ReadFile = (path: string) => string;
 
-/** The context of an include: which files are read, and on whose behalf. */
+/** The context for reading the files of one `include` directive. */
 export interface IncludeContext {
   file: ConfFileKind;
-  /** `redis.config.include`, and where it stands. */
+  /** The key, such as `redis.config.include`, and its position in the configuration file. */
   origin: Extract<SettingOrigin, { from: "file" }>;
-  /** Relative paths start from it. */
+  /** The directory against which relative paths are resolved. */
   baseDir: string;
   read: ReadFile;
   problems: ProblemCollector;
 }
 
 interface IncludedLine extends ConfLine {
-  /** `/srv/redis/users.conf:3` */
+  /** The file and line number, such as `/srv/redis/users.conf:3`. */
   location: string;
 }
 
-/** The directives of the files at `paths`, a later one before an earlier one. Every problem names the file and the line. */
+/**
+ * Reads the included files into a directive layer, in which later files override earlier ones. Every reported
+ * problem names the file and line.
+ */
 export function readIncludedLayer(paths: readonly string[], context: IncludeContext): DirectiveLayer {
   const layer: DirectiveLayer = new Map();
   const ignored: string[] = [];
@@ -82,7 +86,8 @@ function readIncludedLines(
   try {
     lines = parseRedisConf(read(file));
   } catch {
-    // A server that is about to start says what is wrong with it, or has it in its image; nobody else needs it.
+    // Leave the `include` to the server, which reports the error at startup or finds the file in its image.
+    // No other operation needs the file.
     return [{ name: "include", args: [file], location: ancestors.at(-1) ?? file }];
   }
   return lines.flatMap(({ name, args, line }) =>
@@ -94,7 +99,10 @@ function readIncludedLines(
   );
 }
 
-/** `sentinel notification-script mymaster /x` → `notification-script /x`, as the topology file has it. */
+/**
+ * Converts a line to its form in `vedette.yaml`: `sentinel notification-script mymaster /x` →
+ * `notification-script /x`.
+ */
 function stripSentinelPrefix(line: IncludedLine): ConfLine {
   const [key = "", ...args] = line.args;
   if (line.name !== "sentinel") return line;
@@ -104,7 +112,7 @@ function stripSentinelPrefix(line: IncludedLine): ConfLine {
   };
 }
 
-/** Of what may stand once, the last line counts. */
+/** Adds a line to a directive's entry. If the directive is not repeatable, the last line wins. */
 function addLine(
   previous: DirectiveEntry | undefined,
   name: string,

@@ -5,28 +5,40 @@ import { formatDuration, formatSize, parseDuration, parseSize } from "./units.ts
 import type { ValueResolver } from "./values-with-origin.ts";
 
 /**
- * A key of the topology file, said once: how it may be written, what it comes to, and how `vedette config show` has it.
+ * The single definition of a configuration key: its schema, how its value is resolved, and how
+ * `vedette config show` prints it.
  *
- * `Value` is what the program works with, such as milliseconds or an absolute path.
+ * `Value` is the resolved type, such as a duration in ms or an absolute path.
  */
 export interface ConfigKey<Value> {
-  /** The key's name in the file, where the field has another name: `jitter` is kept as `jitterMs`. */
+  /**
+   * The key's name in the file, if it differs from the field name. For example, `jitter` is stored as
+   * `jitterMs`.
+   */
   name?: string;
-  /** A function, since building costs milliseconds that a command without a topology file need not pay. */
+  /**
+   * Builds the key's schema. This is lazy because it takes milliseconds that a command without a
+   * configuration file should not spend.
+   */
   createSchema(): z.ZodType;
-  /** @param written of that shape; undefined, or null for a section, where the file says nothing */
+  /**
+   * Resolves the key's value.
+   *
+   * @param raw the validated value from the file; undefined (or null, for a section) if the file does not set
+   *   it
+   */
   read(raw: unknown, path: string, values: ValueResolver): Value;
   toRows(value: Value, path: string): SettingRow[];
 }
 
-/** A key as `redis.port`, and its value in words. */
+/** A dotted key path, such as `redis.port`, and its formatted value. */
 export type SettingRow = [key: string, value: string];
 
 /**
- * A key with one value.
+ * Defines a configuration key that has a single value.
  *
- * @param about its description in the JSON Schema
- * @param words the value for people
+ * @param description the description in the JSON Schema
+ * @param format formats the value for `vedette config show`
  */
 export function defineKey<Written, Value>(
   createSchema: () => z.ZodType<Written>,
@@ -41,7 +53,7 @@ export function defineKey<Written, Value>(
   };
 }
 
-/** A key whose value is taken as it is written. `about` is its whole description. */
+/** Defines a key whose value is used without conversion. The default is not appended to its description. */
 export function plainKey<Value>(
   createSchema: () => z.ZodType<Value>,
   fallback: Value,
@@ -56,7 +68,7 @@ export function plainKey<Value>(
   );
 }
 
-/** A key without a default: null where the file says nothing. */
+/** Defines a key that resolves to null if the file does not set it. */
 export function nullableKey<Value>(
   createSchema: () => z.ZodType<Value>,
   description?: string,
@@ -65,7 +77,10 @@ export function nullableKey<Value>(
   return plainKey<Value | null>(createSchema, null, description, format);
 }
 
-/** A key without a default, whose description ends with what holds then. */
+/**
+ * Defines a key that resolves to null if unset. A text that describes the unset behavior is appended to the
+ * description and displayed instead of null.
+ */
 export function optionalKey<Value>(
   createSchema: () => z.ZodType<Value>,
   whenUnset: string,
@@ -74,7 +89,7 @@ export function optionalKey<Value>(
   return nullableKey(createSchema, `${description}; ${whenUnset}`, (value) => String(value ?? whenUnset));
 }
 
-/** A text that its section cannot do without. */
+/** Defines a string key that is mandatory within its section. */
 export function requiredKey(
   createSchema: () => z.ZodType<string>,
   description: string,
@@ -86,7 +101,7 @@ export function requiredKey(
   };
 }
 
-/** A key whose description ends with its default. So do those of all kinds below. */
+/** Defines a key with a default value, which is appended to its description. */
 export function keyWithDefault<Value>(
   createSchema: () => z.ZodType<Value>,
   fallback: Value,
@@ -95,6 +110,7 @@ export function keyWithDefault<Value>(
   return plainKey(createSchema, fallback, appendDefault(fallback, description));
 }
 
+/** Defines a key whose value is one of a fixed set of strings. */
 export function enumKey<const Options extends readonly string[]>(
   options: Options,
   fallback: Options[number],
@@ -103,10 +119,12 @@ export function enumKey<const Options extends readonly string[]>(
   return keyWithDefault<Options[number]>(() => shapes.enumSchema(options), fallback, description);
 }
 
+/** Defines a key whose value is true or false. */
 export function booleanKey(fallback: boolean, description?: string): ConfigKey<boolean> {
   return keyWithDefault(shapes.booleanSchema, fallback, description);
 }
 
+/** Defines a key whose value is an integer from `min` to `max`. */
 export function integerKey(
   min: number,
   max: number,
@@ -116,10 +134,12 @@ export function integerKey(
   return keyWithDefault(() => shapes.integerSchema(min, max), fallback, description);
 }
 
+/** Defines a key whose value is a TCP port. */
 export function portKey(fallback: number, description?: string): ConfigKey<number> {
   return keyWithDefault(shapes.portSchema, fallback, description);
 }
 
+/** Defines a key whose value is a TCP port or `off`, which resolves to null. */
 export function portOrOffKey(fallback: number | "off", description?: string): ConfigKey<number | null> {
   const toNullablePort = (port: number | "off") => (port === "off" ? null : port);
   return defineKey(
@@ -130,7 +150,10 @@ export function portOrOffKey(fallback: number | "off", description?: string): Co
   );
 }
 
-/** A span of time, kept in ms: the field says so, and `name` is without the unit. */
+/**
+ * Defines a key whose value is a duration, resolved to ms. `name` is the key in the file, which has no unit
+ * suffix.
+ */
 export function durationKey(name: string, fallback: string, description?: string): ConfigKey<number> {
   const read = (raw: string | undefined, path: string, values: ValueResolver) =>
     values.resolveDuration(path, raw, Number(parseDuration(fallback)));
@@ -140,13 +163,17 @@ export function durationKey(name: string, fallback: string, description?: string
   };
 }
 
-/** A size, kept in bytes in the same way. */
+/**
+ * Defines a key whose value is a size, resolved to bytes. `name` is the key in the file, which has no unit
+ * suffix.
+ */
 export function sizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
   const read = (raw: string | number | undefined, path: string, values: ValueResolver) =>
     values.resolveSize(path, raw, Number(parseSize(fallback)));
   return { ...defineKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
 }
 
+/** Defines a key whose value is one or more bind addresses, resolved to a list. */
 export function addressListKey(fallback: string, description?: string): ConfigKey<string[]> {
   return defineKey(
     shapes.bindAddressesSchema,
@@ -156,6 +183,7 @@ export function addressListKey(fallback: string, description?: string): ConfigKe
   );
 }
 
+/** Defines a key whose value is `on` or `off`, resolved to a boolean. */
 export function onOffKey(fallback: "on" | "off", description?: string): ConfigKey<boolean> {
   return defineKey(
     shapes.onOffSchema,
@@ -165,7 +193,7 @@ export function onOffKey(fallback: "on" | "off", description?: string): ConfigKe
   );
 }
 
-/** A directory, kept as an absolute path. */
+/** Defines a key whose value is a directory, resolved to an absolute path. */
 export function directoryKey(fallback: string, description?: string): ConfigKey<string> {
   return defineKey(
     () => shapes.pathSchema("a directory"),
@@ -174,7 +202,10 @@ export function directoryKey(fallback: string, description?: string): ConfigKey<
   );
 }
 
-/** A file, kept as an absolute path; null where none is named, which `without` says in words. */
+/**
+ * Defines a key whose value is a file, resolved to an absolute path or to null if unset. The second argument
+ * is the text displayed for null.
+ */
 export function fileKey(description: string, whenUnset = "none"): ConfigKey<string | null> {
   return defineKey(
     () => shapes.pathSchema("a file"),

@@ -16,7 +16,7 @@ function listErrors(text: string): string[] {
   }
 }
 
-it("calls nodes as their pods are called, and each has all ports to itself", () => {
+it("names nodes after their pods and gives all data nodes the same port", () => {
   const { redis, sentinel } = loadYaml(KUBERNETES);
   expect(redis.nodes.map(({ id, host, port }) => [id, host, port])).toEqual(
     [0, 1, 2, 3].map((n) => [`redis-${n}`, `cache-redis-${n}`, 6379]),
@@ -24,7 +24,7 @@ it("calls nodes as their pods are called, and each has all ports to itself", () 
   expect(sentinel.nodes.map(({ id }) => id)).toEqual(["sentinel-0", "sentinel-1", "sentinel-2"]);
 });
 
-it("knows nodes in a pod by the addresses that Kubernetes tells there, and asks no DNS", () => {
+it("uses the Service IPs from a pod's environment instead of DNS", () => {
   const env = Object.fromEntries(
     ["REDIS_0", "REDIS_1", "SENTINEL_0"].map((id, n) => [`CACHE_${id}_SERVICE_HOST`, `10.96.0.${n + 1}`]),
   );
@@ -41,13 +41,13 @@ it("knows nodes in a pod by the addresses that Kubernetes tells there, and asks 
   expect(sentinel.nodes[0].directives.some(({ args }) => args[0] === "resolve-hostnames")).toBe(false);
 });
 
-it("asks for passwords where the network is everybody's, unless the file says otherwise", () => {
+it("defaults to ACL authentication on Kubernetes unless the file overrides it", () => {
   expect(loadYaml(KUBERNETES).security.auth).toBe("acl");
   expect(loadYaml(`${KUBERNETES}security: off\n`).security.auth).toBe("off");
   expect(loadYaml("name: cache\n").security.auth).toBe("off");
 });
 
-it("refuses what has no meaning there, and what is not possible yet, all at once", () => {
+it("reports all inapplicable and unsupported settings together", () => {
   const errors = listErrors(
     `name: My.Cache\nruntime: kubernetes\nbind: 10.0.0.1\nsecurity: { auth: acl, tls: on, certificates: { ca: a, cert: b, key: c } }\nproxy: on\n`,
   );
@@ -57,7 +57,7 @@ it("refuses what has no meaning there, and what is not possible yet, all at once
   );
 });
 
-it("says where another master comes before one that is cut off can know", () => {
+it("warns if a failover can complete before a partitioned master stops accepting writes", () => {
   const listAdvice = (text: string) =>
     parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
       ({ message }) => message,
@@ -66,7 +66,7 @@ it("says where another master comes before one that is cut off can know", () => 
   expect(listAdvice("").join()).not.toMatch(/cut off/);
 });
 
-it("takes labels, but none by which pods are found, and of pods only what says where they run", () => {
+it("accepts custom labels and scheduling fields, but rejects reserved labels and other pod fields", () => {
   const { kubernetes } = loadYaml(
     `${KUBERNETES}kubernetes: { labels: { team: shop }, pods: { priorityClassName: high } }\n`,
   );

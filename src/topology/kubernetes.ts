@@ -5,10 +5,10 @@ import { defineSection, type ResolvedValues } from "./sections.ts";
 import { MAPPING_ERROR, mustError, stringSchema } from "./shapes.ts";
 import type { ValueResolver } from "./values-with-origin.ts";
 
-/** The form of Kubernetes' object names, and one part of a name in DNS. */
+/** Matches a DNS label, the format of many Kubernetes object names. */
 const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const OBJECT_NAME = /^[a-z0-9][a-z0-9.-]{0,252}$/;
-/** How Kubernetes writes sizes. */
+/** Matches a Kubernetes storage quantity, such as `8Gi`. */
 const QUANTITY = /^[1-9]\d*(?:\.\d+)?[KMGT]i?$/;
 
 const imageSchema = () =>
@@ -23,7 +23,10 @@ const secretNameSchema = () => stringSchema("the name of a Secret", OBJECT_NAME)
 
 const dnsLabelSchema = (description: string) => () => stringSchema(description, DNS_LABEL);
 
-/** Labels by which pods are found: others would lead Services elsewhere. */
+/**
+ * Matches the labels that Vedette uses in pod selectors. Overriding them would route Services to the wrong
+ * pods.
+ */
 export const RESERVED_POD_LABELS =
   /^(?:app\.kubernetes\.io\/(?:name|instance|component|managed-by)|vedette\.io\/.*)$/;
 
@@ -36,7 +39,10 @@ function labelsSchema() {
     .refine(hasNoReservedLabel, mustError("have no label that Vedette sets: it finds pods by them"));
 }
 
-/** Taken as they are: Kubernetes says what it does not know of them. */
+/**
+ * Returns the schema of resource requests and limits. The values are passed through, and Kubernetes validates
+ * them.
+ */
 function resourcesSchema() {
   const amountsSchema = () =>
     z.record(z.string(), z.union([z.string(), z.number()]), MAPPING_ERROR).optional();
@@ -112,7 +118,7 @@ const KEYS = {
   pods: nullableKey(podSchedulingSchema, "Added to the spec of all pods, as Kubernetes has it", formatJson),
 };
 
-/** How the nodes of a cluster run on Kubernetes; images and limits are those of `docker`. */
+/** The settings for running a cluster on Kubernetes. Images and limits come from the `docker` section. */
 export type KubernetesSettings = ResolvedValues<typeof KEYS>;
 
 export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(
@@ -120,21 +126,30 @@ export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(
   "Where and how with runtime: kubernetes",
 );
 
-/** Whether a cluster's name can begin the names of objects there: the longest has 16 characters more. */
+/**
+ * Returns whether a cluster name is a valid prefix for Kubernetes object names. The longest suffix has 16
+ * characters.
+ */
 export function isValidKubernetesPrefix(cluster: string): boolean {
   return DNS_LABEL.test(cluster) && cluster.length <= 45;
 }
 
-/** The name of an object of a cluster: `mymaster-redis-0` for the pod of node `redis-0`, and for its address. */
+/**
+ * Returns the name of one of a cluster's Kubernetes objects, such as `mymaster-redis-0` for the pod and
+ * Service of node `redis-0`.
+ */
 export function getKubernetesObjectName(cluster: string, suffix: string): string {
   return `${cluster}-${suffix}`;
 }
 
 /**
- * Where others reach a node: the address of its own Service, which outlives its pods. Kubernetes tells each container those of its
- * namespace by variables, so that no node's life depends on DNS: slow answers put Sentinels into TILT. Elsewhere it is the Service's name.
+ * Returns the address of a node's own Service, which outlives its pods.
  *
- * @param env the environment of a container there
+ * In a pod, this is the cluster IP from the environment variables that Kubernetes injects, so that nodes do
+ * not depend on DNS: slow lookups put Sentinels into TILT mode. Without these variables it is the Service
+ * name.
+ *
+ * @param env the environment of a container in the cluster's namespace
  */
 export function getServiceHost(
   cluster: string,
@@ -146,8 +161,9 @@ export function getServiceHost(
 }
 
 /**
- * A machine that is lost closes no connection, so that down-after begins with the next PING: up to a second late with Sentinel's own period.
- * Five of these must cover the INFO period (rule B). ms.
+ * The default Sentinel periods on Kubernetes, in ms. A failed Kubernetes node closes no connections, so
+ * down-after starts only with the next PING, up to a second late with the built-in period. The INFO period
+ * must not exceed five ping periods.
  */
 const SENTINEL_PERIODS_MS = {
   "sentinel.periods.ping": 300,
@@ -155,7 +171,11 @@ const SENTINEL_PERIODS_MS = {
   "sentinel.periods.info": 1000,
 };
 
-/** Defaults of its own: the network there is everybody's who has a pod in it, and what watches pods is there already. */
+/**
+ * Applies the defaults for Kubernetes. ACL authentication is on because every pod can reach the network, and
+ * monitoring is off because Kubernetes clusters usually have their own. Also disables the console and
+ * shortens the Sentinel periods.
+ */
 export function applyKubernetesDefaults(hasSecurity: boolean, values: ValueResolver): void {
   const monitoringDefaults = {
     monitoring: "off",

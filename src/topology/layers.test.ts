@@ -43,13 +43,13 @@ describe("directives", () => {
       "slave-priority: 1\n    replica-priority: 2",
       "4:5 redis.config.replica-priority: sets replica-priority a second time",
     ],
-  ])("refuses %s", (line, expected) => {
+  ])("rejects %s", (line, expected) => {
     const problems = listConfigProblems(line);
     expect(problems.map((problem) => problem.slice(0, expected.length))).toEqual([expected]);
     expect(problems.join("")).not.toContain("hunter2");
   });
 
-  it("refuses what Vedette owns of sentinel.conf, and points at the right key", () => {
+  it("rejects managed sentinel.conf directives and names the key to set instead", () => {
     const text =
       "sentinel:\n  config:\n    down-after-milliseconds: 1000\n    monitor: x\n    requirepass: y\n";
     expect(listTopologyProblems(text)).toEqual([
@@ -104,7 +104,7 @@ describe("directives", () => {
     ["some-future-directive: [a b, c]", "some-future-directive", [["a b"], ["c"]]],
     ["unixsocketperm: 700", "unixsocketperm", [["700"]]],
     ["maxmemory-clients: 5%", "maxmemory-clients", [["5%"]]],
-  ])("reads %s", (yaml, name, expected) => {
+  ])("parses %s", (yaml, name, expected) => {
     expect(parseArgs(yaml, name)).toEqual(expected);
   });
 });
@@ -119,24 +119,28 @@ function getOutputLimits(directives: DirectiveSet): string[] | undefined {
 
 it.each<[string, DirectiveSet, string[] | undefined]>([
   [
-    "as clients together",
+    "matches maxmemory-clients given as a percentage",
     { maxmemory: [["256mb"]], "maxmemory-clients": [["25%"]] },
     ["normal 67108864 0 0"],
   ],
-  ["in bytes", { maxmemory: [["1gb"]], "maxmemory-clients": [["10mb"]] }, ["normal 10485760 0 0"]],
   [
-    "beside the limits of replicas",
+    "matches maxmemory-clients given as a size",
+    { maxmemory: [["1gb"]], "maxmemory-clients": [["10mb"]] },
+    ["normal 10485760 0 0"],
+  ],
+  [
+    "is added to the limits for replicas",
     { maxmemory: [["1kb"]], "maxmemory-clients": [["50%"]], [NAME]: [["replica", "1gb", "512mb", "120"]] },
     ["normal 512 0 0", "replica 1gb 512mb 120"],
   ],
   [
-    "unless somebody has said so",
+    "is unchanged if already configured",
     { maxmemory: [["1kb"]], "maxmemory-clients": [["50%"]], [NAME]: [["normal", "0", "0", "0"]] },
     ["normal 0 0 0"],
   ],
-  ["not without maxmemory", { maxmemory: [["0"]], "maxmemory-clients": [["25%"]] }, undefined],
-  ["not where clients have no limit", { maxmemory: [["1gb"]], "maxmemory-clients": [["0"]] }, undefined],
-])("an answer is limited %s", (_, directives, expected) =>
+  ["is not set without maxmemory", { maxmemory: [["0"]], "maxmemory-clients": [["25%"]] }, undefined],
+  ["is not set if maxmemory-clients is 0", { maxmemory: [["1gb"]], "maxmemory-clients": [["0"]] }, undefined],
+])("the reply size limit %s", (_, directives, expected) =>
   expect(getOutputLimits(directives)).toEqual(expected),
 );
 

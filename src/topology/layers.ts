@@ -15,7 +15,10 @@ import type { ClusterSettings } from "./settings.ts";
 import { getPointInTimeDirectives } from "./backup.ts";
 import { getDurabilityDirectives } from "./durability.ts";
 
-/** Directives laid over one another: a later layer replaces all lines that an earlier one gave to a name. */
+/**
+ * The lines of one directive and their origin. When layers are merged, a later layer's entry replaces all
+ * lines of an earlier one.
+ */
 
 export interface DirectiveEntry {
   lines: string[][];
@@ -24,12 +27,14 @@ export interface DirectiveEntry {
 
 export type DirectiveLayer = Map<string, DirectiveEntry>;
 
-/** A layer of our own (defaults, a size, a profile), all with one origin. */
+/** Creates a layer of built-in directives (defaults, a size or a profile) that share one origin. */
 export function createBuiltInLayer(directives: DirectiveSet, origin: SettingOrigin): DirectiveLayer {
   return new Map(Object.entries(directives).map(([name, lines]) => [name, { lines, origin }]));
 }
 
-/** The layers that every data node has before `redis.config`, the lowest first. */
+/**
+ * Returns the built-in layers that apply to every data node below `redis.config`, lowest precedence first.
+ */
 export function listBuiltInRedisLayers(
   { size, profile, durability, backup }: ClusterSettings,
   replicas: number,
@@ -47,7 +52,8 @@ export function listBuiltInRedisLayers(
     defaults,
     ...(size === null ? [] : [createBuiltInLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
     ...profiles.map((name) => createBuiltInLayer(PROFILE_DIRECTIVES[name], { from: "profile", name })),
-    // Above the profiles: `store` asks for one replica, and whoever asks for more durability means it.
+    // Durability overrides the profiles: `store` requires one replica, but an explicit durability level may
+    // require more.
     createBuiltInLayer(getDurabilityDirectives(durability, replicas), {
       from: "durability",
       name: durability,
@@ -56,18 +62,25 @@ export function listBuiltInRedisLayers(
   ];
 }
 
-/** The effective directives, in the order in which names first appear. */
+/**
+ * Merges layers so that later ones take precedence. Directives keep the order in which their names first
+ * appear.
+ */
 export function mergeDirectiveLayers(layers: DirectiveLayer[]): DirectiveLayer {
   const merged: DirectiveLayer = new Map();
   for (const layer of layers) for (const [name, entry] of layer) merged.set(name, entry);
   return merged;
 }
 
+/** Flattens a layer into a list with one directive per configuration line. */
 export function toDirectives(layer: DirectiveLayer): Directive[] {
   return [...layer].flatMap(([name, { lines, origin }]) => lines.map((args) => ({ name, args, origin })));
 }
 
-/** `sentinel.config` as the lines of sentinel.conf: some stand alone, some under the master's name. */
+/**
+ * Converts the `sentinel.config` layer to sentinel.conf lines, adding the `sentinel` prefix and the master
+ * name where required.
+ */
 export function toSentinelDirectives(layer: DirectiveLayer, master: string): Directive[] {
   return toDirectives(layer).map(({ name, args, origin }) => {
     const form = getSentinelDirectiveForm(name);
@@ -76,14 +89,19 @@ export function toSentinelDirectives(layer: DirectiveLayer, master: string): Dir
   });
 }
 
-/** `replica-announced no`, which has Sentinels keep a replica from their clients. */
+/**
+ * Returns whether a layer sets `replica-announced no`, which makes Sentinels hide the replica from clients.
+ */
 export function hasReplicaAnnouncedOff(layer: DirectiveLayer): boolean {
   return layer.get("replica-announced")?.lines[0]?.[0]?.toLowerCase() === "no";
 }
 
 /**
- * Sentinel itself would promote a hidden replica. Then clients would be sent to a node that they were not to know, and
- * until then nobody could see whether the Sentinels find it fit.
+ * Sets `replica-priority 0` for a hidden replica, and reports an error if the configuration file sets another
+ * priority.
+ *
+ * Sentinel would otherwise promote the replica and send clients to a node that was meant to be hidden. Its
+ * eligibility also could not be checked beforehand, because Sentinels do not list it.
  */
 export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemCollector): void {
   const priority = layer.get("replica-priority");
@@ -103,12 +121,13 @@ export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemC
 }
 
 const BACKLOG = "repl-backlog-size";
-/** Redis' own default (bytes). */
+/** The Redis default of `repl-backlog-size`, in bytes. */
 const MIN_BACKLOG_BYTES = 1024 * 1024;
 
 /**
- * Caps the replication backlog of a default, size or profile at a quarter of `maxmemory`. The backlog counts toward `maxmemory`, so a
- * fixed size leaves a small node no memory for data. A value from the topology file is not changed.
+ * Caps the replication backlog from a default, size or profile at a quarter of `maxmemory`. The backlog
+ * counts toward `maxmemory`, so a fixed size would leave a small node no memory for data. A value from the
+ * configuration file is not changed.
  */
 export function limitBacklog(layer: DirectiveLayer): void {
   const readSize = (name: string) => parseSize(layer.get(name)?.lines.at(-1)?.[0] ?? "0") ?? 0;
@@ -124,8 +143,9 @@ export function limitBacklog(layer: DirectiveLayer): void {
 const OUTPUT_LIMIT = "client-output-buffer-limit";
 
 /**
- * Lets the answer to one command grow no larger than all clients together may (`maxmemory-clients`), which is looked at only
- * between commands: `SRANDMEMBER key -4000000000000000000` filled the machine's memory.
+ * Limits the output buffer of a normal client to `maxmemory-clients`, unless a limit is already set. Redis
+ * checks `maxmemory-clients` only between commands, so a single `SRANDMEMBER key -4000000000000000000` could
+ * exhaust the host's memory.
  */
 export function limitReplySize(layer: DirectiveLayer): void {
   const getValue = (name: string) => layer.get(name)?.lines.at(-1)?.[0] ?? "0";

@@ -5,18 +5,18 @@ import { afterAll, describe, expect, it } from "vitest";
 import { describeError, UsageError } from "../errors.ts";
 import { loadTopology } from "./load.ts";
 
-describe("files", () => {
+describe("loading the configuration file", () => {
   const dir = mkdtempSync(path.join(tmpdir(), "topology-"));
   afterAll(() => rmSync(dir, { recursive: true }));
 
-  it("uses the built-in defaults where no vedette.yaml stands", () => {
+  it("uses the built-in defaults if there is no vedette.yaml", () => {
     const { topology } = loadTopology(null, dir);
     expect(topology.file).toBeNull();
     expect(topology.baseDir).toBe(dir);
     expect(topology.stateDir).toBe(path.join(dir, ".vedette/mymaster"));
   });
 
-  it("reads vedette.yml as well, and refuses to choose between the two", () => {
+  it("accepts vedette.yml, but fails if vedette.yaml also exists and no file is specified", () => {
     const ymlPath = path.join(dir, "vedette.yml");
     writeFileSync(ymlPath, "name: short\n");
     expect(loadTopology(null, dir).topology).toMatchObject({ name: "short", file: ymlPath });
@@ -27,7 +27,7 @@ describe("files", () => {
     rmSync(path.join(dir, "vedette.yaml"));
   });
 
-  it("takes paths from the directory of the file, not from where the command runs", () => {
+  it("resolves paths against the file's directory instead of the working directory", () => {
     writeFileSync(
       path.join(dir, "other.yaml"),
       "name: other\nbackupDir: ../b\nsecurity: { passwordFile: pw }\n",
@@ -38,7 +38,7 @@ describe("files", () => {
     expect(topology.security.password).toEqual({ from: "file", path: path.join(dir, "pw") });
   });
 
-  it("names a file that is asked for and missing, and one that is a directory", () => {
+  it("throws a usage error if the specified file is missing or is a directory", () => {
     expect(() => loadTopology("nowhere.yaml", dir)).toThrow(UsageError);
     try {
       loadTopology("nowhere.yaml", dir);
@@ -48,7 +48,7 @@ describe("files", () => {
     expect(() => loadTopology(".", dir)).toThrow(UsageError);
   });
 
-  it("names the file as the user would type it, and carries every problem in the message", () => {
+  it("reports every problem in the error message with the file's relative path", () => {
     writeFileSync(path.join(dir, "vedette.yaml"), "nmae: x\nredis:\n  port: 0\n");
     try {
       loadTopology(null, dir);

@@ -11,7 +11,10 @@ import { resolveTopology, type CheckedTopology } from "./resolve.ts";
 import { validateConfigSchema } from "./schema.ts";
 
 const DEFAULT_FILE = "vedette.yaml";
-/** The name that others give such a file; the defaults in its place would be another cluster than the one that was meant. */
+/**
+ * A common alternative file name. Ignoring it and using the defaults would select a different cluster than
+ * the user intended.
+ */
 const ALTERNATIVE_FILE = "vedette.yml";
 
 export const WORLD_WRITABLE = 0o002;
@@ -21,17 +24,21 @@ const STICKY = 0o1000;
 export const POD_NAMESPACE_ENV = "VEDETTE_NAMESPACE";
 
 /**
- * Loads the topology file at `file`, or `vedette.yaml` (`vedette.yml`) in `cwd`, or the built-in defaults if there is none.
+ * Loads the configuration file at `file`. If `file` is null, loads `vedette.yaml` or `vedette.yml` from
+ * `cwd`, or the built-in defaults if neither exists.
  *
- * @param runtime wins over the file's
- * @throws TopologyError (a UsageError) with every problem of the file; UsageError when it cannot be read, or when another user
- *   controls it or the state directory (see `assertTrustedOwners`)
+ * @param runtime overrides the runtime in the file
+ * @throws TopologyError (a UsageError) that lists every problem in the file; UsageError if the file cannot be
+ *   read, or if another user controls it or the state directory (see `assertTrustedOwners`)
  */
 export function loadTopology(file: string | null, cwd: string, runtime?: RuntimeKind): ResolvedTopology {
   return requireValidTopology(checkTopology(file, cwd, runtime));
 }
 
-/** As `loadTopology`, for those who want to look further in spite of problems. */
+/**
+ * Loads a topology like `loadTopology`, but returns validation errors instead of throwing them, so that the
+ * caller can run further checks.
+ */
 export function checkTopology(file: string | null, cwd: string, runtime?: RuntimeKind): CheckedTopology {
   const { checked, opened } = readTopologyFiles(file, cwd, runtime);
   const currentUid = process.geteuid?.();
@@ -42,8 +49,8 @@ export function checkTopology(file: string | null, cwd: string, runtime?: Runtim
 }
 
 /**
- * Loads a topology like `loadTopology`, without checking who owns it. Use it only if the caller executes nothing that the topology or its
- * state directory names, or inside a container that has a single user.
+ * Loads a topology like `loadTopology`, without checking file ownership. Use it only if the caller executes
+ * nothing that the topology or its state directory names, or inside a container that has a single user.
  */
 export function loadUntrustedTopology(
   file: string | null,
@@ -58,7 +65,10 @@ export function isInPod(): boolean {
   return process.env[POD_NAMESPACE_ENV] !== undefined;
 }
 
-/** A file that was read, with the owner and mode of the open descriptor: the path may point to another file by the time of the check. */
+/**
+ * A file that was read, with the owner and mode taken from the open descriptor. The path may point to another
+ * file by the time of the check.
+ */
 interface OpenedFile extends OwnedPath {
   mode: number;
 }
@@ -75,7 +85,8 @@ function readTopologyFiles(
     try {
       const stat = fstatSync(fd);
       const role = name === absolute ? "topology" : "other";
-      // A world-writable device does not return what others write. Its owner still matters: a terminal returns what that user types.
+      // Ignore the mode of a character device, because reading it does not return what other users wrote. Its
+      // owner still matters: a terminal returns what that user types.
       const mode = stat.isCharacterDevice() ? 0 : stat.mode;
       if (name !== devNull) opened.push({ path: name, uid: stat.uid, mode, role });
       return readFileSync(fd, "utf8");
@@ -97,7 +108,7 @@ function assertTrustedFiles(currentUid: number, topology: Topology, opened: read
   const directories = listCheckedDirectories(topology);
   const writable =
     opened.find(({ mode }) => (mode & WORLD_WRITABLE) !== 0) ??
-    // `assertOwnState` has a stricter rule for the state directory.
+    // `assertStateDirUsable` applies a stricter rule to the state directory.
     directories.find((each) => each.role !== "state" && canAnyUserReplaceEntries(each.path));
   if (writable !== undefined)
     throw new UsageError(
@@ -113,13 +124,19 @@ function assertTrustedFiles(currentUid: number, topology: Topology, opened: read
   ]);
 }
 
-/** Without the sticky bit, any user can rename the entries of a world-writable directory, also after their owners were checked. */
+/**
+ * Returns whether a directory is world-writable without the sticky bit. Any user can then rename its entries,
+ * even after their owners were checked.
+ */
 function canAnyUserReplaceEntries(directory: string): boolean {
   const mode = tryOrNull(() => statSync(directory).mode) ?? 0;
   return (mode & (WORLD_WRITABLE | STICKY)) === WORLD_WRITABLE;
 }
 
-/** Returns the owner of a path and, for a symbolic link, also of its target; nothing if the path is missing or inaccessible. */
+/**
+ * Returns the owner of a path and, for a symbolic link, also the owner of its target. Empty if the path is
+ * missing or inaccessible.
+ */
 export function findPathOwners(name: string, role: OwnedPath["role"]): OwnedPath[] {
   const [link, target] = [tryOrNull(() => lstatSync(name)), tryOrNull(() => statSync(name))];
   return [
@@ -128,7 +145,10 @@ export function findPathOwners(name: string, role: OwnedPath["role"]): OwnedPath
   ];
 }
 
-/** Loads a topology from text, as if it stood in the file at `absolute`. Reads nothing but files that it includes. */
+/**
+ * Loads a topology from text as if it were the content of the file at `absolute`. Only included files are
+ * read from disk.
+ */
 export function parseTopology(
   text: string,
   absolute: string,
@@ -182,7 +202,7 @@ function readConfigFile(file: string, required: boolean, read: ReadFile): string
   }
 }
 
-/** The path as the user would type it. */
+/** Returns a path for display: relative if it is inside `cwd`, otherwise absolute. */
 export function formatDisplayPath(absolute: string, cwd: string): string {
   const relative = path.relative(cwd, absolute);
   return relative.startsWith("..") ? absolute : relative;

@@ -2,7 +2,7 @@ import { describe, expect, it } from "vitest";
 import { createClusterBuilder } from "../../test/kit/cluster.ts";
 import { isPersistenceDisabled } from "./model.ts";
 
-describe("keepsNothing", () => {
+describe("isPersistenceDisabled", () => {
   const isDisabledWith = (appendOnly: boolean, ...saves: string[][]) => {
     const [redis] = createClusterBuilder().master("redis-master", {}, { appendOnly }).sentinels(1).topology
       .redis.nodes;
@@ -10,11 +10,11 @@ describe("keepsNothing", () => {
     return isPersistenceDisabled({ ...redis, directives });
   };
 
-  it("is true only of a node without append-only file whose last word on save points is none", () => {
+  it("returns true only if the AOF is off and the last save directive is empty", () => {
     expect(isDisabledWith(false, [""])).toBe(true);
     expect(isDisabledWith(false, ["3600", "1"], [""])).toBe(true);
     expect(isDisabledWith(false, [""], ["3600", "1"])).toBe(false);
-    expect(isDisabledWith(false)).toBe(false); // Redis' own save points
+    expect(isDisabledWith(false)).toBe(false); // Redis uses its default save points.
     expect(isDisabledWith(true, [""])).toBe(false);
   });
 });

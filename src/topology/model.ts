@@ -7,13 +7,16 @@ import { parseSize } from "./units.ts";
 import type { SentinelSettings } from "./node-keys.ts";
 
 /**
- * The topology: what the user wants, after defaults, profiles and units have been worked out.
+ * The topology: the desired state of a cluster after defaults, profiles and units have been resolved.
  *
- * Everything here is a value. Paths are absolute, durations are milliseconds, sizes are bytes unless they
- * stand in a directive (where they stay as Redis reads them).
+ * It is plain data. Paths are absolute, durations are in ms, and sizes are in bytes. Directive arguments keep
+ * their Redis notation.
  */
 
-/** The name of one process, as the seed names it. It is an address, never a role. */
+/**
+ * The name of one process, such as `redis-slave-1`. It is a fixed identifier and does not indicate the node's
+ * current role.
+ */
 export type NodeId = string;
 
 /** One line of a redis.conf or sentinel.conf: `args` are unquoted. */
@@ -27,27 +30,41 @@ interface NodeBase {
   id: NodeId;
   /** Addresses the process listens on. */
   bind: string[];
-  /** The address that peers, Sentinels and clients use: the announced one, else the first bound one. */
+  /**
+   * The address that peers, Sentinels and clients use: the announce address if set, otherwise the first bind
+   * address.
+   */
   host: string;
   port: number;
-  /** Where this machine reaches it: in a container's own network that is a published port. */
+  /**
+   * The address at which this host connects to the node. On a Docker bridge network, this is the published
+   * port.
+   */
   reach: { host: string; port: number };
-  /** Why the node must be told its own address; null where peers find out by themselves. */
+  /**
+   * The reason why the node must announce its address explicitly; null if its peers can detect the address.
+   */
   announced: SettingOrigin | null;
   directives: Directive[];
 }
 
 export interface RedisNode extends NodeBase {
   kind: "redis";
-  /** Absolute. RDB and AOF live here. */
+  /** The absolute path of the directory that holds the RDB and AOF files. */
   dataDir: string;
-  /** `replica-priority` once the node has synced; 0 means never to be promoted. */
+  /** The `replica-priority` after the node has synced. A node with priority 0 is never promoted. */
   priority: number;
-  /** `min-replicas-to-write` and `min-replicas-max-lag` (s) once the start fence is lifted. */
+  /**
+   * The values of `min-replicas-to-write` and `min-replicas-max-lag` (seconds) after the start fence is
+   * lifted.
+   */
   minReplicas: { toWrite: number; maxLag: number };
-  /** `replica-announced no`: Sentinels tell nobody of it while it is a replica, us included, and never promote it. */
+  /**
+   * True with `replica-announced no`. While the node is a replica, Sentinels do not list it to any client,
+   * including Vedette. It is never promoted.
+   */
   hidden: boolean;
-  /** False when the node keeps no append-only file. */
+  /** Whether the append-only file is enabled. */
   appendOnly: boolean;
 }
 
@@ -57,10 +74,12 @@ export interface SentinelNode extends NodeBase {
 
 export type ClusterNode = RedisNode | SentinelNode;
 
-/** Where nodes run: as plain processes, in containers, or as pods. */
+/** How nodes run: as local processes, Docker containers or Kubernetes pods. */
 export type RuntimeKind = ClusterSettings["runtime"];
 
-/** Keys that are worked into the nodes, or into `failover`. */
+/**
+ * The settings that are resolved into the nodes or into `failover`, and so are not copied to the topology.
+ */
 type AbsorbedSettingKey =
   | "naming"
   | "profile"
@@ -71,69 +90,88 @@ type AbsorbedSettingKey =
   | "fastFailover"
   | "spreadDecision";
 
-/** The keys of settings.ts under their own names, a section that is off as null, and what follows from them. */
+/**
+ * A cluster's resolved configuration: the top-level `ClusterSettings` and the values derived from them. A
+ * disabled section is null.
+ */
 export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
   failover: {
-    /** Where the settings of `sentinel` come from that the file does not give. */
+    /** The profile that supplies the `sentinel` settings that the file does not set. */
     profile: FailoverProfile;
-    /** Ask Sentinel for a failover as soon as the runtime reports that the master's process has ended. */
+    /**
+     * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
+     * exited.
+     */
     fast: boolean;
-    /** Spread what the asked Sentinel decided to the others, instead of waiting for its next poll. */
+    /**
+     * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
+     * next poll.
+     */
     spread: boolean;
   };
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
-  /** Absolute directory that relative paths of the file start from. */
+  /** The absolute directory against which relative paths in the configuration file are resolved. */
   baseDir: string;
-  /** Absolute: `.vedette/<name>`. */
+  /** The absolute path of the cluster's state directory, by default `.vedette/<name>`. */
   stateDir: string;
   redis: {
-    /** The first one is the initial master; later roles are Sentinel's business. */
+    /** The data nodes. The first is the initial master; after that, Sentinel assigns the roles. */
     nodes: [RedisNode, ...RedisNode[]];
   };
   sentinel: Omit<SentinelSettings, "count" | "port" | "quorum" | "config" | "nodes"> & {
     nodes: [SentinelNode, ...SentinelNode[]];
     quorum: number;
-    /** The down-after that stands on disk: safe with the periods that a Sentinel starts with. Never below `downAfterMs`. */
+    /**
+     * The down-after stored in sentinel.conf, which is safe with the periods that a Sentinel starts with.
+     * Never less than `downAfterMs`.
+     */
     startDownAfterMs: number;
   };
   /** The data nodes that the proxy checks during an adoption: the managed nodes and the external master. */
   proxied?: Pick<Topology, "redis">;
-  /** The proxy takes both plain text and this TLS: while clients may still come in the old way. */
+  /**
+   * If set, the proxy accepts both plaintext and TLS with these settings. Used while legacy access is
+   * enabled.
+   */
   proxiesBothWays?: SecuritySettings["tls"];
 }
 
-/** A topology together with the origin of each key, `redis.port` → where it came from. */
+/** A topology with the origin of each setting, indexed by dotted key such as `redis.port`. */
 export interface ResolvedTopology {
   topology: Topology;
   origins: Map<string, SettingOrigin>;
-  /** Advice on settings that the file allows but its author may not have meant; every item has level `info`. */
+  /** Advice about settings that are valid but may be unintended. Every item has level `info`. */
   advice: ConfigProblem[];
 }
 
 type NodeWithDirectives = Pick<ClusterNode, "directives">;
 
-/** The first word of a directive, as the server would take it: the last line counts. */
+/** Returns the first argument of a node's directive. As in Redis, the last occurrence wins. */
 export function getDirectiveValue({ directives }: NodeWithDirectives, directive: string): string | undefined {
   return directives.findLast(({ name }) => name === directive)?.args[0];
 }
 
-/** How many clients a node is to take (`maxclients`); its process may lower it when it starts, for want of open files. */
+/**
+ * Returns a node's configured `maxclients`. Redis may lower the limit at startup if too few file descriptors
+ * are available.
+ */
 export function getMaxClients(node: NodeWithDirectives): number {
   const configured = Number(getDirectiveValue(node, "maxclients"));
   return configured > 0 ? configured : 10_000;
 }
 
-/** `maxmemory`: bytes, 0 for no limit. */
+/** Returns a node's configured `maxmemory` in bytes, or 0 if it is unlimited. */
 export function getMaxMemory(node: NodeWithDirectives): number {
   return parseSize(getDirectiveValue(node, "maxmemory") ?? "0") ?? 0;
 }
 
+/** Returns the data nodes followed by the Sentinels. */
 export function listAllNodes(topology: Topology): ClusterNode[] {
   return [...topology.redis.nodes, ...topology.sentinel.nodes];
 }
 
-/** The same cluster with what `change` makes of each of its nodes. */
+/** Returns a copy of the topology with a function applied to every data node and Sentinel. */
 export function mapNodes(topology: Topology, transform: <T extends ClusterNode>(node: T) => T): Topology {
   const [redis, ...replicas] = topology.redis.nodes;
   const [sentinel, ...sentinels] = topology.sentinel.nodes;
@@ -144,16 +182,17 @@ export function mapNodes(topology: Topology, transform: <T extends ClusterNode>(
   };
 }
 
+/** Returns the data node or Sentinel with this ID, or null if there is none. */
 export function findNode(topology: Topology, id: NodeId): ClusterNode | null {
   return listAllNodes(topology).find((node) => node.id === id) ?? null;
 }
 
-/** Whether Sentinels keep a node from their clients, on purpose. */
+/** Returns whether a node is configured to be hidden from Sentinel clients (`replica-announced no`). */
 export function isHiddenNode(topology: Topology, id: NodeId): boolean {
   return topology.redis.nodes.some((node) => node.id === id && node.hidden);
 }
 
-/** The node that listens on this address, or null for an address that is none of ours. */
+/** Returns the node that listens on this address, or null if the address belongs to no managed node. */
 export function findNodeByAddress(topology: Topology, host: string, port: number): ClusterNode | null {
   return (
     listAllNodes(topology).find(
@@ -167,17 +206,26 @@ export function findNodeByAddress(topology: Topology, host: string, port: number
 /** The fields needed to connect to a server. */
 export type ServerEndpoint = Pick<ClusterNode, "host" | "port" | "reach">;
 
-/** How to connect to a node: under the address by which it is known, through the one at which it is reached. */
+/**
+ * Returns a node's connection target: the address that identifies it and, as `via`, the address to connect
+ * to.
+ */
 export function getConnectTarget({ host, port, reach }: ServerEndpoint) {
   return { host, port, via: reach };
 }
 
-/** The same for an address that a Sentinel told. */
+/**
+ * Returns the connection target for an address that a Sentinel reported. A managed node's address is mapped
+ * to the one that this host can reach.
+ */
 export function resolveConnectTarget(topology: Topology, { host, port }: { host: string; port: number }) {
   return { host, port, via: findNodeByAddress(topology, host, port)?.reach ?? { host, port } };
 }
 
-/** Where this machine finds the nodes that are known under another address: `host:port` → address, as a natMap has it. */
+/**
+ * Returns a `natMap` from announced `host:port` to the address reachable from this host, for the nodes where
+ * the two differ.
+ */
 export function createNatMap(topology: Topology): Record<string, { host: string; port: number }> {
   const translated = listAllNodes(topology).filter(
     ({ host, port, reach }) => reach.host !== host || reach.port !== port,
@@ -185,34 +233,37 @@ export function createNatMap(topology: Topology): Record<string, { host: string;
   return Object.fromEntries(translated.map(({ host, port, reach }) => [`${host}:${port}`, reach]));
 }
 
-/** Nodes are in a network of their own, where each has an address that other machines do not see. */
+/** Returns whether the nodes run on a Docker bridge network, whose addresses other hosts cannot reach. */
 export function usesBridgeNetwork(topology: Topology): boolean {
   return topology.runtime === "docker" && topology.docker.network === "bridge";
 }
 
-/** Nodes listen on all addresses of a container of their own, where nobody else does. */
+/** Returns whether each node has its own network namespace, in which it listens on all interfaces. */
 export function hasIsolatedNetwork(topology: Topology): boolean {
   return topology.runtime === "kubernetes" || usesBridgeNetwork(topology);
 }
 
-/** Votes a Sentinel needs to lead a failover. */
+/** Returns the number of Sentinels that form a majority, which a Sentinel needs to lead a failover. */
 export function getSentinelMajority(topology: Topology): number {
   return getMajority(topology.sentinel.nodes.length);
 }
 
-/** With which clients of the proxy may come; null for plain text alone. */
+/** Returns the TLS settings for the proxy's clients, or null if the proxy accepts only plaintext. */
 export function getProxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
   return security.tls ?? proxiesBothWays ?? null;
 }
 
-/** More than half of `count` voters. */
+/** Returns the smallest number that is more than half of `count`. */
 export function getMajority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
 
-/** Neither an append-only file nor a save point: without help such a node would lose everything at its end. */
+/**
+ * Returns whether a node has neither an append-only file nor a save point, so that by default it loses all
+ * data when it exits.
+ */
 export function isPersistenceDisabled(node: RedisNode): boolean {
   const saves = node.directives.filter((directive) => directive.name === "save");
-  // The last line counts: `save ""` takes back all save points before it.
+  // Only the last line matters, because `save ""` clears all earlier save points.
   return !node.appendOnly && saves.at(-1)?.args.join("") === "";
 }

@@ -23,12 +23,12 @@ import { formatDuration } from "./units.ts";
 
 import * as shapes from "./shapes.ts";
 
-/** Between two scrapes where no Prometheus of ours makes them: ms. */
+/** The default scrape interval in ms. It is also assumed when Vedette does not run Prometheus. */
 export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
 
 const prometheusSection = defineSection({
   port: portKey(9092, "Prometheus' port"),
-  /** Between two evaluations of the rules, too. */
+  /** The scrape interval, which is also the rule evaluation interval. */
   scrapeMs: durationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "Between two scrapes"),
   retentionMs: durationKey("retention", "15d", "How long figures are kept"),
   maxBytes: sizeKey("maxSize", "1gb", "How much disk they may take"),
@@ -94,7 +94,10 @@ const alertmanagerKey: ConfigKey<AlertmanagerSettings | null> = {
         ],
 };
 
-/** Such links often end in what is as good as a password. */
+/**
+ * Describes the webhook for display. Only the URL's origin is shown, because the rest often contains a secret
+ * token.
+ */
 function describeWebhook({ webhook, webhookFile }: AlertmanagerSettings): string {
   if (webhook === null) return webhookFile === null ? "none" : `in ${webhookFile}`;
   return URL.canParse(webhook) ? `${new URL(webhook).origin}/... (hidden)` : "(hidden)";
@@ -122,7 +125,7 @@ function alertKey({ forMs, threshold }: AlertDefault) {
   );
 }
 
-/** A port that stands alone in a section of its own. */
+/** Defines a section that contains only `port` and resolves to that number. */
 function portSectionKey(name: string, fallback: number, description: string): ConfigKey<number> {
   const portSection = defineSection({ port: portKey(fallback, description) });
   return {
@@ -163,32 +166,32 @@ const KEYS = {
   ),
 };
 
-/** The settings of the monitoring that watches the cluster from beside it. */
+/** The settings of the monitoring stack: exporters, Prometheus, Grafana and Alertmanager. */
 export type MonitoringSettings = ResolvedValues<typeof KEYS>;
 
 export const MONITORING_KEY = withEnabledRow(
   switchableSection(defineSection(KEYS), "on", "Monitoring of the cluster; on"),
 );
 
-/** Files with what Alertmanager authenticates with: absolute paths. */
+/** Returns the absolute paths of the files that hold Alertmanager's credentials. */
 export function listAlertmanagerSecretFiles({ alertmanager }: MonitoringSettings): string[] {
   const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
   return [webhookFile ?? [], email?.passwordFile ?? [], slack?.urlFile ?? []].flat();
 }
 
-/** One way on which Alertmanager tells people. */
+/** One channel through which Alertmanager sends notifications. */
 export interface AlertChannel {
-  /** As Alertmanager's log has it: kind and place among those of its kind. */
+  /** The integration's name in Alertmanager's log: its kind and its index among those of that kind. */
   id: `${AlertChannelKind}[${number}]`;
   kind: AlertChannelKind;
-  /** For people; never with what is as good as a password. */
+  /** A display name, which never contains a secret. */
   name: string;
 }
 
-/** As the label `integration` of Alertmanager's figures has it. */
+/** The value of the `integration` label in Alertmanager's metrics. */
 export type AlertChannelKind = "webhook" | "email" | "slack";
 
-/** All ways that a topology has, each kind in the order in which alertmanager.yml has them. */
+/** Returns the configured notification channels. Within each kind, the order matches alertmanager.yml. */
 export function listAlertChannels({
   webhook,
   webhookFile,

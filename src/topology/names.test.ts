@@ -12,7 +12,7 @@ import {
 import { findClosestMatch, getEditDistance } from "./suggest.ts";
 
 describe("node names", () => {
-  it("are the seed's", () => {
+  it("generates role-based names by default and numbered names on request", () => {
     expect(listRedisNodeIds(3)).toEqual(["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"]);
     expect(listRedisNodeIds(0)).toEqual(["redis-master"]);
     expect(listRedisNodeIds(2, "numbered")).toEqual(["redis-1", "redis-2", "redis-3"]);
@@ -21,7 +21,7 @@ describe("node names", () => {
 });
 
 describe("addresses", () => {
-  it("knows what only this machine can reach", () => {
+  it("recognizes loopback addresses", () => {
     const loopback = [
       "127.0.0.1",
       "127.8.9.1",
@@ -46,12 +46,12 @@ describe("addresses", () => {
     expect(nonLoopback.filter(isLoopback)).toEqual([]);
   });
 
-  it("knows wildcards in every spelling", () => {
+  it("recognizes every notation of a wildcard address", () => {
     expect(["*", "0.0.0.0", "::", "::*", "0::0"].filter((host) => !isWildcardAddress(host))).toEqual([]);
     expect(["127.0.0.1", "::1", "a"].filter(isWildcardAddress)).toEqual([]);
   });
 
-  it("reads bind entries as Redis does", () => {
+  it("normalizes bind entries as Redis does", () => {
     expect(["-::1", "127.0.0.1", "localhost", "-127.0.0.1"].map(parseBindEntry)).toEqual([
       "::1",
       "127.0.0.1",
@@ -65,7 +65,7 @@ describe("addresses", () => {
     expect(normalizeHost("::*")).toBe("::*");
   });
 
-  it("tells addresses, host names and slips apart", () => {
+  it("distinguishes IP addresses, host names and invalid input", () => {
     expect(["1.2.3.4", "fe80::1", "::"].filter((host) => !isIpAddress(host))).toEqual([]);
     expect(["a.example", "redis-1", "x_y"].filter((host) => !isValidHost(host) || isIpAddress(host))).toEqual(
       [],
@@ -76,14 +76,14 @@ describe("addresses", () => {
   });
 });
 
-describe("did you mean", () => {
-  it("counts edits, a swap as one", () => {
+describe("typo suggestions", () => {
+  it("computes the edit distance and counts a transposition as one edit", () => {
     expect(getEditDistance("kitten", "sitting")).toBe(3);
     expect(getEditDistance("prot", "port")).toBe(1);
     expect(getEditDistance("", "ab")).toBe(2);
   });
 
-  it("gives the nearest within the limit, and nothing for something else", () => {
+  it("returns the closest candidate within the limit, or null if there is none", () => {
     expect(findClosestMatch("maxmemroy", ["maxclients", "maxmemory", "maxmemory-policy"])).toBe("maxmemory");
     expect(findClosestMatch("timeouts", ["timeout", "hz"])).toBe("timeout");
     expect(findClosestMatch("xy", ["hz"])).toBeNull();

@@ -1,17 +1,19 @@
 import { tryOrNull } from "../errors.ts";
 
-/** Names and addresses: what may be one, and what it tells about who can reach it. */
+/** The values of the `naming` setting, which selects how data nodes are named. */
 
 export const NAMING_SCHEMES = ["roles", "numbered"] as const;
 
-/** On Kubernetes nodes are called as their pods are, which are counted from 0. */
+/** Returns the node IDs for Kubernetes. They match the pod ordinals, which start at 0. */
 export function listPodNodeIds(kind: "redis" | "sentinel", count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${kind}-${i}`);
 }
 
 /**
- * The names of data nodes, the initial master first. By `roles` as the seed gives them, though a name is an address, whoever is master by now;
- * else `redis-1`, `redis-2` and so on.
+ * Returns the IDs of the data nodes, starting with the initial master.
+ *
+ * `roles` gives `redis-master`, `redis-slave-1` and so on; the IDs do not change after a failover. `numbered`
+ * gives `redis-1`, `redis-2` and so on.
  */
 export function listRedisNodeIds(
   replicas: number,
@@ -24,30 +26,39 @@ export function listRedisNodeIds(
     : ["redis-master", ...createNumberedIds(replicas, "redis-slave")];
 }
 
+/** Returns the IDs of the Sentinels: `redis-sentinel-1`, `redis-sentinel-2` and so on. */
 export function listSentinelIds(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `redis-sentinel-${i + 1}`);
 }
 
 /**
- * A cluster name becomes a directory, Sentinel's name of the master and part of service names, so it is
- * limited to what all of them take.
+ * Matches a valid cluster name. The name is used as a directory, as Sentinel's master name and in service
+ * names, so it must be valid in all of them.
  */
 export const CLUSTER_NAME_PATTERN = /^[A-Za-z0-9_][A-Za-z0-9._-]{0,62}$/;
 
-/** The form in which addresses are compared and used: `localhost` is what Redis resolves it to. */
+/**
+ * Normalizes a host for comparison: removes brackets, compresses IPv6 addresses, and replaces `localhost`
+ * with 127.0.0.1, as Redis resolves it.
+ */
 export function normalizeHost(host: string): string {
   const bare = host.startsWith("[") && host.endsWith("]") ? host.slice(1, -1) : host;
   if (bare.toLowerCase() === "localhost") return "127.0.0.1";
   return bare.includes(":") && !bare.includes(".") ? compressIpv6(bare) : bare;
 }
 
-/** `0:0:0:0:0:0:0:1` as `::1`: Sentinel resolves and prints addresses so, and nodes are found by comparing them. */
+/**
+ * Compresses an IPv6 address, such as `0:0:0:0:0:0:0:1` to `::1`. Sentinel reports addresses in this form,
+ * and nodes are identified by comparing them.
+ */
 function compressIpv6(ipv6: string): string {
-  // `::*`, and what is no address, stay as they are.
+  // `::*` and invalid addresses are returned unchanged.
   return tryOrNull(() => new URL(`http://[${ipv6}]`).hostname.slice(1, -1)) ?? ipv6;
 }
 
-/** A value that `bind` takes: one or several addresses separated by spaces, as in redis.conf. */
+/**
+ * Returns whether the text is a valid `bind` value: one or more space-separated addresses, as in redis.conf.
+ */
 export function isValidBind(text: string): boolean {
   const addresses = splitBindEntries(text);
   return (
@@ -56,34 +67,43 @@ export function isValidBind(text: string): boolean {
   );
 }
 
+/** Splits a `bind` value into its space-separated entries. */
 export function splitBindEntries(text: string): string[] {
   return text.split(/\s+/).filter((entry) => entry !== "");
 }
 
-/** A `bind` entry without the `-` that lets Redis start when the address does not exist. */
+/**
+ * Returns the normalized address of a `bind` entry, without the `-` prefix that lets Redis start when the
+ * address is unavailable.
+ */
 export function parseBindEntry(entry: string): string {
   return normalizeHost(entry.startsWith("-") ? entry.slice(1) : entry);
 }
 
-/** Listens on every interface. `::*` is how Redis writes the IPv6 wildcard. */
+/** Returns whether a bind address means all interfaces. Redis writes the IPv6 wildcard as `::*`. */
 export function isWildcardAddress(host: string): boolean {
   if (host === "*" || host === "::*") return true;
   return isIpv4(host) ? host === "0.0.0.0" : parseIpv6(host) === "::";
 }
 
-/** Where somebody of this machine reaches what listens on such an address. */
+/**
+ * Returns the host at which a local client reaches a server bound to this address. A wildcard maps to
+ * loopback.
+ */
 export function getLocalConnectHost(bindEntry: string): string {
   const address = parseBindEntry(bindEntry);
   if (!isWildcardAddress(address)) return address;
   return address.includes(":") ? "::1" : "127.0.0.1";
 }
 
-/** `host:port`, with brackets around what has colons itself. */
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export function formatHostPort({ host, port }: { host: string; port: number }): string {
   return `${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-/** Reachable from this machine only. A host name other than localhost is not taken on trust. */
+/**
+ * Returns whether a host is a loopback address. Host names are not resolved, so only `localhost` qualifies.
+ */
 export function isLoopback(host: string): boolean {
   const name = normalizeHost(host);
   if (isIpv4(name)) return name.startsWith("127.");
@@ -91,18 +111,20 @@ export function isLoopback(host: string): boolean {
   return address !== null && (address === "::1" || /^::ffff:7f[0-9a-f]{2}:/.test(address));
 }
 
+/** Returns whether a host is an IPv4 or IPv6 address. */
 export function isIpAddress(host: string): boolean {
   return isIpv4(host) || parseIpv6(host) !== null;
 }
 
-/** An IP address or a host name that DNS could carry. */
+/** Returns whether the text is an IP address or a syntactically valid DNS name. */
 export function isValidHost(host: string): boolean {
   if (isIpAddress(host)) return true;
-  // All digits and dots is a mistyped address, not a name.
+  // Text with only digits and dots is a mistyped IP address, not a host name.
   if (/^[\d.]+$/.test(host) || host.length > 253) return false;
   return host.split(".").every((label) => /^[A-Za-z0-9_](?:[A-Za-z0-9_-]{0,61}[A-Za-z0-9_])?$/.test(label));
 }
 
+/** Returns whether a host is an IPv4 address in dotted decimal notation, without leading zeros. */
 export function isIpv4(host: string): boolean {
   const parts = host.split(".");
   return (
@@ -110,7 +132,7 @@ export function isIpv4(host: string): boolean {
   );
 }
 
-/** The canonical text of an IPv6 address, or null for anything else. */
+/** Returns the canonical form of an IPv6 address, or null if the text is not one. */
 function parseIpv6(host: string): string | null {
   if (!/^[0-9a-fA-F:.]*:[0-9a-fA-F:.]*$/.test(host)) return null;
   const url = `http://[${host}]/`;
@@ -118,14 +140,17 @@ function parseIpv6(host: string): string | null {
 }
 
 /**
- * A host as a server tells it; null for what is none. Whoever listens at the address of a node or a Sentinel may say anything, and
- * hosts stand in the commands that we advise people to type.
+ * Returns a host that a server reported, or null if it is malformed. The value is untrusted, because any
+ * process can listen at a node's address, and it appears in shell commands that Vedette suggests to the user.
  */
 export function parseReportedHost(text: string | null | undefined): string | null {
   return text != null && /^[\w.:%-]{1,255}$/.test(text) && !text.startsWith("-") ? text : null;
 }
 
-/** False where one of them is not known. Spellings are not compared: `localhost` is not `127.0.0.1`. */
+/**
+ * Returns whether two addresses have the same host and port; false if either is null. Hosts are compared
+ * literally, so `localhost` differs from `127.0.0.1`.
+ */
 export function isSameAddress(a: { host: string; port: number } | null, b: typeof a): boolean {
   return a !== null && b !== null && a.host === b.host && a.port === b.port;
 }

@@ -4,7 +4,7 @@ import { defineSection, type ResolvedValues } from "./sections.ts";
 import * as shapes from "./shapes.ts";
 import { MAPPING_ERROR, mustError } from "./shapes.ts";
 
-/** The topology file's keys for nodes: `redis` and `sentinel`. */
+/** Returns the schema of a `config` mapping from directive names to values. */
 
 function directivesSchema(id: string, fileName: string) {
   const message = mustError("be a text, a number, true or false, or a list of them");
@@ -67,18 +67,18 @@ const SENTINEL_KEYS = {
     () => shapes.integerSchema(1, 99),
     "Sentinels that must find the master down; a majority",
   ),
-  /** In force while the cluster runs. */
+  /** The down-after that is effective while the cluster runs, in ms. */
   downAfterMs: durationKey("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
   failoverTimeoutMs: durationKey("failoverTimeout", "10s", "Limit of each failover phase"),
   parallelSyncs: integerKey(1, 99, 1, "Replicas that follow a new master at the same time"),
-  // The defaults are Sentinel's own, sentinel.c 81-103.
+  // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
   periods: defineSection(
     {
       ping: durationKey("ping", "1s", "Sentinel's PING period"),
       info: durationKey("info", "10s", "Sentinel's INFO period"),
       ask: durationKey("ask", "1s", "Sentinel's question to its peers period"),
       publish: durationKey("publish", "2s", "Sentinel's hello period"),
-      /** How long it acts on nothing after its clock jumped. */
+      /** How long a Sentinel takes no action after its clock jumps, in ms. */
       tilt: durationKey("tilt", "30s", "Sentinel's TILT period"),
     },
     "Sentinel's own timers, set through SENTINEL DEBUG",
@@ -93,5 +93,5 @@ export type RedisSettings = ResolvedValues<typeof REDIS_KEYS>;
 export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS);
 export type SentinelSettings = ResolvedValues<typeof SENTINEL_KEYS>;
 
-/** The settings that both kinds of nodes may have of their own. */
+/** The settings that can be overridden for an individual data node or Sentinel. */
 export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof createNodeShape>>>;

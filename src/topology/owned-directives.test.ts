@@ -6,9 +6,9 @@ it.each(
   "requirepass masterauth tls-key-file-pass tls-client-key-file-pass user auth-pass sentinel-pass RequirePass USER search-oss-global-password primaryauth".split(
     " ",
   ),
-)("%s holds a secret", (name) => expect(isSensitiveDirective(name)).toBe(true));
+)("treats %s as sensitive", (name) => expect(isSensitiveDirective(name)).toBe(true));
 
-it("every directive whose name sounds like a secret is one, or is known to be none", () => {
+it("treats every directive with a secret-like name as sensitive, apart from known exceptions", () => {
   const secretLike = /pass|auth|user|secret|token|cred|key-file/;
   const names = new Set([...listKnownDirectives("redis"), ...listKnownDirectives("sentinel")]);
   const exceptions = [...names].filter((name) => secretLike.test(name) && !isSensitiveDirective(name));
@@ -22,6 +22,6 @@ it("every directive whose name sounds like a secret is one, or is known to be no
   ]);
 });
 
-it.each(["passwordFile", "passwordEnv", "auth", "maxmemory"])("%s is no password", (name) =>
+it.each(["passwordFile", "passwordEnv", "auth", "maxmemory"])("does not treat %s as a password", (name) =>
   expect(isPasswordSetting(name)).toBe(false),
 );

@@ -5,7 +5,10 @@ import {
   type ConfFileKind,
 } from "./directives.ts";
 
-/** Directives and values that are not the user's to set, and directives whose values nobody may see. */
+/**
+ * Defines the directives and values that users may not set, and the directives whose values must never be
+ * displayed.
+ */
 
 const MASTER_ROLE_HINT = "Sentinel decides who is master";
 const PASSWORD_HINT = "set security.auth: password or acl, which gives every node and Sentinel what it needs";
@@ -59,50 +62,64 @@ const RESERVED_SENTINEL: Record<string, string> = {
   "sentinel-user": PASSWORD_HINT,
 };
 
-/** A pass phrase in clear would stand in readable rendered files, so these are refused. */
+/**
+ * Directives that are rejected because they would put a plaintext passphrase into readable generated files.
+ */
 const SECRET_DIRECTIVES: ReadonlySet<string> = new Set(["tls-key-file-pass", "tls-client-key-file-pass"]);
 
 /**
- * Names of settings whose values are passwords, as the source of a pattern that ignores case: in redis.conf, sentinel.conf,
- * `CONFIG GET` and vedette.yaml. Everything that shows, compares or hands on settings goes by it. By their endings, since
- * modules and newer servers bring their own: `search-oss-global-password`, and `primaryauth` of Valkey.
+ * A regex source, to be matched case-insensitively, for the names of settings that hold a password in
+ * redis.conf, sentinel.conf, `CONFIG GET` or vedette.yaml. All code that displays, compares or exports
+ * settings uses it.
+ *
+ * It matches by suffix, because modules and newer servers add their own settings, such as
+ * `search-oss-global-password` and Valkey's `primaryauth`.
  */
 export const PASSWORD_SETTING_PATTERN = String.raw`[\w.-]{0,60}(?:pass(?:word|phrase|wd)?|masterauth|primaryauth)`;
 
 const PASSWORD_SETTING_REGEX = new RegExp(`^${PASSWORD_SETTING_PATTERN}$`, "i");
 
-/** The hint on what to do instead of setting a directive that Vedette writes itself; null when it is free to set. */
+/**
+ * Returns what the user should do instead of setting a directive that Vedette manages, or null if the
+ * directive is not reserved.
+ */
 export function getReservedDirectiveHint(file: ConfFileKind, name: string): string | null {
   const table = file === "redis" ? RESERVED_REDIS : RESERVED_SENTINEL;
   return Object.hasOwn(table, name) ? (table[name] ?? null) : null;
 }
 
 /**
- * Whether a directive of an included file may count for nothing, because Vedette says itself where and how a process runs.
- * Who is master, and the password, are no such matter: whoever writes them there relies on them.
+ * Returns whether a directive in an included file can be ignored because Vedette itself sets where and how
+ * the process runs. Directives for the master role and for passwords cannot be ignored, because the user
+ * would rely on them.
  */
 export function canIgnoreIncludedDirective(file: ConfFileKind, name: string): boolean {
   const hint = getReservedDirectiveHint(file, name);
   return hint !== null && hint !== MASTER_ROLE_HINT && hint !== PASSWORD_HINT;
 }
 
-/** Whether the value of a setting is a password. */
+/** Returns whether a setting's value is a password. */
 export function isPasswordSetting(name: string): boolean {
   return PASSWORD_SETTING_REGEX.test(name);
 }
 
-/** Whether the lines of a directive hold a password, or the hash of one: those of `user` have it among their rules. */
+/**
+ * Returns whether a directive can contain a password or a password hash. This includes `user`, whose ACL
+ * rules can contain them.
+ */
 export function isSensitiveDirective(name: string): boolean {
   return isPasswordSetting(name) || normalizeDirectiveName(name) === "user";
 }
 
-/** Why a directive is not the user's to set. */
+/** The reason why a directive or its value is rejected. */
 export interface DirectiveRejection {
   message: string;
   hint: string | null;
 }
 
-/** Whether a name may stand in the configuration of this kind of node at all. */
+/**
+ * Returns the reason why a directive may not be set in redis.conf or sentinel.conf, or null if it is allowed.
+ */
 export function validateDirectiveName(file: ConfFileKind, name: string): DirectiveRejection | null {
   const reservedHint = getReservedDirectiveHint(file, name);
   if (reservedHint !== null) return { message: "is written by Vedette itself", hint: reservedHint };
@@ -121,7 +138,7 @@ export function validateDirectiveName(file: ConfFileKind, name: string): Directi
   return null;
 }
 
-/** Vedette decides by these itself, long before a server could complain. */
+/** Formats of the directives that Vedette reads itself, and so must validate before any server does. */
 const VALUE_FORMATS = [
   {
     names: ["replica-priority", "min-replicas-to-write", "min-replicas-max-lag"],
@@ -131,7 +148,10 @@ const VALUE_FORMATS = [
   { names: ["appendonly", "replica-announced"], pattern: /^(?:yes|no)$/i, message: "must be one of yes, no" },
 ];
 
-/** Whether a directive may have these lines, be they of the topology file or of an included one. */
+/**
+ * Returns the reason why a directive's value is rejected, or null if it is allowed. Applies to both the
+ * configuration file and included files.
+ */
 export function validateDirectiveValue(name: string, lines: string[][]): DirectiveRejection | null {
   if (name === "user") return validateUserLines(lines);
   const format = VALUE_FORMATS.find(({ names }) => names.includes(name));
@@ -139,7 +159,10 @@ export function validateDirectiveValue(name: string, lines: string[][]): Directi
   return { message: format.message, hint: null };
 }
 
-/** Of `user` lines, which others may read: what stands in them, and whose they are. */
+/**
+ * Rejects `user` lines that change the `default` user or contain a plaintext password, which other users
+ * could read.
+ */
 function validateUserLines(lines: string[][]): DirectiveRejection | null {
   if (lines.some(([name]) => name === "default")) {
     const hint = "every other name is free";

@@ -33,7 +33,7 @@ describe("assertTrustedOwners", () => {
     [BOB, { topology: ALICE }, "refuse"],
     [BOB, { topology: BOB, state: ALICE }, "refuse"],
     [BOB, { topology: BOB, other: ALICE }, "refuse"],
-  ])("as uid %i with owners %j: %s", (currentUid, owners, decision) => {
+  ])("decides for uid %i and owners %j: %s", (currentUid, owners, decision) => {
     expect(decide(currentUid, owners)).toBe(decision);
   });
 });

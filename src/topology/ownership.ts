@@ -4,18 +4,22 @@ import type { Topology } from "./model.ts";
 
 const ROOT_UID = 0;
 
-/** A file or directory whose owner controls which programs Vedette executes. */
+/** A file or directory whose owner controls which commands Vedette executes. */
 export interface OwnedPath {
   path: string;
   uid: number;
   /**
-   * `topology`: the topology file or its directory. `state`: the state directory. `other`: an included file or the parent of the state
-   * directory; these must be trusted too, but they never select the user that root switches to.
+   * `topology` is the configuration file or its directory, and `state` is the state directory. `other` is an
+   * included file or the parent of the state directory; it must be trusted too, but never selects the user
+   * that root switches to.
    */
   role: "topology" | "state" | "other";
 }
 
-/** Returns the directories whose owners must be trusted. Relative paths in the topology start from `baseDir`. */
+/**
+ * Returns the directories whose owners must be trusted. These include `baseDir`, because relative paths are
+ * resolved against it.
+ */
 export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<OwnedPath, "uid">[] {
   return [
     { path: baseDir, role: "topology" },
@@ -24,7 +28,10 @@ export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<Ow
   ];
 }
 
-/** Root opened another user's cluster. The CLI switches to `uid` and runs the command again; for all other callers this is a refusal. */
+/**
+ * Thrown when root opens another user's cluster. The CLI switches to `uid` and reruns the command; all other
+ * callers treat it as a failure.
+ */
 export class OwnerSwitchRequiredError extends UsageError {
   constructor(
     readonly uid: number,
@@ -37,10 +44,12 @@ export class OwnerSwitchRequiredError extends UsageError {
 }
 
 /**
- * Checks that the user `self` may execute what a cluster's files name: every path must belong to that user or to root.
+ * Checks that the current user can safely execute the commands that a cluster's files specify: every path
+ * must belong to that user or to root.
  *
- * @throws {OwnerSwitchRequired} if `self` is root and the cluster belongs to exactly one other user
- * @throws {UsageError} for any other path that belongs to another user
+ * @throws `OwnerSwitchRequiredError` if the current user is root and the cluster belongs to exactly one other
+ *   user
+ * @throws {UsageError} in all other cases where a path belongs to another user
  */
 export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPath[]): void {
   const foreign = paths.filter(({ uid }) => uid !== ROOT_UID && uid !== currentUid);
@@ -54,7 +63,7 @@ export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPat
         next: `run the command as that user (sudo -u '#${first.uid}' vedette ...), or review the contents and run: sudo chown -h ${currentUid} ${first.path}`,
       },
     );
-  // The owner could not use a state directory that belongs to root.
+  // A state directory that belongs to root is also a conflict, because the cluster's owner could not use it.
   const conflict =
     foreign.find(({ uid }) => uid !== owner.uid) ??
     paths.find(({ role, uid }) => role === "state" && uid === ROOT_UID);

@@ -4,16 +4,18 @@ import type { ProblemCollector } from "./problems.ts";
 import { formatTypoSuggestion } from "./suggest.ts";
 import type { SettingOrigin } from "./values-with-origin.ts";
 
-/** The consequences for nodes of being several. */
+/** Settings and checks that depend on the whole set of nodes. */
 
 /**
- * Nodes on different addresses of one machine reach each other from whichever address the kernel picks, and a
- * master lists its replicas by that one. So each must announce its own.
+ * Makes every node announce its address if its peers could otherwise see a different one.
+ *
+ * When nodes use different addresses on one host, the kernel picks the source address of their connections,
+ * and a master lists its replicas by that address.
  */
 export function enableAnnounceIfNeeded(topology: Topology): void {
   const nodes = listAllNodes(topology);
   const hosts = [...new Set(nodes.map((node) => node.host))];
-  // A connection to any 127.x.x.x comes from 127.0.0.1.
+  // A connection to any 127.x.x.x address has the source address 127.0.0.1.
   const reason =
     hosts.length > 1
       ? "nodes have different addresses"
@@ -23,7 +25,10 @@ export function enableAnnounceIfNeeded(topology: Topology): void {
   if (reason !== null) for (const node of nodes) node.announced ??= { from: "derived", why: reason };
 }
 
-/** Without this a Sentinel refuses to start with a host name in its configuration. */
+/**
+ * Enables `resolve-hostnames` and `announce-hostnames` on the Sentinels if any node has a host name.
+ * Otherwise a Sentinel refuses to start with a host name in its configuration.
+ */
 export function enableSentinelHostnames(topology: Topology): void {
   if (listAllNodes(topology).every((node) => isIpAddress(node.host))) return;
   const origin: SettingOrigin = { from: "derived", why: "an address is a host name" };
@@ -35,7 +40,7 @@ export function enableSentinelHostnames(topology: Topology): void {
   }
 }
 
-/** Reports settings of nodes that the cluster does not have. */
+/** Reports entries under `redis.nodes` or `sentinel.nodes` that name no node of the cluster. */
 export function checkNodeNames(
   kind: "redis" | "sentinel",
   ids: string[],

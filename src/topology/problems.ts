@@ -1,16 +1,19 @@
 import { UsageError } from "../errors.ts";
 
-/** One thing to mend in a topology file. `info` is advice and never stops anything. */
+/**
+ * An error or a piece of advice about a configuration file. Advice has level `info` and never blocks a
+ * command.
+ */
 export interface ConfigProblem {
   level: "error" | "info";
-  /** The file as the user would name it. */
+  /** The file's path, formatted for display. */
   file: string;
-  /** From 1; null when the problem has no place in the text. */
+  /** The 1-based line number; null if the problem has no position in the file. */
   line: number | null;
   column: number | null;
-  /** `sentinel.quorum`; null for the file as a whole. */
+  /** The dotted key, such as `sentinel.quorum`; null if the problem concerns the entire file. */
   key: string | null;
-  /** The value found, shortened; never a secret. */
+  /** The offending value, truncated for display. Never contains a secret. */
   found: string | null;
   message: string;
   hint: string | null;
@@ -21,7 +24,10 @@ export interface SourcePosition {
   column: number;
 }
 
-/** `vedette.yaml:5:3 sentinel.quorum: must be … (found 4); did you mean …` */
+/**
+ * Formats a problem as one line, such as `vedette.yaml:5:3 sentinel.quorum: must be … (found 4); did you mean
+ * …`.
+ */
 export function formatConfigProblem(problem: ConfigProblem): string {
   const location =
     problem.line === null ? problem.file : `${problem.file}:${problem.line}:${problem.column ?? 1}`;
@@ -31,12 +37,12 @@ export function formatConfigProblem(problem: ConfigProblem): string {
   return `${location}${key} ${problem.message}${found}${hint}`;
 }
 
-/** Keys are the user's text and may hold anything. */
+/** Escapes control characters and line separators, which keys can contain because they are user input. */
 function escapeControlCharacters(text: string): string {
   return text.replaceAll(/[\p{Cc}\u2028\u2029]/gu, (character) => JSON.stringify(character).slice(1, -1));
 }
 
-/** A topology that cannot be used; `problems` has every reason, in the order of the file. */
+/** Thrown for an invalid configuration. `problems` lists every error in file order. */
 export class TopologyError extends UsageError {
   readonly problems: readonly ConfigProblem[];
 
@@ -48,7 +54,7 @@ export class TopologyError extends UsageError {
   }
 }
 
-/** A value as a problem shows it: one line, at most about 60 characters. */
+/** Formats a value for a problem message, on one line of at most 60 characters. */
 export function formatFoundValue(value: unknown): string {
   if (value === null || value === undefined) return "nothing";
   if (Array.isArray(value)) return value.length === 0 ? "an empty list" : "a list";
@@ -61,16 +67,16 @@ export function formatFoundValue(value: unknown): string {
 interface ProblemDetails {
   found?: unknown;
   hint?: string | null;
-  /** Point at the key instead of its value. */
+  /** Whether to report the position of the key instead of its value. */
   atKey?: boolean;
 }
 
-/** Collects problems of one file and knows where its keys stand. */
+/** Collects the problems of one configuration file and looks up their source positions by key. */
 export class ProblemCollector {
   readonly list: ConfigProblem[] = [];
-  /** Where keys and values of the file stand. */
+  /** The source positions of the file's keys and values, by dotted key. */
   readonly positions = { keys: new Map<string, SourcePosition>(), values: new Map<string, SourcePosition>() };
-  /** Keys whose values were unusable: rules about them would only echo the first complaint. */
+  /** The keys that already have an error. Rules skip them to avoid follow-up errors. */
   readonly #invalidKeys = new Set<string>();
 
   constructor(readonly file: string) {}
@@ -84,7 +90,7 @@ export class ProblemCollector {
     this.#add("info", key, message, details);
   }
 
-  /** A problem of the text itself, at a known place. */
+  /** Reports a YAML-level error at an explicit position. */
   errorAt(
     position: SourcePosition | null,
     key: string | null,
@@ -95,7 +101,10 @@ export class ProblemCollector {
     this.list.push({ level: "error", file: this.file, ...location, key, found: null, message, hint });
   }
 
-  /** True when `key`, something inside it or something around it was already complained about. */
+  /**
+   * Returns whether an error was reported for any of these keys, or for one of their ancestors or
+   * descendants.
+   */
   hasError(...keys: string[]): boolean {
     return keys.some((key) =>
       [...this.#invalidKeys].some(
@@ -126,7 +135,9 @@ export class ProblemCollector {
     });
   }
 
-  /** The place of a key's value, else of the nearest key around it that is written down. */
+  /**
+   * Returns the position of a key or its value, falling back to the nearest ancestor key that is in the file.
+   */
   #findPosition(key: string, atKey: boolean): SourcePosition | null {
     const exact = (atKey ? null : this.positions.values.get(key)) ?? this.positions.keys.get(key);
     if (exact !== undefined) return exact;
@@ -138,7 +149,7 @@ export class ProblemCollector {
   }
 }
 
-/** As they stand in the file. */
+/** Sorts problems by their position in the file. Problems without a position come last. */
 export function sortProblemsByPosition(problems: ConfigProblem[]): ConfigProblem[] {
   const getLine = (problem: ConfigProblem): number => problem.line ?? Number.MAX_SAFE_INTEGER;
   return problems.toSorted((a, b) => getLine(a) - getLine(b) || (a.column ?? 0) - (b.column ?? 0));

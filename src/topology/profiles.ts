@@ -1,7 +1,7 @@
 /**
- * Defaults, sizes and profiles: named sets of directives, the latter for the seed's sizing and tuning sections.
+ * The built-in sets of directives: defaults, memory sizes and workload profiles.
  *
- * A later layer wins: default < size < profile < `redis.config` < `redis.nodes.NODE.config`.
+ * Precedence, lowest first: default < size < profile < `redis.config` < `redis.nodes.NODE.config`.
  */
 
 export const NODE_SIZES = ["dev", "small", "medium", "large"] as const;
@@ -9,7 +9,7 @@ export const WORKLOAD_PROFILES = ["cache", "store", "read-heavy", "write-heavy"]
 export type NodeSize = (typeof NODE_SIZES)[number];
 export type WorkloadProfile = (typeof WORKLOAD_PROFILES)[number];
 
-/** Directive name → the lines it stands on, each a list of arguments. */
+/** Maps a directive's name to its lines, each a list of arguments. */
 export type DirectiveSet = Record<string, string[][]>;
 
 function singleLine(...args: string[]): string[][] {
@@ -17,9 +17,11 @@ function singleLine(...args: string[]): string[][] {
 }
 
 /**
- * `maxmemory` is the lower end of the seed's ranges: the fork of a full sync or an AOF rewrite may need as much
- * again for copied pages. The larger a data set, the longer a full sync, and the more the backlog and the
- * replicas' output buffers must hold so that it ends in success and not in the next one.
+ * The directives for each `size`.
+ *
+ * `maxmemory` is conservative because the fork for a full resync or an AOF rewrite can double memory use
+ * through copy-on-write. A larger dataset takes longer to sync, so the backlog and the replica output buffers
+ * must be larger too, or one full resync would trigger the next.
  */
 export const SIZE_DIRECTIVES: Record<NodeSize, DirectiveSet> = {
   dev: { maxmemory: singleLine("256mb") },
@@ -37,26 +39,30 @@ export const SIZE_DIRECTIVES: Record<NodeSize, DirectiveSet> = {
 };
 
 export const PROFILE_DIRECTIVES: Record<WorkloadProfile, DirectiveSet> = {
-  /** Losing a key costs a look-up elsewhere. */
+  /** For data that can be fetched again from its source, so that keys can be evicted. */
   cache: {
     "maxmemory-policy": singleLine("allkeys-lru"),
     "lazyfree-lazy-eviction": singleLine("yes"),
     "lazyfree-lazy-expire": singleLine("yes"),
   },
-  /** Losing a key is losing data: no eviction, and a master without replicas stops taking writes. */
+  /** For primary data: keys are never evicted, and a master without replicas rejects writes. */
   store: {
     "maxmemory-policy": singleLine("noeviction"),
     "min-replicas-to-write": singleLine("1"),
     "min-replicas-max-lag": singleLine("10"),
   },
-  /** Freeing memory must not stall readers. Says nothing about eviction, so that it goes with `store`. */
+  /**
+   * Frees memory in the background so that readers are not blocked. Sets no eviction policy, so it can be
+   * combined with `store`.
+   */
   "read-heavy": {
     "lazyfree-lazy-eviction": singleLine("yes"),
     "lazyfree-lazy-server-del": singleLine("yes"),
   },
   /**
-   * Keeps `appendfsync everysec`: `no` would lose what the kernel held, and a kill of the host is what the
-   * append-only file is for. Instead it rewrites less often and lets replicas fall further behind.
+   * Rewrites the AOF less often and tolerates more replica lag. Keeps `appendfsync everysec`, because `no`
+   * would lose the kernel's unflushed writes in a host crash, which is the failure that the AOF protects
+   * against.
    */
   "write-heavy": {
     appendfsync: singleLine("everysec"),
@@ -66,7 +72,10 @@ export const PROFILE_DIRECTIVES: Record<WorkloadProfile, DirectiveSet> = {
   },
 };
 
-/** Directives that two of the profiles set differently, in words; empty when they go together. */
+/**
+ * Returns a description of each directive that two of the profiles set to different values. Empty if the
+ * profiles are compatible.
+ */
 export function findProfileConflicts(profiles: readonly WorkloadProfile[]): string[] {
   const conflicts: string[] = [];
   profiles.forEach((first, i) => {
@@ -87,7 +96,10 @@ function formatLines(lines: string[][]): string {
   return lines.map((args) => args.join(" ")).join(", ");
 }
 
-/** Directives of every Redis node before sizes, profiles and the file. The order is that of the file. */
+/**
+ * Returns the default directives of every data node, before sizes, profiles and user settings apply. They
+ * appear in redis.conf in this order.
+ */
 export function getRedisDefaults(replicas: number): DirectiveSet {
   return {
     "protected-mode": [["yes"]],
@@ -102,8 +114,9 @@ export function getRedisDefaults(replicas: number): DirectiveSet {
     ],
     maxmemory: [["256mb"]],
     "maxmemory-policy": [["allkeys-lru"]],
-    // Of maxmemory, for all clients together: the first bytes of a SET are enough for Redis to make room for what it announces,
-    // and it does so by dropping everybody's keys. The greediest client is ended instead.
+    // Limits all client buffers together to a share of `maxmemory`. Redis allocates the announced length as
+    // soon as a SET starts to arrive, and would evict keys to fit it. With this limit it disconnects the
+    // client that uses the most memory instead.
     "maxmemory-clients": [["25%"]],
     "repl-backlog-size": [["64mb"]],
     "repl-diskless-sync": [["yes"]],
@@ -120,12 +133,13 @@ export function getRedisDefaults(replicas: number): DirectiveSet {
   };
 }
 
-/** Keys of `sentinel.config` before the file. */
+/** The default values of `sentinel.config`. */
 export const SENTINEL_DEFAULTS: DirectiveSet = {
   "protected-mode": [["yes"]],
   loglevel: [["notice"]],
-  // An application may ask Sentinels. Without a limit some questions whose answers it does not read take all memory of the machine,
-  // and hold the Sentinel for a minute. Thousands of clients that connect at once take some 40 kB each, and the list of them 4 MB.
+  // Applications can query Sentinels. Without these limits, a client that does not read its replies can
+  // exhaust the host's memory and block the Sentinel for a minute. The limits allow for thousands of
+  // simultaneous clients at about 40 kB each, and for a 4 MB client list.
   "maxmemory-clients": [["256mb"]],
   "client-output-buffer-limit": [["normal", "8mb", "0", "0"]],
   "deny-scripts-reconfig": [["yes"]],

@@ -13,8 +13,8 @@ const getProxyUrl = (text: string) => {
   return proxy === undefined ? null : getServiceUrl(topology, proxy);
 };
 
-describe("a proxy", () => {
-  it("is not there unless it is wanted", () => {
+describe("proxy settings", () => {
+  it("disables the proxy unless it is configured", () => {
     for (const text of ["", "proxy:", "proxy: off"]) {
       expect(load(text).proxy).toBeNull();
       expect(listAuxServices(load(text)).map(({ id }) => id)).not.toContain(PROXY_ID);
@@ -24,7 +24,7 @@ describe("a proxy", () => {
     ]);
   });
 
-  it("has its defaults, and each key where the file says so", () => {
+  it("applies the defaults and lets the file override each key", () => {
     const { proxy } = load("proxy: on");
     expect(proxy).toEqual({
       bind: ["127.0.0.1"],
@@ -49,7 +49,7 @@ describe("a proxy", () => {
     );
   });
 
-  it("is called by an address at which this machine reaches it", () => {
+  it("returns a URL that is reachable from this host", () => {
     expect(getProxyUrl("proxy: on")).toBe("redis://127.0.0.1:6400");
     expect(getProxyUrl("proxy: on\nsecurity: { tls: on }")).toBe("rediss://127.0.0.1:6400");
     const loadWithBind = (bind: string) => load(`proxy: { bind: '${bind}' }\nsecurity: { auth: acl }`).proxy;
@@ -74,11 +74,11 @@ describe("a proxy", () => {
     ["proxy: { readPort: on }", "must be a port or off"],
     ["proxy: { port: 1 }", "proxy.port"],
     ["proxy: yes", "must be on, off or a mapping"],
-  ])("is refused as %j", (text, problem) => {
+  ])("rejects %j", (text, problem) => {
     expect(() => load(text)).toThrow(problem);
   });
 
-  it("goes into a sandbox on ports of its own", () => {
+  it("gives a sandbox's proxy separate ports on loopback", () => {
     const text =
       "proxy: { bind: 10.0.0.5, statsPort: 6402 }\nsecurity: { auth: acl }\nredis: { replicas: 2 }";
     for (const withMonitoring of [false, true]) {

@@ -4,15 +4,17 @@ import { defineSection, withEnabledRow, switchableSection, type ResolvedValues }
 
 const LOOPBACK = "127.0.0.1";
 
-/** The name in `CLIENT LIST` of the connection that the proxy keeps to each node and Sentinel. */
+/**
+ * The client name, shown in `CLIENT LIST`, of the connection that the proxy keeps to each node and Sentinel.
+ */
 export const PROXY_CLIENT_NAME = "vedette-proxy";
 
 const KEYS = {
   bind: addressListKey(LOOPBACK, "Addresses on which it takes clients"),
   writePort: portKey(6400, "Leads to the master, or nowhere"),
-  /** Null without one. */
+  /** The port that forwards to replicas; null if it is off. */
   readPort: portOrOffKey(6401, "Leads to replicas that follow their master"),
-  /** Null without one. */
+  /** The port of HAProxy's statistics page; null if it is off. */
   statsPort: portOrOffKey("off", "HAProxy's own page, on 127.0.0.1"),
   checkMs: durationKey("check", "500ms", "Between two checks of a node or a Sentinel"),
 };
@@ -27,20 +29,20 @@ export const PROXY_KEY = withEnabledRow(
   ),
 );
 
-/** The proxy's part of a topology, which model.ts puts together. */
+/** The part of a `Topology` that holds the proxy settings. */
 interface WithProxySettings {
   proxy: ProxySettings | null;
 }
 
-/** The name of its process. */
+/** The process name of the proxy. */
 export const PROXY_ID = "redis-proxy";
 
-/** Where a client of this machine goes. */
+/** Returns the host at which a local client reaches the proxy. */
 export function getProxyHost({ bind }: Pick<ProxySettings, "bind">): string {
   return getLocalConnectHost(bind[0] ?? LOOPBACK);
 }
 
-/** Ports that it listens on, with the key that sets each. */
+/** Returns the proxy's listening ports, each with its bind addresses and the key that configures it. */
 export function listProxyPorts({
   proxy,
 }: WithProxySettings): { key: string; port: number; bind: string[] }[] {
@@ -54,8 +56,11 @@ export function listProxyPorts({
 }
 
 /**
- * How long a check waits for an answer: ms. Two in a row must stay away, so that the proxy gives up on a silent master when
- * the Sentinels do. Sooner would drop the clients of one that is only busy, while there is no other to send them to.
+ * Returns the timeout of one proxy health check, in ms.
+ *
+ * Two consecutive checks must fail, so the proxy gives up on an unreachable master at the same time as the
+ * Sentinels. A shorter timeout would disconnect the clients of a busy master while there is no other master
+ * to send them to.
  */
 export function getProxyCheckTimeoutMs({ downAfterMs }: { downAfterMs: number }): number {
   return Math.max(500, Math.round(downAfterMs / 2));

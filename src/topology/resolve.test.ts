@@ -12,7 +12,7 @@ function getRedisNode(topology: Topology, id: string): RedisNode {
   return node;
 }
 
-/** The lines of a directive as text. */
+/** Returns the arguments of each line of a directive, joined by spaces. */
 function getLines(node: { directives: { name: string; args: string[] }[] }, name: string): string[] {
   return node.directives.filter((directive) => directive.name === name).map(({ args }) => args.join(" "));
 }
@@ -20,7 +20,7 @@ function getLines(node: { directives: { name: string; args: string[] }[] }, name
 describe("defaults", () => {
   const { topology, advice } = loadTopology(null, "/nowhere");
 
-  it("are the seed's cluster", () => {
+  it("resolves to one master, three replicas and three Sentinels on the standard ports", () => {
     expect(listAllNodes(topology).map((node) => `${node.id} ${node.host}:${node.port}`)).toEqual([
       "redis-master 127.0.0.1:6379",
       "redis-slave-1 127.0.0.1:6380",
@@ -52,7 +52,7 @@ describe("defaults", () => {
     expect(advice).toEqual([]);
   });
 
-  it("keep an append-only file, bound memory and leave room for partial resyncs", () => {
+  it("enables the AOF, limits memory and sizes the backlog for partial resyncs", () => {
     for (const node of topology.redis.nodes) {
       expect(getLines(node, "appendonly")).toEqual(["yes"]);
       expect(getLines(node, "appendfsync")).toEqual(["everysec"]);
@@ -69,14 +69,14 @@ describe("defaults", () => {
     }
   });
 
-  it("are what an empty file gives", () => {
+  it("resolves an empty file to the defaults", () => {
     const empty = parseTopology("# nothing\n", "/nowhere/vedette.yaml", "vedette.yaml").topology;
     expect({ ...empty, file: null }).toEqual(topology);
   });
 });
 
-describe("layers", () => {
-  it("let the file win over profile, profile over size, and a node over all", () => {
+describe("directive layers", () => {
+  it("applies size, profile, shared settings and per-node settings in increasing precedence", () => {
     const text = `
 size: large
 profile: [store, write-heavy]
@@ -115,17 +115,17 @@ redis:
       "2",
       "1",
     ],
-  ])("fence writes as the durability asks: %j", (text, toWrite, maxLag) => {
+  ])("sets the min-replicas directives from the durability level for %j", (text, toWrite, maxLag) => {
     const node = getRedisNode(load(text), "redis-slave-1");
     expect(getLines(node, "min-replicas-to-write")).toEqual([toWrite]);
     expect(getLines(node, "min-replicas-max-lag")).toEqual([maxLag]);
-    expect(node.minReplicas, "what lifting the start fence sets").toEqual({
+    expect(node.minReplicas, "the values after the start fence is lifted").toEqual({
       toWrite: Number(toWrite),
       maxLag: Number(maxLag),
     });
   });
 
-  it("replace every line of a directive that stands several times", () => {
+  it("replaces all lines of a repeatable directive when it is overridden", () => {
     expect(getLines(getRedisNode(load(""), "redis-master"), "save")).toEqual([
       "3600 1",
       "300 100",
@@ -138,7 +138,7 @@ redis:
     expect(getLines(getRedisNode(topology, "redis-slave-1"), "save")).toEqual([""]);
   });
 
-  it("remember where each value came from", () => {
+  it("records the origin of each value", () => {
     const topology = load("size: small\nprofile: store\nredis:\n  config:\n    hz: 20\n");
     const getOrigin = (name: string) =>
       getRedisNode(topology, "redis-master").directives.find((directive) => directive.name === name)?.origin;
@@ -149,7 +149,7 @@ redis:
     expect(getOrigin("repl-diskless-sync-max-replicas")).toMatchObject({ from: "derived" });
   });
 
-  it("hold only values that a topology file could set as well", () => {
+  it("uses only values in sizes and profiles that are also valid in the configuration file", () => {
     const sets = [
       ...Object.values(SIZE_DIRECTIVES),
       ...WORKLOAD_PROFILES.map((name) => PROFILE_DIRECTIVES[name]),
@@ -163,12 +163,12 @@ redis:
 });
 
 describe("addresses", () => {
-  it("count ports from the first, and let a node have its own", () => {
+  it("assigns consecutive ports unless a node overrides its port", () => {
     const topology = load("redis: { replicas: 2, port: 7000, nodes: { redis-slave-1: { port: 8000 } } }");
     expect(topology.redis.nodes.map((node) => node.port)).toEqual([7000, 8000, 7002]);
   });
 
-  it("prefer what is announced, else the first bound address; localhost is an address", () => {
+  it("uses the announce address, otherwise the first bind address, and normalizes localhost", () => {
     const text = "security: { passwordFile: p }\nbind: [10.0.0.1, 127.0.0.1]\n";
     expect(getRedisNode(load(text), "redis-master")).toMatchObject({ host: "10.0.0.1", announced: null });
     expect(getRedisNode(load(`${text}announce: db.example\n`), "redis-master")).toMatchObject({
@@ -182,14 +182,14 @@ describe("addresses", () => {
     });
   });
 
-  it("are announced by all as soon as two nodes differ, or none would be known by its own address", () => {
+  it("makes all nodes announce their address if addresses differ or peers would see another source address", () => {
     const topology = load("redis: { nodes: { redis-slave-1: { bind: 127.0.0.2 } } }");
     expect(listAllNodes(topology).every((node) => node.announced !== null)).toBe(true);
     expect(listAllNodes(load("")).every((node) => node.announced === null)).toBe(true);
     expect(listAllNodes(load("bind: 127.0.0.2")).every((node) => node.announced !== null)).toBe(true);
   });
 
-  it("that are host names make the Sentinels resolve and announce names", () => {
+  it("enables host name support on the Sentinels if an address is a host name", () => {
     const text = "security: { passwordFile: p }\nbind: 0.0.0.0\nannounce: db.example\n";
     for (const node of load(text).sentinel.nodes) {
       expect(getLines(node, "sentinel")).toContain("resolve-hostnames yes");
@@ -202,7 +202,7 @@ describe("addresses", () => {
     ]);
   });
 
-  it("may share a port on different addresses", () => {
+  it("allows nodes on different addresses to use the same port", () => {
     const text = "redis: { replicas: 1, nodes: { redis-slave-1: { bind: 127.0.0.2, port: 6379 } } }";
     expect(load(text).redis.nodes.map((node) => `${node.host}:${node.port}`)).toEqual([
       "127.0.0.1:6379",
@@ -212,14 +212,14 @@ describe("addresses", () => {
 });
 
 describe("Sentinels", () => {
-  it("need a majority of themselves unless told otherwise", () => {
+  it("defaults the quorum to a majority of the Sentinels", () => {
     expect([1, 2, 3, 4, 5].map((count) => load(`sentinel: { count: ${count} }`).sentinel.quorum)).toEqual([
       1, 2, 2, 3, 3,
     ]);
     expect(load("sentinel: { count: 5, quorum: 2 }").sentinel.quorum).toBe(2);
   });
 
-  it("get plain directives as they are and their own under the master's name", () => {
+  it("adds the sentinel prefix and master name only to Sentinel directives that need them", () => {
     const text =
       "name: shop\nsentinel: { config: { loglevel: verbose, notification-script: /bin/page, rename-command: CONFIG X } }";
     const { directives } = load(text).sentinel.nodes[0];
@@ -234,7 +234,7 @@ describe("Sentinels", () => {
     ]);
   });
 
-  it("may have fast periods within rules A and B", () => {
+  it("accepts short periods that satisfy the minimum down-after and ping period", () => {
     const text =
       "sentinel: { downAfter: 1200ms, periods: { ping: 280ms, info: 10s, ask: 100ms, publish: 500ms } }";
     expect(load(text).sentinel).toMatchObject({
@@ -244,8 +244,8 @@ describe("Sentinels", () => {
   });
 });
 
-describe("the failover profile fast", () => {
-  it("finds silence soon, with periods that rules A and B allow, and starts from a safe down-after", () => {
+describe("the fast failover profile", () => {
+  it("sets short but valid timers and a safe down-after for startup", () => {
     const { sentinel, failover } = load("failover: fast\nredis: { replicas: 4 }");
     expect(failover).toEqual({ profile: "fast", fast: true, spread: true });
     expect(sentinel).toMatchObject({
@@ -257,7 +257,7 @@ describe("the failover profile fast", () => {
     });
   });
 
-  it("gives way to what the file says", () => {
+  it("lets the file override individual timers", () => {
     const text = "failover: fast\nsentinel: { downAfter: 2s, parallelSyncs: 1, periods: { info: 800ms } }";
     expect(load(text).sentinel).toMatchObject({
       downAfterMs: 2000,
@@ -268,7 +268,7 @@ describe("the failover profile fast", () => {
     });
   });
 
-  it("is named as the origin of what it sets", () => {
+  it("records the profile as the origin of its values", () => {
     const { origins } = parseTopology("failover: fast\n", "/srv/app/vedette.yaml", "vedette.yaml");
     expect(origins.get("sentinel.downAfter")).toEqual({ from: "failover", name: "fast" });
     expect(origins.get("sentinel.periods.ping")).toEqual({ from: "failover", name: "fast" });
@@ -276,8 +276,8 @@ describe("the failover profile fast", () => {
   });
 });
 
-describe("directories", () => {
-  it("are per node, from dataDir or the node's own", () => {
+describe("data directories", () => {
+  it("uses a subdirectory of redis.dataDir unless a node sets its own directory", () => {
     const topology = load("redis: { dataDir: /data, nodes: { redis-slave-1: { dataDir: two } } }");
     expect(topology.redis.nodes.slice(0, 2).map((node) => node.dataDir)).toEqual([
       "/data/redis-master",

@@ -50,13 +50,15 @@ import { resolveSecretPaths } from "./security.ts";
 import { ROOT_SECTION, type ClusterSettings } from "./settings.ts";
 
 /**
- * From what a file says to what a cluster is: defaults, sizes, profiles, units and derived values.
+ * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
+ * and derived values, then checks the cross-field rules.
  *
- * @param raw what the file says, already of the right shape
+ * @param raw the file's contents, already validated against the schema
  * @param file absolute path of the file, or null for the built-in defaults
- * @param runtime the one asked for on the command line, which wins over the file's
- * @param env with it the containers of Kubernetes know the nodes' addresses
- * @returns what could be made of it; it counts only if there are no errors, those that `problems` had before included
+ * @param runtime the runtime from the command line, which overrides the file's
+ * @param env the environment, which supplies the nodes' addresses in a Kubernetes pod
+ * @returns a best-effort topology that is valid only if `errors` is empty; `errors` includes problems that
+ *   were collected earlier
  */
 export function resolveTopology(
   raw: RawConfig,
@@ -71,7 +73,7 @@ export function resolveTopology(
   return { resolved: { ...resolved, advice: problems.advice }, errors: problems.errors };
 }
 
-/** A topology and every problem of it, in the order of the file; null when the file cannot be read that far. */
+/** A topology with all its errors in file order. `resolved` is null if the file could not be parsed. */
 export interface CheckedTopology {
   resolved: ResolvedTopology | null;
   errors: readonly ConfigProblem[];
@@ -86,7 +88,7 @@ class TopologyResolver {
   readonly #settings: ClusterSettings;
   readonly #redis: RedisSettings;
   readonly #sentinel: SentinelSettings;
-  /** Absolute. */
+  /** The absolute path of the cluster's state directory. */
   readonly #stateDir: string;
 
   constructor(
@@ -119,7 +121,7 @@ class TopologyResolver {
 
   resolve(): ResolvedTopology {
     const { failover, fastFailover, spreadDecision, security, ...settings } = this.#settings;
-    // The order is that in which a support bundle shows them.
+    // Support bundles show the fields in this order.
     const topology: Topology = {
       name: settings.name,
       runtime: settings.runtime,
@@ -227,7 +229,7 @@ class TopologyResolver {
     return this.#settings.runtime === "kubernetes";
   }
 
-  /** A node's address in a network of containers. */
+  /** Returns a node's address in the Docker or Kubernetes network. */
   #getContainerHost(id: string, kind: "redis" | "sentinel", index: number): string {
     const { name, docker } = this.#settings;
     return this.#isKubernetes()
@@ -235,7 +237,7 @@ class TopologyResolver {
       : getNodeSubnetAddress(docker.subnet, kind, index);
   }
 
-  /** Where a node listens and how others reach it. */
+  /** Resolves the addresses on which a node listens and at which it is reached. */
   #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
     const key = `${kind}.nodes.${id}`;
     const portKey = `${kind}.port`;

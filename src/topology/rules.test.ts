@@ -2,14 +2,18 @@ import { describe, expect, it } from "vitest";
 import { parseTestTopology, listTopologyProblems } from "../../test/kit/topology-text.ts";
 import { ENGINE_IMAGES } from "./images.ts";
 
-/** Text, and how each problem of it begins. */
+/** Invalid configurations: a label, the YAML text, and the prefix of each expected problem. */
 const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ["a scalar", "hello", ["vedette.yaml must be a mapping of keys"]],
   ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
   ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 not valid YAML"]],
   ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 not valid YAML"]],
   ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 holds more than one YAML document"]],
-  ["a key twice", "name: a\nname: b\n", ["vedette.yaml:2:1 the same key is given twice; keep one of them"]],
+  [
+    "a duplicate key",
+    "name: a\nname: b\n",
+    ["vedette.yaml:2:1 the same key is given twice; keep one of them"],
+  ],
   ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be plain text"]],
   ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to &b, which is not defined"]],
   ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 not valid YAML"]],
@@ -32,14 +36,14 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ['vedette.yaml:1:10 runtime: must be one of local, docker, kubernetes (found "podman")'],
   ],
   [
-    "a subnet with an address of its middle",
+    "a subnet with host bits set",
     "runtime: docker\ndocker: { subnet: 10.1.2.0/22 }\n",
     [
       'vedette.yaml:2:19 docker.subnet: must begin where the network begins: 10.1.0.0/22 (found "10.1.2.0/22")',
     ],
   ],
   [
-    "containers that cannot be",
+    "invalid Docker settings",
     "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  images: { redis: redis }\n  cpus: 0\n  engine: keydb\n",
     [
       'vedette.yaml:3:11 docker.subnet: must be a private network from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
@@ -49,7 +53,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ],
   ],
   [
-    "a container with less memory than its Redis may use",
+    "a container memory limit that is too low for maxmemory",
     "runtime: docker\nsize: small\ndocker: { memory: 1gb }\n",
     [
       'vedette.yaml:3:19 docker.memory: leaves too little room for redis-master, which has maxmemory 1gb (found "1gb"); 2176mb is safe while it saves',
@@ -71,7 +75,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:2:11 supervise.window: must be a duration"],
   ],
   [
-    "a duration of nothing",
+    "a zero duration",
     "sentinel: { failoverTimeout: 0s }\n",
     ["vedette.yaml:1:30 sentinel.failoverTimeout: must be at least 1ms"],
   ],
@@ -86,7 +90,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:1:18 logs.maxSize: must be a size"],
   ],
   [
-    "a size of nothing",
+    "a zero size",
     "logs: { maxSize: 0 }\n",
     ["vedette.yaml:1:18 logs.maxSize: must be at least 1kb (found 0)"],
   ],
@@ -106,7 +110,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:1:20 redis.replicas: must be a whole number from 0 to 99"],
   ],
   [
-    "a truthy word",
+    "a non-boolean value",
     "production: maybe\n",
     ['vedette.yaml:1:13 production: must be true or false (found "maybe")'],
   ],
@@ -117,7 +121,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   ["an unknown size", "size: huge\n", ["vedette.yaml:1:7 size: must be one of dev, small, medium, large"]],
   [
-    "profiles at odds",
+    "conflicting profiles",
     "profile: [store, cache]\n",
     [
       "vedette.yaml:1:10 profile: names profiles that contradict each other: store sets maxmemory-policy noeviction and cache",
@@ -132,15 +136,15 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   ["a name with a slash", "name: a/b\n", ["vedette.yaml:1:7 name: must be"]],
   ["a name with a newline", 'name: "a\\nb"\n', ["vedette.yaml:1:7 name: must be"]],
-  ["a hidden name", "name: .a\n", ["vedette.yaml:1:7 name: must be"]],
+  ["a name with a leading dot", "name: .a\n", ["vedette.yaml:1:7 name: must be"]],
   [
-    "a name that Docker does not take",
+    "a name that is invalid in Docker",
     "runtime: docker\nname: _shop\n",
     [
       'vedette.yaml:2:7 name: must begin with a letter or digit where nodes run in containers (found "_shop")',
     ],
   ],
-  ["a name like an option", "name: -rf\n", ["vedette.yaml:1:7 name: must be"]],
+  ["a name with a leading dash", "name: -rf\n", ["vedette.yaml:1:7 name: must be"]],
   ["a long name", `name: ${"x".repeat(64)}\n`, ["vedette.yaml:1:7 name: must be"]],
   [
     "a control character in a path",
@@ -154,7 +158,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   ["an empty bind", 'bind: " "\n', ["vedette.yaml:1:7 bind: must be an address or a list of addresses"]],
   [
-    "a bind of no address",
+    "an invalid bind address",
     "bind: [127.0.0.1, 10.0.0.300]\n",
     [
       'vedette.yaml:1:19 bind[1]: must be an address or a list of addresses to listen on (found "10.0.0.300")',
@@ -180,29 +184,29 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:4:5 the same key is given twice"],
   ],
   [
-    "a port that is taken",
+    "a duplicate port",
     "redis:\n  nodes:\n    redis-slave-2: { port: 6380 }\n",
     [
       "vedette.yaml:3:28 redis.nodes.redis-slave-2.port: redis-slave-2 and redis-slave-1 have the same port (found 6380)",
     ],
   ],
   [
-    "a port of a Sentinel",
+    "a port that conflicts with a Sentinel",
     "redis: { port: 26381 }\n",
     ["vedette.yaml:1:16 redis.port: redis-master and redis-sentinel-3 have the same port (found 26381)"],
   ],
   [
-    "ports beyond the end",
+    "ports above 65535",
     "redis: { port: 65533 }\n",
     ["vedette.yaml:1:16 redis.port: leaves no port for redis-slave-3: ports end at 65535 (found 65536)"],
   ],
   [
-    "a quorum larger than the Sentinels",
+    "a quorum larger than the number of Sentinels",
     "sentinel: { count: 3, quorum: 4 }\n",
     ["vedette.yaml:1:31 sentinel.quorum: is larger than the number of Sentinels (3) (found 4)"],
   ],
   [
-    "a quorum of nothing",
+    "a quorum of zero",
     "sentinel: { quorum: 0 }\n",
     ["vedette.yaml:1:21 sentinel.quorum: must be a whole number from 1 to 99 (found 0)"],
   ],
@@ -214,7 +218,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ],
   ],
   [
-    "a store without replicas",
+    "the store profile without replicas",
     "profile: store\nredis: { replicas: 0 }\n",
     ["vedette.yaml:1:10 profile: asks for 1 connected replicas before a write, and there are 0"],
   ],
@@ -224,19 +228,19 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ['vedette.yaml:1:13 durability: must be one of async, fenced, confirmed (found "strong")'],
   ],
   [
-    "a fence without replicas",
+    "fenced durability without replicas",
     "durability: fenced\nredis: { replicas: 0 }\n",
     ["vedette.yaml:1:13 durability: asks for 1 connected replicas before a write, and there are 0"],
   ],
   [
-    "a fence that the file takes back",
+    "a directive that weakens the durability level",
     "durability: confirmed\nredis: { config: { min-replicas-to-write: 1 } }\n",
     [
       "vedette.yaml:2:43 redis.config.min-replicas-to-write: takes back what durability: confirmed promises: it needs 2 (found 1)",
     ],
   ],
   [
-    "a fence that one node takes back, and a lag that switches it off",
+    "per-node directives that disable fenced durability",
     "durability: fenced\nredis:\n  nodes:\n    redis-master: { config: { min-slaves-to-write: 0 } }\n    redis-slave-1: { config: { min-replicas-max-lag: 0 } }\n",
     [
       "vedette.yaml:4:52 redis.nodes.redis-master.config.min-slaves-to-write: takes back what durability: fenced promises: it needs 1 (found 0)",
@@ -256,7 +260,7 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:1:36 redis.config.slave-priority: replica-priority 0 on every replica"],
   ],
   [
-    "nobody who is not hidden",
+    "only hidden replicas",
     "redis: { config: { replica-announced: no } }\n",
     ["vedette.yaml:1:39 redis.config.replica-announced: replica-announced: no on every replica means"],
   ],
@@ -266,57 +270,57 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ["vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: would have a node promoted that"],
   ],
   [
-    "no room for the Sentinels",
+    "maxclients too low for the cluster's own connections",
     "redis: { config: { maxclients: 17 } }\n",
     [
       "vedette.yaml:1:32 redis.config.maxclients: maxclients leaves no room for clients: the cluster itself has up to 18",
     ],
   ],
   [
-    "no memory for their connections",
+    "maxmemory-clients too low for the cluster's own connections",
     "redis: { config: { maxmemory-clients: 100kb } }\n",
     ["vedette.yaml:1:39 redis.config.maxmemory-clients: maxmemory-clients leaves no room for clients"],
   ],
   [
-    "a command that only some nodes know",
+    "a command renamed on only some nodes",
     "redis: { nodes: { redis-slave-1: { config: { rename-command: HSET x } } } }\n",
     [
       "vedette.yaml:1:62 redis.nodes.redis-slave-1.config.rename-command: renames commands on redis-slave-1 alone",
     ],
   ],
   [
-    "rule A",
+    "a down-after too short for the default ping period",
     "sentinel: { downAfter: 1199ms }\n",
     ['vedette.yaml:1:24 sentinel.downAfter: must be at least 1200ms (found "1199ms")'],
   ],
   [
-    "rule A with a fast ping",
+    "a down-after too short for a short ping period",
     "sentinel: { downAfter: 499ms, periods: { ping: 300ms } }\n",
     ['vedette.yaml:1:24 sentinel.downAfter: must be at least 500ms (found "499ms")'],
   ],
   [
-    "rule A with a profile and a slow ping",
+    "the fast profile's down-after with a long ping period",
     "failover: fast\nsentinel: { periods: { ping: 900ms } }\n",
     ['vedette.yaml:2:1 sentinel.downAfter: must be at least 1100ms (found "1s")'],
   ],
   [
-    "rule B with a profile and a fast ping",
+    "a ping period too short for the fast profile's INFO period",
     "failover: fast\nsentinel: { periods: { ping: 100ms } }\n",
     ['vedette.yaml:2:30 sentinel.periods.ping: must be at least 180ms (found "100ms")'],
   ],
   ["an unknown failover profile", "failover: faster\n", ["vedette.yaml:1:11 failover: must be one of"]],
   [
-    "rule A with a slow ping",
+    "a down-after too short for a long ping period",
     "sentinel: { downAfter: 2s, periods: { ping: 2s } }\n",
     ['vedette.yaml:1:24 sentinel.downAfter: must be at least 2200ms (found "2s")'],
   ],
   [
-    "rule B",
+    "a ping period too short for the default INFO period",
     "sentinel: { periods: { ping: 279ms } }\n",
     ['vedette.yaml:1:30 sentinel.periods.ping: must be at least 280ms (found "279ms")'],
   ],
   [
-    "rule B with a fast INFO",
+    "a ping period too short for a short INFO period",
     "sentinel: { periods: { ping: 179ms, info: 500ms } }\n",
     ['vedette.yaml:1:30 sentinel.periods.ping: must be at least 180ms (found "179ms")'],
   ],
@@ -328,29 +332,29 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ],
   ),
   [
-    "one open node",
+    "one node exposed without a password",
     "sentinel:\n  nodes:\n    redis-sentinel-2:\n      bind: 10.0.0.1\n",
     [
       "vedette.yaml:4:13 sentinel.nodes.redis-sentinel-2.bind: can be reached from other machines without a password",
     ],
   ],
   [
-    "a wildcard without address",
+    "a wildcard bind without an announce address",
     "bind: 0.0.0.0\nsecurity: { passwordFile: p }\n",
     ["vedette.yaml:1:7 bind: does not tell which address peers and clients should use"],
   ],
   [
-    "a wildcard as address",
+    "a wildcard announce address",
     "announce: 0.0.0.0\n",
     ["vedette.yaml:1:11 announce: does not tell which address peers and clients should use"],
   ],
   [
-    "an announced address that nobody serves",
+    "an announce address that the node does not listen on",
     "announce: 10.0.0.1\n",
     ["vedette.yaml:1:11 announce: redis-master announces an address on which it does not listen"],
   ],
   [
-    "backups inside the state",
+    "a backup directory inside the state directory",
     "backupDir: .vedette/mymaster/backups\n",
     ["vedette.yaml:1:12 backupDir: lies inside the cluster's state directory"],
   ],
@@ -362,29 +366,29 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
     ],
   ],
   [
-    "the project as data directory",
+    "a data directory that contains the project",
     "redis: { nodes: { redis-master: { dataDir: .. } } }\n",
     ["vedette.yaml:1:44 redis.nodes.redis-master.dataDir: holds more than the node's data"],
   ],
   [
-    "nodes that let in nobody but themselves",
+    "protected mode in containers",
     "runtime: docker\nredis: { config: { protected-mode: yes } }\n",
     ["vedette.yaml:2:36 redis.config.protected-mode: keeps the nodes from each other"],
   ],
   [
-    "a socket for all",
+    "one Unix socket for all nodes",
     "redis: { config: { unixsocket: /tmp/r.sock } }\n",
     ["vedette.yaml:1:32 redis.config.unixsocket: is the same for redis-master and redis-slave-1"],
   ],
 ];
 
-describe("bad input", () => {
-  it.each(INVALID_CONFIGS)("%s", (_, text, expected) => {
+describe("invalid configuration", () => {
+  it.each(INVALID_CONFIGS)("rejects %s", (_, text, expected) => {
     const problems = listTopologyProblems(text);
     expect(problems.map((problem, i) => problem.slice(0, expected[i]?.length ?? 80))).toEqual(expected);
   });
 
-  it("reports everything at once, in the order of the file, and judges what is left", () => {
+  it("reports all problems in file order and still checks the valid keys", () => {
     const text = [
       "nmae: x",
       "bind: 0.0.0.0",
@@ -417,7 +421,7 @@ describe("bad input", () => {
     ]);
   });
 
-  it("does not echo a complaint through the rules that read the same key", () => {
+  it("reports no follow-up errors from rules that depend on an invalid key", () => {
     expect(listTopologyProblems("sentinel: { count: five, quorum: 5 }\n")).toHaveLength(1);
     expect(listTopologyProblems("redis: { replicas: ten, nodes: { redis-slave-9: {} } }\n")).toHaveLength(1);
   });
@@ -427,7 +431,7 @@ describe("advice", () => {
   const listAdvice = (text: string) =>
     parseTestTopology(text).advice.map((item) => `${item.level} ${item.key}: ${item.message}`);
 
-  it("has none about the defaults", () => {
+  it("gives no advice for the defaults", () => {
     expect(listAdvice("")).toEqual([]);
   });
 
@@ -485,11 +489,11 @@ describe("advice", () => {
       "security: { passwordFile: p }\nbind: 10.0.0.1\nredis: { nodes: { redis-slave-1: { bind: [127.0.0.1, 10.0.0.1], announce: 127.0.0.1 } } }",
       "info redis.nodes.redis-slave-1.announce: redis-slave-1 is known by 127.0.0.1",
     ],
-  ])("%s", (text, expected) => {
+  ])("gives advice for %s", (text, expected) => {
     expect(listAdvice(text).map((item) => item.slice(0, expected.length))).toEqual([expected]);
   });
 
-  it("is content with a production cluster that chose its policy", () => {
+  it("gives no advice for a production cluster with an explicit eviction policy", () => {
     expect(listAdvice("production: true\nprofile: cache")).toEqual([]);
     expect(listAdvice("production: true\nredis: { config: { maxmemory-policy: allkeys-lfu } }")).toEqual([]);
   });

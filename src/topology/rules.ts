@@ -58,7 +58,10 @@ const RULES: ValidationRule[] = [
   companions.checkAlertThresholds,
 ];
 
-/** Adds to `problems` whatever a well-formed topology gets wrong as a whole. */
+/**
+ * Runs the cross-field validation rules on a resolved topology and adds their errors and advice to
+ * `problems`.
+ */
 export function checkTopologyRules(resolved: ResolvedTopology, problems: ProblemCollector): void {
   const getSourceKey = (key: string) => {
     const origin = resolved.origins.get(key);

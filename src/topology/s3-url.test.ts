@@ -8,7 +8,7 @@ describe("parseS3Url", () => {
     ["s3://backups/redis", "backups", "redis"],
     ["s3://backups/redis/shop/", "backups", "redis/shop"],
     ["s3://my.bucket-1/a b/ü", "my.bucket-1", "a b/ü"],
-  ])("%s", (url, bucket, prefix) => {
+  ])("parses %s", (url, bucket, prefix) => {
     expect(parseS3Url(url)).toEqual({ bucket, prefix });
   });
 
@@ -33,7 +33,7 @@ describe("parseS3Url", () => {
     "s3://backups/./redis",
     "s3://backups\n/redis",
     "s3://user:secret@backups/redis",
-  ])("not %j", (url) => {
+  ])("rejects %j", (url) => {
     expect(parseS3Url(url)).toBeNull();
   });
 });

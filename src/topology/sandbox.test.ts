@@ -11,8 +11,8 @@ function loadSandbox(text: string, withMonitoring = false) {
   ).topology;
 }
 
-describe("a sandbox's topology", () => {
-  it("is the same cluster on ports of its own", () => {
+describe("sandbox configuration", () => {
+  it("keeps the cluster's settings but uses separate ports", () => {
     const copy = loadSandbox(
       "name: shop\nredis: { replicas: 2 }\nsentinel: { downAfter: 3s }\nproduction: true\n",
     );
@@ -22,7 +22,7 @@ describe("a sandbox's topology", () => {
     expect(copy.sentinel.downAfterMs).toBe(3_000);
   });
 
-  it("makes no backups among those of the cluster", () => {
+  it("does not use the cluster's backup locations or schedule", () => {
     const copy = loadSandbox(
       'backupDir: /srv/backups\nbackup: { s3: { url: "s3://my-backups/x" }, schedule: "0 2 * * *", pointInTime: true }\n',
     );
@@ -30,18 +30,21 @@ describe("a sandbox's topology", () => {
     expect(copy.backup).toMatchObject({ s3: null, schedule: null, pointInTime: false });
   });
 
-  it("is one of processes, whatever the cluster runs as", () => {
+  it("runs as local processes regardless of the cluster's runtime", () => {
     const copy = loadSandbox("runtime: docker\ndocker: { memory: 2gb, subnet: 172.31.7.0/24 }\nsize: dev\n");
     expect(copy.runtime).toBe("local");
     expect(copy.redis.nodes.every(({ host }) => host === "127.0.0.1")).toBe(true);
     expect(copy.docker.memoryBytes).toBeNull();
   });
 
-  it.each(["", "redis:\nsentinel:\nsecurity:\n", "# nothing\n"])("can be made of %j", (text) => {
-    expect(loadSandbox(text).redis.nodes).toHaveLength(4);
-  });
+  it.each(["", "redis:\nsentinel:\nsecurity:\n", "# nothing\n"])(
+    "handles the empty configuration %j",
+    (text) => {
+      expect(loadSandbox(text).redis.nodes).toHaveLength(4);
+    },
+  );
 
-  it("has the alerts of the original, faster, on ports of its own", () => {
+  it("keeps the original's alerts on a faster time scale and separate ports", () => {
     const alerts =
       "{ RedisEvicting: off, RedisNodeDown: { for: 10s }, RedisReplicationLag: { threshold: 5 } }";
     const text = `monitoring: { prometheus: { port: 7000 }, grafana: on, alertmanager: { webhook: "http://127.0.0.1:1/x" }, alerts: ${alerts} }`;
@@ -60,7 +63,7 @@ describe("a sandbox's topology", () => {
     expect(loadSandbox("monitoring: off", true).monitoring).toBeNull();
   });
 
-  it("shares no place, socket or script with the real cluster, and keeps its settings", () => {
+  it("shares no address, directory, socket or script with the original, and keeps other settings", () => {
     const copy = loadSandbox(`
 stateDir: /var/lib/vedette
 backupDir: /mnt/backups

@@ -4,21 +4,30 @@ import type { Topology } from "./model.ts";
 import type { MonitoringSettings } from "./monitoring.ts";
 import { listProxyPorts } from "./proxy.ts";
 
-/** Where each node is reached and keeps its data is the sandbox's own affair. */
+/** Per-node address and directory keys, which the sandbox removes so that it can assign its own. */
 const NODE_LOCATION_KEYS = ["port", "bind", "announce", "dataDir"];
-/** Files and programs outside the sandbox: a socket that the real node has, a script that pages somebody. */
+/**
+ * Directives that would have effects outside the sandbox, such as using the real node's socket or running a
+ * paging script.
+ */
 const EXTERNAL_DIRECTIVES = {
   redis: ["unixsocket", "unixsocketperm"],
   sentinel: ["notification-script", "client-reconfig-script"],
 };
 
-/** So fast that an alert which needs its condition for half a minute fires within the seconds that a drill takes. */
+/**
+ * The time scale for alert rules in a sandbox. An alert with a `for` of 30 s then fires within the few
+ * seconds that a drill lasts.
+ */
 const ALERT_TIME_SCALE = 0.01;
 const SCRAPE_INTERVAL_MS = 500;
-/** Replicas acknowledge once a second, so that at any pace less than this tells nothing: s. */
+/**
+ * The minimum threshold of `RedisReplicaSilent` at any time scale, in seconds. Replicas acknowledge only once
+ * per second, so a lower value is meaningless.
+ */
 const MIN_REPLICA_SILENCE_S = 2;
 
-/** Ports that a copy needs, one after the other, from the first on. */
+/** Returns how many consecutive ports a sandbox copy of the cluster needs. */
 export function countSandboxPorts(topology: Topology, withMonitoring: boolean): number {
   const { redis, sentinel } = topology;
   const nodeCount = redis.nodes.length + sentinel.nodes.length;
@@ -26,9 +35,13 @@ export function countSandboxPorts(topology: Topology, withMonitoring: boolean): 
 }
 
 /**
- * The text of a topology for a throw-away copy of the cluster: the same nodes, sizes and settings, as processes, on ports
- * and in directories of its own, on loopback. Relative paths start from the copy's file. One that is `watched` has
- * exporters and a Prometheus too, with the alerts of the original at a faster pace.
+ * Returns the configuration file for a disposable copy of a cluster.
+ *
+ * The copy has the same nodes, sizes and settings, but runs as local processes on loopback with its own ports
+ * and directories. Relative paths are resolved against the copy's file.
+ *
+ * @param withMonitoring whether to also run exporters and Prometheus, with the original's alerts on a faster
+ *   time scale
  */
 export function renderSandboxConfig(
   text: string,
@@ -38,7 +51,8 @@ export function renderSandboxConfig(
 ): string {
   const parsed = parseDocument(text);
   const document = isMap(parsed.contents) ? parsed : parseDocument("{}");
-  // Backups of a copy among those of its original would be taken for theirs.
+  // Remove the original's locations. In a shared backup store, the copy's backups would be mistaken for the
+  // original's.
   for (const key of [
     "stateDir",
     "backupDir",
@@ -79,7 +93,8 @@ export function renderSandboxConfig(
   setKey(["production"], false);
   setKey(["redis", "port"], firstPort);
   setKey(["sentinel", "port"], sentinelPort);
-  // A password of its own, where the real one is generated; and certificates, for the real ones are not for loopback.
+  // A password file is shared with the original. Generated passwords are generated again, and so are
+  // certificates, because the original's are not valid for loopback.
   const { password } = topology.security;
   if (password?.from === "file") setKey(["security", "passwordFile"], password.path);
   return document.toString();
@@ -91,13 +106,16 @@ export function renderSandboxConfig(
 
   function setKey(keys: string[], value: unknown): void {
     const [first = ""] = keys;
-    // `redis:` with nothing behind it is an empty mapping to us, and null to YAML, into which no key can be put.
+    // YAML parses an empty section such as a bare `redis:` as null, and a key cannot be set inside null.
     if (keys.length > 1 && !isMap(document.get(first, true))) document.delete(first);
     document.setIn(keys, value);
   }
 }
 
-/** The proxy, where there is one, on ports from this one on. */
+/**
+ * Returns the sandbox's `proxy` section with consecutive ports starting at `port`, or `off` if the original
+ * has no proxy.
+ */
 function createProxySection({ proxy }: Topology, port: number): unknown {
   if (proxy === null) return "off";
   const { readPort, statsPort, checkMs } = proxy;
@@ -124,7 +142,10 @@ function createMonitoringSection(
   };
 }
 
-/** The pace applies to how long a condition must hold, and not to what is measured. */
+/**
+ * Returns an alert's settings for the sandbox. `monitoring.pace` scales `for` but not thresholds, so the
+ * threshold of `RedisReplicaSilent`, which is a duration, is scaled here.
+ */
 function createAlertSection(name: AlertName, settings: MonitoringSettings["alerts"][AlertName]): unknown {
   if (settings === null) return "off";
   const { forMs, threshold } = settings;

@@ -7,7 +7,7 @@ it.each([
   [{ redis: { replicas: "many" }, monitoring: "perhaps", backup: { schedule: 5 } }],
   [{ nmae: "a", security: { auth: "acl", tsl: "on" }, logs: null }],
   [["a", "list"]],
-])("judges a file by its own keys as by all: %j", (raw) => {
+])("gives the same result with the partial and the full schema for %j", (raw) => {
   const [partial, full] = [createPartialConfigSchema(raw), getConfigSchema()].map((schema) =>
     schema.safeParse(raw),
   );

@@ -7,17 +7,23 @@ import { formatTypoSuggestion } from "./suggest.ts";
 import { listKnownDirectives, type ConfFileKind } from "./directives.ts";
 import { getReservedDirectiveHint } from "./owned-directives.ts";
 
-/** The contents of a file, key by key: of the right shape, and as it is written. */
+/** The contents of a configuration file after schema validation, before defaults and units are applied. */
 export type RawConfig = Record<string, unknown>;
 
 let cachedSchema: z.ZodType<RawConfig> | null = null;
 
-/** The shape of a topology file, made of its keys. Cross-field rules are in rules.ts. */
+/**
+ * Returns the cached schema of the entire configuration file. Cross-field rules are checked separately by
+ * `checkTopologyRules`.
+ */
 export function getConfigSchema(): z.ZodType<RawConfig> {
   return (cachedSchema ??= createSchema(() => true));
 }
 
-/** The same for a file that has these keys and no others: all of them take a tenth of a command's time to build. */
+/**
+ * Returns a schema for only the top-level keys that a file uses. Building the full schema takes about a tenth
+ * of a command's run time.
+ */
 export function createPartialConfigSchema(raw: object): z.ZodType<RawConfig> {
   return createSchema((name) => name in raw);
 }
@@ -33,7 +39,7 @@ function createSchema(isIncluded: (name: string) => boolean): z.ZodType<RawConfi
   );
 }
 
-/** The keys that may stand at `path`, for did-you-mean. */
+/** Returns the keys that are valid in the section at `path`, for typo suggestions. */
 export function listConfigKeys(path: readonly PropertyKey[]): string[] {
   let schema: z.core.$ZodType = getConfigSchema();
   for (const step of path) {
@@ -58,19 +64,24 @@ function unwrapSchema(schema: z.core.$ZodType): z.core.$ZodType {
 
 type Issue = z.core.$ZodIssue;
 
-/** A command reads one file; what goes on reads it again, and keeps what is built. */
+/**
+ * The first validation uses a partial schema, because a CLI command reads only one file. Long-running
+ * processes read it again and use the cached full schema.
+ */
 let isFirstValidation = true;
 
 /**
- * Checks the shape of a parsed document and reports everything that does not fit.
+ * Validates a parsed document against the schema and reports every violation.
  *
- * What does not fit is left out of the result, so that the rules can still judge the rest of the file.
+ * Invalid values are omitted from the result, so that the cross-field rules can still check the rest of the
+ * file.
  */
 export function validateConfigSchema(value: unknown, problems: ProblemCollector): RawConfig {
   const schema =
     isFirstValidation && isContainer(value) ? createPartialConfigSchema(value) : getConfigSchema();
   isFirstValidation = false;
-  // Each round removes at least one value; a value hides no more than the unions around it.
+  // Each round removes at least one invalid value. Several rounds may be needed, because a failing union
+  // hides other errors inside it.
   for (let round = 0; round < 1000; round++) {
     const parsed = schema.safeParse(value ?? {});
     if (parsed.success) return parsed.data;
@@ -102,13 +113,16 @@ function reportIssue(issue: Issue, value: unknown, problems: ProblemCollector): 
   }
 }
 
-/** `needs from: an e-mail address`, at what it is missing from. */
+/** Reports a missing required key at its parent section, such as `needs from: an e-mail address`. */
 function reportMissing({ path, message }: Issue, problems: ProblemCollector): void {
   const expected = message.replace(/^must be /, "");
   problems.error(formatKeyPath(path.slice(0, -1)), `needs ${String(path.at(-1))}: ${expected}`);
 }
 
-/** A list or a mapping that fits but for something within fails as a union; what is within is what is wrong. */
+/**
+ * Replaces a union error with the nested errors that caused it. Zod fails the entire union when a list or
+ * mapping has the right type but invalid contents.
+ */
 function expandUnionIssue(issue: Issue): Issue[] {
   if (issue.code !== "invalid_union") return [issue];
   const isNested = ({ path, code }: Issue) => path.length > 0 || code === "unrecognized_keys";
@@ -136,10 +150,10 @@ function removeInvalidValue(value: unknown, issue: Issue): void {
     if (isContainer(parent)) for (const key of issue.keys) delete parent[key];
     return;
   }
-  // A list with one bad element says nothing reliable as a whole.
+  // If one element of a list is invalid, remove the entire list.
   const listDepth = issue.path.findIndex((step) => typeof step === "number");
   const valuePath = listDepth === -1 ? issue.path : issue.path.slice(0, listDepth);
-  // Nor does a mapping that lacks what it needs.
+  // If a required key is missing, remove the mapping that should contain it.
   const path = getValueAt(value, valuePath) === undefined ? valuePath.slice(0, -1) : valuePath;
   const parent = getValueAt(value, path.slice(0, -1));
   const last = path.at(-1);
@@ -150,7 +164,7 @@ function isContainer(value: unknown): value is Record<PropertyKey, unknown> {
   return typeof value === "object" && value !== null;
 }
 
-/** The JSON Schema (2020-12) of a topology file, for editors. */
+/** Returns the JSON Schema (draft 2020-12) of the configuration file, for editors. */
 export function createConfigJsonSchema(): Record<string, unknown> {
   const schema = z.toJSONSchema(getConfigSchema(), { io: "input" });
   for (const file of ["redis", "sentinel"] as const) {
@@ -161,7 +175,10 @@ export function createConfigJsonSchema(): Record<string, unknown> {
   return { $schema, title: "Vedette topology", ...rest };
 }
 
-/** Known directives, so that editors complete them. */
+/**
+ * Returns a JSON Schema property for each known directive that users may set, so that editors can complete
+ * the names.
+ */
 function createDirectiveProperties(file: ConfFileKind): Record<string, z.core.JSONSchema.JSONSchema> {
   const names = listKnownDirectives(file).filter((name) => getReservedDirectiveHint(file, name) === null);
   return Object.fromEntries(names.toSorted().map((name) => [name, {}]));

@@ -4,22 +4,22 @@ import { withDescription, MAPPING_ERROR, mustError } from "./shapes.ts";
 
 type KeyTable = Record<string, ConfigKey<unknown>>;
 
-/** The values of these keys, by field. */
+/** The resolved values of a table of configuration keys, by field name. */
 export type ResolvedValues<Of extends KeyTable> = {
   [Field in keyof Of]: ReturnType<Of[Field]["read"]>;
 };
 
-/** A key with keys below it. */
+/** A configuration key that contains nested keys. */
 export interface ConfigSection<Value> extends ConfigKey<Value> {
-  /** Its shape where it is there; of some of its keys alone, if wished. */
+  /** Builds the schema of the section's mapping, optionally for only the keys that pass a filter. */
   createMappingSchema(isIncluded?: (name: string) => boolean): z.ZodObject;
-  /** Of the keys that `value` has. */
+  /** Returns display rows for only the fields that are present in `value`. */
   toRows(value: Partial<Value>, path: string): SettingRow[];
 }
 
 /**
- * A mapping with these keys, in the order in which people see them. The path of a section is that of its key; it is empty for
- * the file as a whole.
+ * Defines a configuration section from a table of keys, which are displayed in table order. The top-level
+ * section has an empty path.
  */
 export function defineSection<Of extends KeyTable>(
   keys: Of,
@@ -52,7 +52,7 @@ export function defineSection<Of extends KeyTable>(
   };
 }
 
-/** A section that may be `on` or `off` as a whole: null when it is off. */
+/** Defines a section that can also be written as `on` or `off`. It resolves to null when it is off. */
 export function switchableSection<Value>(
   inner: ConfigSection<Value>,
   defaultState: "on" | "off",
@@ -71,7 +71,7 @@ export function switchableSection<Value>(
   };
 }
 
-/** A switchable section that has a row of its own also where it is on. */
+/** Adds an `on` row to the `vedette config show` output of a switchable section when it is enabled. */
 export function withEnabledRow<Value>(inner: ConfigKey<Value | null>): ConfigKey<Value | null> {
   return {
     ...inner,
@@ -82,7 +82,7 @@ export function withEnabledRow<Value>(inner: ConfigKey<Value | null>): ConfigKey
   };
 }
 
-/** A section that need not be there: null without it. */
+/** Defines a section that resolves to null if it is absent. */
 export function optionalSection<Value>(inner: ConfigSection<Value>): ConfigKey<Value | null> {
   return {
     createSchema: () => inner.createSchema(),

@@ -17,7 +17,7 @@ import { mustError, enumSchema, onOffSchema, stringSchema } from "./shapes.ts";
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "./users.ts";
 import type { ValueResolver } from "./values-with-origin.ts";
 
-/** The settings that one word stands for: all that Vedette can do by itself. */
+/** The settings that `security: on` and `security: off` expand to. */
 const SHORTHANDS = {
   on: { auth: "acl", tls: "on" },
   off: { auth: "off", tls: "off" },
@@ -62,7 +62,10 @@ const applicationSection = defineSection(
   "The application's permissions with auth: acl",
 );
 
-/** Null where the file says nothing: what holds then follows from the other keys. */
+/**
+ * The keys of the `security` section. An unset key resolves to null, and its effective value is derived from
+ * the other keys.
+ */
 const KEYS = {
   auth: nullableKey(
     () => enumSchema(AUTH_MODES),
@@ -101,14 +104,17 @@ const switchableSecurity = switchableSection(
   "Authentication and encryption; on is users and TLS; off; docs/security.md",
 );
 
-/** Paths of what is made are relative to the state directory. */
+/** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
 export const SECURITY_KEY: ConfigKey<SecuritySettings> = {
   createSchema: () => switchableSecurity.createSchema(),
   read: readSecurity,
   toRows: listSecurityRows,
 };
 
-/** A file that names a password wants one; a file that wants one and names none gets one that is made. */
+/**
+ * Resolves the `security` section. Setting a password source enables authentication, and enabling
+ * authentication without a source generates a password.
+ */
 function readSecurity(raw: unknown, _path: string, values: ValueResolver): SecuritySettings {
   const { problems } = values;
   const shorthand = raw === "on" || raw === "off" ? SHORTHANDS[raw] : null;
@@ -178,8 +184,11 @@ function resolveTlsSettings(
 }
 
 /**
- * With the user's own certificates only who must show one is asked. Nodes are clients of one another, and public authorities issue
- * for servers alone: whoever asked would refuse those, at the latest after a renewal. To ask and do without kept nobody out.
+ * Returns the effective client certificate mode. With user-provided certificates, `optional` becomes `off`.
+ *
+ * Nodes are clients of each other, and public CAs issue server-only certificates. A node that requests client
+ * certificates would reject those, at the latest after a renewal. The `optional` mode blocks no client, so
+ * nothing is lost.
  */
 function resolveClientCertMode(
   configured: ClientCertMode | null,
@@ -208,7 +217,7 @@ function resolveProvidedFiles(
   return null;
 }
 
-/** The rows of `vedette config show` about who may come in. */
+/** Returns the `vedette config show` rows for authentication and TLS. */
 function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): SettingRow[] {
   const providedFiles = Object.entries(tls?.own ?? {});
   return [
@@ -221,7 +230,7 @@ function listSecurityRows({ auth, password, application: rules, tls }: SecurityS
   ];
 }
 
-/** The key that says where it comes from. */
+/** Returns the configuration key that corresponds to a password source. */
 function getPasswordKey(source: SecretSource | null): string {
   if (source?.from === "environment") return "security.passwordEnv";
   return source?.from === "command" ? "security.passwordCommand" : "security.passwordFile";

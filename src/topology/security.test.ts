@@ -9,44 +9,60 @@ const loadSecurity = (text: string) =>
 
 const INVALID_CONFIGS = [
   [
-    "injection into a user",
+    "ACL injection in the user name",
     'security: { auth: acl, application: { name: "app on nopass" } }',
     "application.name",
   ],
-  ["a user of Vedette's own", "security: { auth: acl, application: { name: operator } }", "application.name"],
+  ["a reserved user name", "security: { auth: acl, application: { name: operator } }", "application.name"],
   ["a pattern with a space", 'security: { auth: acl, application: { keys: ["a b"] } }', "application.keys"],
   [
-    "a pattern with a line",
+    "a pattern with a newline",
     'security: { auth: acl, application: { channels: ["a\\nuser x on nopass"] } }',
     "channels",
   ],
-  ["a rule that is none", 'security: { auth: acl, application: { commands: [">password"] } }', "commands"],
-  ["another rule that is none", "security: { auth: acl, application: { commands: [nopass] } }", "commands"],
-  ["rules without users", "security: { application: { keys: [a] } }", "and auth is off"],
+  [
+    "a password as a command rule",
+    'security: { auth: acl, application: { commands: [">password"] } }',
+    "commands",
+  ],
+  ["nopass as a command rule", "security: { auth: acl, application: { commands: [nopass] } }", "commands"],
+  [
+    "application rules without ACL authentication",
+    "security: { application: { keys: [a] } }",
+    "and auth is off",
+  ],
   ["certificates without TLS", "security: { clientCertificates: required }", "about TLS, which is off"],
-  ["half a certificate", "security: { tls: on, certificates: { ca: ca.crt } }", "has no cert and no key"],
+  [
+    "incomplete certificate files",
+    "security: { tls: on, certificates: { ca: ca.crt } }",
+    "has no cert and no key",
+  ],
   [
     "a second tls-port",
     "security: { tls: on }\nredis: { config: { tls-port: 7000 } }",
     "is set by security.tls",
   ],
-  ["a user twice", "security: { auth: acl }\nredis: { config: { user: backup on } }", "is Vedette's own"],
-  ["an ACL file", "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }", "is Vedette's own"],
-  ["a default user without rights", "redis: { config: { user: default off } }", "changes the user default"],
   [
-    "a port of others without users",
+    "a user directive for a managed user",
+    "security: { auth: acl }\nredis: { config: { user: backup on } }",
+    "is Vedette's own",
+  ],
+  ["an ACL file", "security: { auth: acl }\nredis: { config: { aclfile: users.acl } }", "is Vedette's own"],
+  ["disabling the default user", "redis: { config: { user: default off } }", "changes the user default"],
+  [
+    "a public bind address without authentication",
     "bind: 0.0.0.0\nannounce: 10.0.0.5\nsecurity: { tls: on }",
     "without a password",
   ],
 ] as const;
 
-describe("security", () => {
-  it.each(INVALID_CONFIGS)("refuses %s", (_, text, message) => {
+describe("security settings", () => {
+  it.each(INVALID_CONFIGS)("rejects %s", (_, text, message) => {
     expect(() => loadSecurity(text)).toThrow(UsageError);
     expect(() => loadSecurity(text)).toThrow(message);
   });
 
-  it("generates what is not named: the application's password, and every certificate", () => {
+  it("generates the application's password and all certificates if none are configured", () => {
     const { password, tls, application } = loadSecurity("security: { auth: acl, tls: on }");
     expect(password).toEqual({ from: "generated", path: "/w/.vedette/mymaster/secrets/app" });
     expect(application.commands).toContain("-@dangerous");
@@ -61,7 +77,7 @@ describe("security", () => {
     });
   });
 
-  it("is one word for all that Vedette does by itself, and for nothing", () => {
+  it("expands security: on to ACL and TLS, and security: off to the defaults", () => {
     expect(loadSecurity("security: on")).toEqual(loadSecurity("security: { auth: acl, tls: on }"));
     expect(loadSecurity("security: off")).toEqual(loadSecurity(""));
     const rows = listEffectiveSettings(
@@ -73,7 +89,7 @@ describe("security", () => {
     expect(() => loadSecurity("security: { atuh: acl }")).toThrow("did you mean");
   });
 
-  it("asks no client for a certificate beside the user's own, which may be for servers alone, unless it must", () => {
+  it("requests no client certificates with user-provided certificates unless they are required", () => {
     const getClientCertMode = (extraYaml: string) =>
       loadSecurity(`security: { tls: on, certificates: { ca: a, cert: b, key: c }${extraYaml} }`).tls
         ?.clients;
@@ -83,7 +99,7 @@ describe("security", () => {
     expect(loadSecurity("security: { tls: on }").tls?.clients).toBe("optional");
   });
 
-  it("takes certificates of the user's, the same for every node", () => {
+  it("uses the same user-provided certificate for every node", () => {
     const { tls } = loadSecurity(
       "security: { tls: on, certificates: { ca: ca.crt, cert: c.crt, key: /k/c.key } }",
     );

@@ -4,20 +4,20 @@ import type { ApplicationAcl } from "./users.ts";
 export const AUTH_MODES = ["off", "password", "acl"] as const;
 export type AuthMode = (typeof AUTH_MODES)[number];
 
-/** `tls-auth-clients` calls them no, optional and yes. */
+/** The client certificate modes, which correspond to `tls-auth-clients` no, optional and yes. */
 export const CLIENT_CERT_MODES = ["off", "optional", "required"] as const;
 export type ClientCertMode = (typeof CLIENT_CERT_MODES)[number];
 
-/** Where a secret comes from. Paths are absolute. */
+/** The source of a secret. Paths are absolute. */
 export type SecretSource =
   | { from: "file"; path: string }
-  /** Made once, by `up`, and kept in the state directory. */
+  /** Generated once by `vedette up` and stored in the state directory. */
   | { from: "generated"; path: string }
   | { from: "environment"; name: string }
-  /** The first line that it prints, in the directory of the topology file. */
+  /** The first line of the command's output. The command runs in the directory of the configuration file. */
   | { from: "command"; command: string };
 
-/** PEM files; absolute paths. */
+/** The absolute paths of the PEM files for TLS. */
 export interface TlsFiles {
   ca: string;
   cert: string;
@@ -26,48 +26,64 @@ export interface TlsFiles {
 
 export interface TlsSettings {
   clients: ClientCertMode;
-  /** The user's own, for every node and every client of Vedette's; null where each gets one that is made. */
+  /**
+   * The user-provided certificate, shared by all nodes and Vedette's own clients; null if each gets a
+   * generated certificate.
+   */
   own: TlsFiles | null;
-  /** The Secret of Kubernetes from which pods have `own`; absent elsewhere. */
+  /** The Kubernetes Secret from which pods mount the certificate. Absent with other runtimes. */
   secret?: { name: string; from: "user" | "vedette up" };
-  /** Where those are kept that are made. Absolute. */
+  /** The absolute path of the directory for generated certificates. */
   dir: string;
 }
 
 export interface SecuritySettings {
   auth: AuthMode;
-  /** Of the password of every node and Sentinel, with `acl` of the application's; null without one. */
+  /**
+   * The source of the password that all nodes and Sentinels share or, with `acl`, of the application's
+   * password. Null if authentication is off.
+   */
   password: SecretSource | null;
   application: ApplicationAcl;
-  /** Null where nodes speak plain text. */
+  /** The TLS settings; null if nodes use plaintext. */
   tls: TlsSettings | null;
 }
 
-/** The files of a node's certificate, or of `client`: Vedette's own. */
+/**
+ * Returns the paths of the TLS files for a node ID, or for `client`, which is Vedette's own client identity.
+ */
 export function getTlsFiles({ own, dir }: TlsSettings, identity: string): TlsFiles {
   return (
     own ?? { ca: join(dir, "ca.crt"), cert: join(dir, `${identity}.crt`), key: join(dir, `${identity}.key`) }
   );
 }
 
-/** Where one of `own` is to be changed, for people. */
+/**
+ * Describes where the user must replace a provided TLS file: its path, or its entry in a Kubernetes Secret.
+ */
 export function describeTlsFileLocation({ secret }: TlsSettings, file: string): string {
   return secret === undefined ? file : `${basename(file)} of the Secret ${secret.name}`;
 }
 
-/** The file that holds a secret, for those who mount it; null when it is in none. */
+/**
+ * Returns the path of the file that holds a secret, for mounting it into a container; null if the secret is
+ * not in a file.
+ */
 export function getSecretFilePath(source: SecretSource | null): string | null {
   return source?.from === "file" || source?.from === "generated" ? source.path : null;
 }
 
-/** Where a secret is, for people: a path, `$REDIS_PASSWORD`, `pass show redis`. */
+/** Describes a secret's source for display, such as a path, `$REDIS_PASSWORD` or `pass show redis`. */
 export function describeSecretSource(source: SecretSource | null): string {
   if (source === null) return "none";
   if (source.from === "environment") return `$${source.name}`;
   return source.from === "command" ? source.command : source.path;
 }
 
-/** Passwords and certificates that Vedette makes are in the state directory. */
+/**
+ * Returns the security settings with the paths of generated passwords and certificates resolved against the
+ * state directory.
+ */
 export function resolveSecretPaths(
   { password, tls, ...security }: SecuritySettings,
   stateDir: string,

@@ -41,7 +41,7 @@ function profilesSchema() {
   );
 }
 
-/** The topology file's keys for the cluster as a whole: all but `redis` and `sentinel`. */
+/** The top-level keys of the configuration file, except `redis` and `sentinel`. */
 const KEYS = {
   name: plainKey(clusterNameSchema, "mymaster", "The cluster's and the master's name"),
   naming: enumKey(
@@ -58,7 +58,7 @@ const KEYS = {
     "Directory of the redis-server and redis-cli that nodes run; else they are looked for on PATH",
     "on PATH",
   ),
-  /** Says nothing with another runtime; nor does `kubernetes`. */
+  /** The `docker` and `kubernetes` sections have no effect with runtimes that do not use them. */
   docker: DOCKER_KEY,
   kubernetes: KUBERNETES_KEY,
   production: plainKey(booleanSchema, false, "Drills then ask for the cluster's name"),

@@ -4,10 +4,10 @@ import { isWindowActive } from "./span.ts";
 const HOUR = 3_600_000;
 
 it.each([
-  ["now", 0, true],
+  ["at its start", 0, true],
   ["at its end", HOUR, false],
-  ["when the clock was put right by a second", -1_000, true],
-  ["when it was noted by a clock that was two hours ahead", -2 * HOUR, false],
-])("a span lasts, %s: %i ms after its beginning", (_, now, expected) => {
+  ["after the clock was set back by one second", -1_000, true],
+  ["if it was recorded by a clock that was two hours ahead", -2 * HOUR, false],
+])("decides whether a window is active %s (%i ms after its start)", (_, now, expected) => {
   expect(isWindowActive({ since: 0, until: HOUR }, now)).toBe(expected);
 });

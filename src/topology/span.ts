@@ -1,15 +1,17 @@
-/** A time that was written down: wall clock ms. */
+/** A recorded time interval, in wall-clock ms since the epoch. */
 export interface TimeWindow {
   since: number;
   until: number;
 }
 
-/** A clock may be put right by this much without a word: ms. */
+/** The largest backward clock adjustment that does not invalidate a time window, in ms. */
 const CLOCK_SKEW_TOLERANCE_MS = 10_000;
 
 /**
- * Whether it lasts. One that begins in the future was written down by a clock that was ahead, and is over: by the right one it
- * would last for as long as that was wrong. assets/pause-timer.sh has the same rule.
+ * Returns whether a time window is still active.
+ *
+ * A window that starts more than 10 s in the future was recorded while the clock was ahead, and counts as
+ * expired. Otherwise it would be extended by the clock error. `assets/pause-timer.sh` applies the same rule.
  */
 export function isWindowActive({ since, until }: TimeWindow, now: number): boolean {
   return now < until && since - now <= CLOCK_SKEW_TOLERANCE_MS;

@@ -24,7 +24,7 @@ it.each([
   ["172.28.0.0/ 24", false],
   ["172.28.0/24", false],
   ["172.28.0.0", false],
-])("%s is a subnet that a cluster can have: %s", (text, expected) =>
+])("decides whether %s is a valid cluster subnet: %s", (text, expected) =>
   expect(isValidClusterSubnet(text)).toBe(expected),
 );
 
@@ -33,7 +33,7 @@ it.each([
   ["172.28.2.0/23", "172.28.3.0/24"],
   ["172.28.16.0/20", "172.28.24.0/21"],
   ["172.28.0.0/16", "172.28.128.0/17"],
-])("in %s Docker chooses from %s, where no node is", (subnet, expected) => {
+])("gives subnet %s the dynamic range %s, which contains no node", (subnet, expected) => {
   const range = getDynamicIpRange(subnet);
   expect(range).toBe(expected);
   expect(hasCidrOverlap(range, subnet)).toBe(true);
@@ -54,7 +54,7 @@ it.each([
   ["172.28.0.0/24", "172.28.0.7/32", true],
   ["172.28.0.0/24", "fd00::/64", false],
   ["172.28.0.0/24", "nonsense", false],
-])("%s and %s have an address in common: %s", (one, other, expected) => {
+])("decides whether %s and %s overlap: %s", (one, other, expected) => {
   expect(hasCidrOverlap(one, other)).toBe(expected);
   expect(hasCidrOverlap(other, one)).toBe(expected);
 });

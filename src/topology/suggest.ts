@@ -1,6 +1,9 @@
-/** Did-you-mean. */
+/** Suggestions for mistyped names. */
 
-/** Edits (insert, delete, replace, swap of neighbours) that turn `a` into `b`. */
+/**
+ * Returns the number of insertions, deletions, substitutions and adjacent transpositions that turn `a` into
+ * `b`.
+ */
 export function getEditDistance(a: string, b: string): number {
   let twoRowsBack: number[] = [];
   let previousRow = Array.from({ length: b.length + 1 }, (_, j) => j);
@@ -27,7 +30,10 @@ function getCell(row: number[], index: number): number {
   return row[index] ?? Number.POSITIVE_INFINITY;
 }
 
-/** The candidate nearest to `text` within `limit` edits (and not all of it edited away), or null. */
+/**
+ * Returns the candidate closest to `text`, ignoring case, or null if none is within `limit` edits. The limit
+ * is lowered for short texts so that a match cannot replace every character.
+ */
 export function findClosestMatch(text: string, candidates: Iterable<string>, limit = 2): string | null {
   let best: string | null = null;
   let bestDistance = Math.min(limit, Math.max(1, text.length - 1)) + 1;
@@ -42,7 +48,7 @@ export function findClosestMatch(text: string, candidates: Iterable<string>, lim
   return best;
 }
 
-/** `did you mean "x"?`, or null when nothing is near. */
+/** Returns the hint `did you mean "x"?` for the closest candidate, or null if none is close. */
 export function formatTypoSuggestion(text: string, candidates: Iterable<string>): string | null {
   const match = findClosestMatch(text, candidates);
   return match === null ? null : `did you mean "${match}"?`;

@@ -11,14 +11,14 @@ describe("durations", () => {
     ["1h", 3_600_000],
     ["1d", 86_400_000],
     ["0s", 0],
-  ])("%s", (text, ms) => expect(parseDuration(text)).toBe(ms));
+  ])("parses %s", (text, ms) => expect(parseDuration(text)).toBe(ms));
 
   it.each(["5", "", "s", "5 s", "-5s", "5S", "5sec", "1.5ms", "5s ", "1e3s", "9999999999999d"])(
-    "%j is none",
+    "rejects %j",
     (text) => expect(parseDuration(text)).toBeNull(),
   );
 
-  it("writes what it reads", () => {
+  it("formats durations so that they parse back to the same value", () => {
     fc.assert(
       fc.property(fc.nat(1e9), (ms) => {
         expect(parseDuration(formatDuration(ms))).toBe(ms);
@@ -28,7 +28,7 @@ describe("durations", () => {
   });
 });
 
-describe("sizes, as Redis' memtoull reads them", () => {
+describe("sizes in Redis notation", () => {
   it.each([
     ["1024", 1024],
     ["1b", 1],
@@ -39,13 +39,13 @@ describe("sizes, as Redis' memtoull reads them", () => {
     ["256mb", 268_435_456],
     ["1g", 1_000_000_000],
     ["2Gb", 2_147_483_648],
-  ])("%s", (text, bytes) => expect(parseSize(text)).toBe(bytes));
+  ])("parses %s", (text, bytes) => expect(parseSize(text)).toBe(bytes));
 
-  it.each(["1.5gb", "", "mb", "1tb", "-1", "1 mb", "0x10", "99999999999gb"])("%j is none", (text) =>
+  it.each(["1.5gb", "", "mb", "1tb", "-1", "1 mb", "0x10", "99999999999gb"])("rejects %j", (text) =>
     expect(parseSize(text)).toBeNull(),
   );
 
-  it("writes what it reads", () => {
+  it("formats sizes so that they parse back to the same value", () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (bytes) => {
         expect(parseSize(formatSize(bytes))).toBe(bytes);

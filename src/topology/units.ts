@@ -1,13 +1,16 @@
 import prettyBytes from "pretty-bytes";
 
-/** Durations and sizes as people write them. */
+/** Parsing and formatting of human-readable durations and sizes. */
 
 export const HOUR_MS = 3_600_000;
 export const DAY_MS = 24 * HOUR_MS;
 
 const DURATION_UNITS = { ms: 1, s: 1000, m: 60_000, h: HOUR_MS, d: DAY_MS } as const;
 
-/** Redis' memtoull: `k` is 1000 and `kb` 1024, in either case; a bare number is bytes. */
+/**
+ * The size units of `memtoull` in Redis, which are case-insensitive: `k` is 1000 and `kb` is 1024. A number
+ * without a unit is in bytes.
+ */
 const SIZE_UNITS = {
   b: 1,
   k: 1000,
@@ -18,12 +21,15 @@ const SIZE_UNITS = {
   gb: 1024 ** 3,
 } as const;
 
-/** The form of a duration; the JSON Schema shows it to editors. */
+/** Matches a duration such as `5s`. The JSON Schema exposes this pattern to editors. */
 export const DURATION_PATTERN = /^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/;
-/** The form of a size in Redis. It takes no fractions: `1.5gb` stops a server from starting. */
+/** Matches a size in Redis notation. Fractions are not allowed: Redis refuses to start with `1.5gb`. */
 export const SIZE_PATTERN = /^\d+(?:[bB]|[kKmMgG][bB]?)?$/;
 
-/** `5s`, `500ms`, `2m` as whole milliseconds, or null. A unit is required: 5 could be either. */
+/**
+ * Parses a duration such as `5s`, `500ms` or `2m` into ms. Returns null if the text is invalid, has no unit,
+ * or is not an integer number of ms.
+ */
 export function parseDuration(text: string): number | null {
   if (!DURATION_PATTERN.test(text)) return null;
   const unit = /[a-z]+$/.exec(text)?.[0];
@@ -32,7 +38,7 @@ export function parseDuration(text: string): number | null {
   return Number.isSafeInteger(ms) ? ms : null;
 }
 
-/** Milliseconds in the largest unit that needs no fraction: 5000 → `5s`. */
+/** Formats a duration in ms with the largest unit that gives an integer: 5000 → `5s`. */
 export function formatDuration(ms: number): string {
   for (const unit of ["d", "h", "m", "s"] as const) {
     const size = DURATION_UNITS[unit];
@@ -41,7 +47,10 @@ export function formatDuration(ms: number): string {
   return `${ms}ms`;
 }
 
-/** Bytes as Redis reads `text` (`256mb`, `1g`, `1024`), or null when Redis would refuse it. */
+/**
+ * Parses a size such as `256mb`, `1g` or `1024` into bytes, as Redis does. Returns null if Redis would reject
+ * it.
+ */
 export function parseSize(text: string): number | null {
   if (!SIZE_PATTERN.test(text)) return null;
   const unit = (/[a-z]+$/i.exec(text)?.[0] ?? "b").toLowerCase();
@@ -50,7 +59,10 @@ export function parseSize(text: string): number | null {
   return Number.isSafeInteger(bytes) ? bytes : null;
 }
 
-/** Bytes in the largest binary unit that needs no fraction: 268435456 → `256mb`. */
+/**
+ * Formats a size in bytes in Redis notation, with the largest binary unit that gives an integer: 268435456 →
+ * `256mb`.
+ */
 export function formatSize(bytes: number): string {
   for (const unit of ["gb", "mb", "kb"] as const) {
     const size = SIZE_UNITS[unit];
@@ -63,10 +75,10 @@ function hasOwn<T extends object>(table: T, key: PropertyKey): key is keyof T {
   return Object.hasOwn(table, key);
 }
 
-/** Bytes for a sentence, rounded: 268435456 → `256 MiB`. */
+/** Formats a size in bytes for display, rounded: 268435456 → `256 MiB`. */
 export function formatBytes(bytes: number): string {
   return prettyBytes(bytes, { binary: true });
 }
 
-/** `1.5 s` */
+/** Formats a duration in ms as seconds with one decimal: 1500 → `1.5 s`. */
 export const formatSeconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

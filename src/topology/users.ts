@@ -1,4 +1,7 @@
-/** The users that talk to nodes and Sentinels when `security.auth` is acl; the application's name is chosen in the topology. */
+/**
+ * The ACL users that connect to nodes and Sentinels with `security.auth: acl`. The application's user name is
+ * configurable.
+ */
 export const ACL_USERS = [
   "operator",
   "application",
@@ -9,12 +12,12 @@ export const ACL_USERS = [
 ] as const;
 export type AclUser = (typeof ACL_USERS)[number];
 
-/** The password of each user. With `security.auth: password` there is one, which all of them have. */
+/** The password of each ACL user. With `security.auth: password`, all users share one password. */
 export type UserPasswords = Readonly<Record<AclUser, string>>;
 
-/** The rules of the ACL users, as `ACL SETUSER` takes them, apart from `on` and passwords. */
+/** The name and permissions of the application's ACL user, from which its `ACL SETUSER` rules are built. */
 export interface ApplicationAcl {
-  /** Its name at nodes and Sentinels. */
+  /** The user name on data nodes and Sentinels. */
   name: string;
   keys: string[];
   channels: string[];
@@ -22,9 +25,12 @@ export interface ApplicationAcl {
 }
 
 /**
- * Kinds of commands that act on the caller's own keys, channels or connection. Whatever else a Redis has, or gets one day, is
- * refused until it stands below: a command of a module, too, since RediSearch answers from all keys, whatever the caller's are.
- * By kind and not by name, since an older server does not start with a name that it does not know, and a newer one has HEXPIRE.
+ * The ACL categories of commands that act only on the caller's own keys, channels or connection.
+ *
+ * This is an allowlist, so other current and future commands are denied. That includes module commands:
+ * RediSearch, for example, returns data from all keys regardless of the caller's key patterns. Categories are
+ * used instead of command names because an older server refuses to start with an unknown name, while a newer
+ * one adds commands such as HEXPIRE.
  */
 const DATA_RULES = [
   "+@keyspace",
@@ -42,14 +48,17 @@ const DATA_RULES = [
   "+@connection",
   "-@admin",
   "-@dangerous",
-  // The tracking table stores every key name that the client reads. It counts toward maxmemory and outlives the connection.
+  // Deny client tracking: its table stores every key name that the client reads, counts toward `maxmemory`
+  // and outlives the connection.
   "-client|tracking",
 ];
 
 /**
- * Of scripts and functions an application runs its own. Not SCRIPT DEBUG: in its SYNC mode a server waits for the debugger for
- * ever, at the first breakpoint (ldbRepl). Not FUNCTION LOAD and the like: whoever replaces a function has it run with the
- * rights of those who call it.
+ * The rules that let the application run scripts and functions.
+ *
+ * SCRIPT DEBUG is excluded because in SYNC mode the server blocks indefinitely at the first breakpoint
+ * (`ldbRepl`). FUNCTION LOAD and similar commands are excluded because a replaced function runs with the
+ * permissions of its callers.
  */
 const SCRIPTING_RULES = [
   "+eval",
@@ -63,8 +72,9 @@ const SCRIPTING_RULES = [
 ];
 
 /**
- * The commands that clients send when they connect. INFO and ROLE are of @dangerous, and every client with Sentinel support asks for them; some
- * find out by the error of CLUSTER, which must be that there is none, that they need not look for one.
+ * The rules for commands that client libraries send when they connect. INFO and ROLE are in `@dangerous`, but
+ * every Sentinel-aware client needs them. Some clients probe with CLUSTER and must get the "cluster support
+ * disabled" error instead of a permission error.
  */
 const HANDSHAKE_RULES = [
   "+info",
@@ -79,11 +89,11 @@ const HANDSHAKE_RULES = [
 ];
 
 /**
- * The rights of an application unless the topology says otherwise: everything with data, nothing with the server.
+ * The application's default permissions: full access to data and no server administration.
  *
- * A message in `__sentinel__:hello` moves the master (sentinelProcessHelloMessage believes a higher config epoch), so the
- * channels are all others. ACLs can only allow: these are the names that do not begin with two underscores, and keyspace
- * notifications.
+ * The channel patterns exclude `__sentinel__:hello`, because a message there can change the master
+ * (`sentinelProcessHelloMessage` trusts any higher config epoch). ACLs cannot deny a channel, so the patterns
+ * allow keyspace notifications and all names that do not start with two underscores.
  */
 export const DEFAULT_APPLICATION_ACL: ApplicationAcl = {
   name: "app",
@@ -92,15 +102,18 @@ export const DEFAULT_APPLICATION_ACL: ApplicationAcl = {
   commands: [...DATA_RULES, ...SCRIPTING_RULES, ...HANDSHAKE_RULES],
 };
 
-/** Stands in the topology for all that `APPLICATION` has, so that whoever needs one command more need not list the others. */
+/**
+ * A pseudo-rule in `security.application.commands` that expands to the default command rules, so that a user
+ * can add a command without repeating the others.
+ */
 export const DEFAULT_COMMANDS_RULE = "+@default";
 
-/** How the user is called at the servers. */
+/** Returns the name of an ACL user on the servers. Only the application's name is configurable. */
 export function getAclUserName(user: AclUser, application: ApplicationAcl): string {
   return user === "application" ? application.name : user;
 }
 
-/** The rights of each user at a data node. */
+/** Returns a user's ACL rules on a data node, without `on` and passwords. */
 export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl): string[] {
   switch (user) {
     case "operator":
@@ -113,8 +126,9 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
         ...application.commands,
       ];
     case "replication":
-      // Valkey's dual-channel replication fetches the RDB with SYNC. It exposes nothing that PSYNC does not, so Redis gets
-      // the same rules, and they stay valid during an upgrade from one product to the other.
+      // Valkey's dual-channel replication fetches the RDB with SYNC, which exposes nothing that PSYNC does
+      // not. Redis gets the same rules, so that they stay valid during an upgrade from one product to the
+      // other.
       return allowOnly("psync", "sync", "replconf", "ping");
     case "sentinel":
       return [
@@ -124,23 +138,24 @@ export function getDataNodeAclRules(user: AclUser, application: ApplicationAcl):
         ...SENTINEL_NODE_COMMANDS.map((command) => `+${command}`),
       ];
     case "exporter":
-      // No CONFIG GET: it shows masterauth, and who has that can copy all data.
+      // CONFIG GET is excluded because it reveals `masterauth`, which allows replicating all data.
       return allowOnly(...EXPORTER_NODE_COMMANDS);
     case "backup":
       return ["~*", "resetchannels", "-@all", "+@read", ...BACKUP_COMMANDS.map((command) => `+${command}`)];
   }
 }
 
-/** The channel in which a Sentinel tells that it names another master. */
+/** The Pub/Sub channel on which a Sentinel announces a new master. */
 export const SWITCH_MASTER_CHANNEL = "+switch-master";
 
-/** The rights of each user at a Sentinel; null for those who have no business there. */
+/** Returns a user's ACL rules on a Sentinel, or null if the user needs no access to Sentinels. */
 export function getSentinelAclRules(user: AclUser): string[] | null {
   switch (user) {
     case "operator":
       return ["~*", "&*", "+@all"];
     case "application":
-      // All channels, since patterns are compared literally and each client has its own: node-redis `[-+]sdown`, Lettuce `*`.
+      // Allow all channels, because ACLs compare subscription patterns literally and each client uses its
+      // own: `[-+]sdown` in node-redis, `*` in Lettuce.
       return ["&*", "-@all", ...SENTINEL_CLIENT_COMMANDS.map((command) => `+${command}`)];
     case "sentinel":
       return [
@@ -150,7 +165,7 @@ export function getSentinelAclRules(user: AclUser): string[] | null {
         ...SENTINEL_PEER_COMMANDS.map((command) => `+${command}`),
       ];
     case "exporter":
-      // The proxy's checks come as this user, too.
+      // The proxy's health checks also authenticate as this user.
       return [
         ...allowOnly("ping", "info", "client|setname", "subscribe", ...SENTINEL_QUERY_COMMANDS),
         `&${SWITCH_MASTER_CHANNEL}`,
@@ -165,7 +180,10 @@ function allowOnly(...commands: string[]): string[] {
   return ["resetchannels", "-@all", ...commands.map((command) => `+${command}`)];
 }
 
-/** The list of the Sentinel documentation: what sentinelSendPeriodicCommands and a failover send. */
+/**
+ * The commands that a Sentinel sends to data nodes in `sentinelSendPeriodicCommands` and during a failover,
+ * as listed in the Sentinel documentation.
+ */
 const SENTINEL_NODE_COMMANDS = [
   "multi",
   "exec",
@@ -181,7 +199,10 @@ const SENTINEL_NODE_COMMANDS = [
   "script|kill",
 ];
 
-/** Without SLOWLOG GET, which the exporter asks for all the same: it shows keys and values. The steward tells of slow commands. */
+/**
+ * The commands that the exporter may send to data nodes. SLOWLOG GET is excluded, although the exporter tries
+ * it, because it reveals keys and values. The supervisor reports slow commands instead.
+ */
 const EXPORTER_NODE_COMMANDS = [
   "ping",
   "info",
@@ -192,9 +213,12 @@ const EXPORTER_NODE_COMMANDS = [
 ];
 
 /**
- * `vedette backup` on a node, and `redis-cli --rdb` from anywhere, which does without the REPLCONF that it tries: who may send that
- * may say that he is a replica with a port, and Sentinels log in to him and promote him. `+replconf|capa` would not keep him from
- * it, since one REPLCONF takes many pairs (replconfCommand). CONFIG GET shows masterauth, the password of replicas, who may.
+ * The commands for `vedette backup` and for a remote `redis-cli --rdb`.
+ *
+ * REPLCONF is excluded; `redis-cli --rdb` tries it but works without it. With REPLCONF, an attacker could
+ * register as a replica, and the Sentinels would authenticate to it and could promote it. `+replconf|capa`
+ * would not prevent that, because one REPLCONF accepts many option pairs (`replconfCommand`). CONFIG GET is
+ * excluded because it reveals `masterauth`, the password of a user that may send REPLCONF.
  */
 const BACKUP_COMMANDS = [
   "ping",
@@ -206,7 +230,7 @@ const BACKUP_COMMANDS = [
   "exec",
   "discard",
   "bgsave",
-  "eval", // a digest of each sampled key; a script may do what its user may
+  "eval", // Computes a digest of each sampled key. A script has only its user's permissions.
   "lastsave",
   "psync",
   "sync",
@@ -224,8 +248,11 @@ const SENTINEL_QUERY_COMMANDS = [
 ];
 
 /**
- * Without PUBLISH: a Sentinel takes a hello from there, too (sentinelPublishCommand). Without COMMAND, whose answer costs it more than all
- * else: a few clients that asked without end kept it from noticing that a master is down.
+ * The commands that the application may send to Sentinels.
+ *
+ * PUBLISH is excluded because a Sentinel accepts hello messages through it (`sentinelPublishCommand`).
+ * COMMAND is excluded because its reply is expensive: a few clients calling it in a loop kept a Sentinel from
+ * detecting a master failure.
  */
 const SENTINEL_CLIENT_COMMANDS = [
   "auth",

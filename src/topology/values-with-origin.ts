@@ -2,15 +2,17 @@ import path from "node:path";
 import type { ProblemCollector } from "./problems.ts";
 import { parseDuration, parseSize } from "./units.ts";
 
-/** Where an effective value came from, for `vedette config show`. */
+/** The origin of a setting's effective value, shown by `vedette config show`. */
 export type SettingOrigin =
   | { from: "default" }
   | { from: "size" | "profile" | "failover" | "durability"; name: string }
   | { from: "derived"; why: string }
-  /** `included`: the file and line that it stands in, when `key` only includes that file. */
+  /**
+   * If the value comes from an included file, `key` is the `include` key and `included` is the file and line.
+   */
   | { from: "file"; key: string; line: number; column: number; included?: string };
 
-/** Takes each key's value from the file or its default, and keeps where it came from. */
+/** Resolves each setting from the configuration file, a preset or its default, and records the origin. */
 export class ValueResolver {
   readonly origins = new Map<string, SettingOrigin>();
   readonly #presets = new Map<string, { value: unknown; origin: SettingOrigin }>();
@@ -20,7 +22,9 @@ export class ValueResolver {
     readonly problems: ProblemCollector,
   ) {}
 
-  /** Has these hold in place of defaults, by path. */
+  /**
+   * Registers presets, by dotted key, that replace the defaults. Values from the file still take precedence.
+   */
   addPresets(presets: Record<string, unknown>, origin: SettingOrigin): void {
     for (const [key, value] of Object.entries(presets)) this.#presets.set(key, { value, origin });
   }
@@ -40,7 +44,7 @@ export class ValueResolver {
     return value ?? fallback;
   }
 
-  /** ms. */
+  /** Resolves a duration to ms. Reports an error unless it is a positive integer number of ms. */
   resolveDuration(key: string, value: string | undefined, fallback: number): number {
     const ms = value === undefined ? undefined : (parseDuration(value) ?? undefined);
     if (value !== undefined && (ms === undefined || ms < 1)) {
@@ -49,7 +53,7 @@ export class ValueResolver {
     return this.resolve(key, ms === 0 ? undefined : ms, fallback);
   }
 
-  /** Bytes. */
+  /** Resolves a size to bytes. Reports an error if it is less than 1kb. */
   resolveSize(key: string, value: string | number | undefined, fallback: number): number {
     const bytes = value === undefined ? undefined : (parseSize(String(value)) ?? undefined);
     if (value !== undefined && (bytes === undefined || bytes < 1024)) {
@@ -58,7 +62,7 @@ export class ValueResolver {
     return this.resolve(key, bytes, fallback);
   }
 
-  /** Absolute. */
+  /** Resolves a path to an absolute one, relative to the configuration file's directory. */
   resolvePath(key: string, value: string | undefined, fallback: string): string {
     return path.resolve(this.baseDir, this.resolve(key, value, fallback));
   }
@@ -72,7 +76,10 @@ export class ValueResolver {
     return { from: "file", key, ...position };
   }
 
-  /** Where a value came from that follows from another key. */
+  /**
+   * Returns the origin of a value that is inherited from another key: that key's position if the file sets
+   * it, otherwise a derived origin.
+   */
   getInheritedOrigin(key: string, reason: string): SettingOrigin {
     const origin = this.origins.get(key);
     return origin?.from === "file" ? origin : { from: "derived", why: reason };

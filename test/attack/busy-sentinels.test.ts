@@ -13,7 +13,7 @@ const shared = useSharedCluster(() =>
   }),
 );
 
-/** A client's first step: it asks a Sentinel for the master. */
+/** Queries a Sentinel for the master's address as the application user, which is a client's first step. */
 async function queryMasterAsApplication(cluster: LiveCluster, node: SentinelNode): Promise<unknown> {
   const connectOptions = {
     ...getConnectTarget(node),
@@ -34,7 +34,10 @@ async function isAppUnblocked({ runtime }: LiveCluster): Promise<boolean> {
   return (await runtime.store.read(SENTINEL_BLOCK_RECORD)) === null;
 }
 
-/** Kills the master while somebody asks all Sentinels as the application, until there is another one. */
+/**
+ * Kills the master while an attacker floods all Sentinels as the application user, and waits for a new
+ * master.
+ */
 async function expectFailoverUnderFlood(cluster: LiveCluster, connections: number): Promise<void> {
   await cluster.waitForConvergence();
   const oldMaster = await cluster.getMaster();
@@ -59,7 +62,7 @@ async function expectFailoverUnderFlood(cluster: LiveCluster, connections: numbe
   await cluster.runtime.releaseHold(oldMaster);
 }
 
-it("with restrictApplication, an application that asks Sentinels without a pause does not keep them from replacing the master", async () => {
+it("with restrictApplication, fails over while an application floods the Sentinels with commands", async () => {
   const cluster = shared();
   await expectFailoverUnderFlood(cluster, 50);
   expect(await pollUntil(() => isAppUnblocked(cluster), { timeoutMs: 30_000 }), cluster.collectLogs()).toBe(
@@ -67,7 +70,7 @@ it("with restrictApplication, an application that asks Sentinels without a pause
   );
 });
 
-it("an application that was shut out by a steward that has died is let in by the next one", async () => {
+it("unblocks the application user when the supervisor that blocked it has been replaced", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   await cluster.runtime.stopSupervisor(10_000);
@@ -86,6 +89,6 @@ it("an application that was shut out by a steward that has died is let in by the
   expect(await pollUntil(() => isAppUnblocked(cluster), { timeoutMs: 5_000 })).toBe(true);
 });
 
-it("nor does one with so many connections that a Sentinel hears nobody else for a minute", async () => {
+it("with restrictApplication, fails over while an application has enough connections to starve a Sentinel for a minute", async () => {
   await expectFailoverUnderFlood(shared(), 300);
 });

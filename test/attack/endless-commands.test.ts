@@ -14,7 +14,7 @@ const shared = useSharedCluster(() =>
   ),
 );
 
-it("with restrictApplication, an application whose slow commands hold all nodes, again and again, does not keep the cluster down", async () => {
+it("with restrictApplication, recovers while an application repeatedly blocks all nodes with slow commands", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const access = cluster.ctx.getAccess("application");
@@ -28,7 +28,9 @@ it("with restrictApplication, an application whose slow commands hold all nodes,
     startCommandFlood(getConnectTarget(node), access, "LPOS long y", 3),
   );
   onTestFinished(() => attacks.forEach((each) => each()));
-  await cluster.waitFor("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
+  await cluster.waitFor("all nodes are unresponsive", ({ nodes }) =>
+    nodes.every(({ state }) => state !== "up"),
+  );
   await cluster.waitForConvergence(180_000);
   await cluster.writeReplicated("shop:1", "one");
   attacks.forEach((each) => each());
@@ -43,7 +45,7 @@ it("with restrictApplication, an application whose slow commands hold all nodes,
   ).toBe("OK");
 });
 
-it("with restrictApplication, an application that sends all nodes scripts without an end, again and again, does not keep the cluster down", async () => {
+it("with restrictApplication, recovers while an application repeatedly sends endless scripts to all nodes", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const attacks = cluster.topology.redis.nodes.map((node) =>
@@ -55,7 +57,9 @@ it("with restrictApplication, an application that sends all nodes scripts withou
     ),
   );
   onTestFinished(() => attacks.forEach((each) => each()));
-  await cluster.waitFor("all hang", ({ nodes }) => nodes.every(({ state }) => state !== "up"));
+  await cluster.waitFor("all nodes are unresponsive", ({ nodes }) =>
+    nodes.every(({ state }) => state !== "up"),
+  );
   await cluster.waitForConvergence(120_000);
   await cluster.writeReplicated("shop:1", "one");
 });

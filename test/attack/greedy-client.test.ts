@@ -16,7 +16,7 @@ import { createUniformPasswords } from "../kit/secrets.ts";
 const SECRET = "a-secret";
 const { topology } = parseTopology("security: { auth: acl }", "vedette.yaml", tmpdir());
 
-/** A Sentinel by itself, with the settings and users of the topology, behind a socket. */
+/** Starts a standalone Sentinel on a Unix socket, with the settings and users of the topology. */
 async function startStandaloneSentinel(): Promise<{ path: string; operator: RedisConnection }> {
   const [node] = topology.sentinel.nodes;
   const dir = mkdtempSync(join(tmpdir(), "greedy-"));
@@ -50,11 +50,11 @@ async function startStandaloneSentinel(): Promise<{ path: string; operator: Redi
   return { path, operator };
 }
 
-it("an application cannot have a Sentinel use up the memory of its machine", async () => {
+it("a Sentinel disconnects an application that tries to exhaust the host's memory with huge arguments", async () => {
   const { path, operator } = await startStandaloneSentinel();
   const sockets = Array.from({ length: 4 }, (): Socket => dialPath(path).on("error", () => {}));
   onTestFinished(() => sockets.forEach((each) => each.destroy()));
-  // Room for all of an argument is made when its length is known.
+  // Redis allocates the buffer for an entire argument as soon as it reads the argument's length.
   for (const socket of sockets)
     socket.write(
       `AUTH ${topology.security.application.name} ${SECRET}\r\n*2\r\n$4\r\nPING\r\n$400000000\r\nx`,

@@ -5,7 +5,10 @@ import { getConnectTarget } from "../../src/topology/model.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-/** An answer repeats the name, and may have 8 MB. */
+/**
+ * A 7 MB channel name. The `SUBSCRIBE` reply repeats the name and must stay below the 8 MB output buffer
+ * limit.
+ */
 const LONG_CHANNEL_NAME = "x".repeat(7 * 1024 * 1024);
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", {
@@ -13,7 +16,10 @@ const shared = useSharedCluster(() =>
   }),
 );
 
-/** Waits for the answer: who has too many under way is ended for that. */
+/**
+ * Subscribes and waits for the reply, because Sentinel disconnects a client that has too many pending
+ * replies.
+ */
 async function subscribe(socket: Socket, channel: string): Promise<void> {
   const before = socket.bytesRead;
   socket.write(`*2\r\n$9\r\nSUBSCRIBE\r\n$${channel.length}\r\n${channel}\r\n`);
@@ -21,7 +27,7 @@ async function subscribe(socket: Socket, channel: string): Promise<void> {
   await pollUntil(isDone, { timeoutMs: 20_000, intervalMs: 5 });
 }
 
-it("with restrictApplication, an application cannot fill the memory of a Sentinel's machine with names of channels", async () => {
+it("with restrictApplication, disconnects an application that fills a Sentinel's memory with channel names", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   const { host, port } = getConnectTarget(cluster.topology.sentinel.nodes[0]);

@@ -13,7 +13,7 @@ const shared = useSharedCluster(() =>
   ),
 );
 
-it("with restrictApplication, an application cannot fill the memory of nodes with scripts", async () => {
+it("with restrictApplication, flushes the script cache when an application fills it", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   for (const node of cluster.topology.redis.nodes) {

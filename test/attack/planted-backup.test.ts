@@ -14,13 +14,13 @@ const shared = useSharedCluster(() =>
   LiveCluster.createAndStart("security: on\nredis: { port: BASE, replicas: 1 }\n"),
 );
 
-/** A command as an append-only file has it. */
+/** Encodes a command in the format of an append-only file. */
 const encodeAofCommand = (...args: string[]) =>
   [`*${args.length}`, ...args.flatMap((arg) => [`$${arg.length}`, arg]), ""].join("\r\n");
 
 const hashSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
-/** A backup as good as the one that it is made of, with commands behind its data. */
+/** Writes a copy of a backup with commands appended to its data and a valid manifest, and returns its ID. */
 function plantBackup(
   { topology }: LiveCluster,
   { id, file, ...real }: BackupManifest,
@@ -38,7 +38,7 @@ function plantBackup(
   return forged.id;
 }
 
-it("a backup that somebody has planted makes nobody an administrator when it is restored", async () => {
+it("refuses to restore a forged backup that would create an administrator", async () => {
   const cluster = shared();
   await cluster.waitForConvergence();
   await cluster.writeReplicated("shop:1", "one");

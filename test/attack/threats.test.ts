@@ -12,13 +12,16 @@ import {
   type SecurityModeName,
 } from "../kit/threats.ts";
 
-/** Only root can be somebody else. */
+/** Attackers that run as another OS user, which requires root. */
 const NEEDS_ROOT: readonly Attacker[] = [
   "another user of a node's machine",
   "a local user without a certificate, on a stopped node's port",
 ];
 
-/** Without certificates none starts with TLS; one that was built without it does not come so far as to miss them. */
+/**
+ * Probes for TLS support. A server built with TLS reports the missing certificate; a server built without it
+ * fails earlier.
+ */
 const tlsProbe = spawnSync("redis-server", ["--port", "0", "--tls-port", "1"], {
   cwd: "/",
   encoding: "utf8",

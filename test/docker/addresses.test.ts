@@ -25,269 +25,265 @@ import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { itExtended } from "../kit/seldom.ts";
 import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
-describe.skipIf(dockerSkipReason !== null)(
-  `addresses of containers (${dockerSkipReason ?? "Docker"})`,
-  () => {
-    const dockerEnv = setUpDockerEngine();
+describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipReason ?? "Docker"})`, () => {
+  const dockerEnv = setUpDockerEngine();
 
-    describe("in a network of their own", () => {
-      const shared = useSharedCluster(() => startDockerCluster(NO_AUTH_YAML));
-      let cluster: LiveCluster;
-      beforeEach(async () => {
-        cluster = shared();
-        await cluster.waitForConvergence();
-      });
-
-      /** A script run by a client in the network that knows nothing but a Sentinel: a container of the same image. */
-      const runInNetwork = async (script: string) => {
-        const sentinel = cluster.topology.sentinel.nodes[0];
-        const args = [
-          "run",
-          "--rm",
-          "--network",
-          getDockerNetworkName(cluster.topology.name),
-          "--entrypoint",
-          "sh",
-        ];
-        args.push("-e", `S=-h ${sentinel.host} -p ${sentinel.port}`, "-e", `NAME=${cluster.topology.name}`);
-        return dockerEnv.engine().docker(...args, ENGINE_IMAGES.redis, "-c", script);
-      };
-      const CONNECT_TO_MASTER =
-        "set -- $(redis-cli $S sentinel get-master-addr-by-name $NAME) && redis-cli -h $1 -p $2";
-      const createHostClient = () =>
-        new Redis({
-          sentinels: cluster.topology.sentinel.nodes.map(({ reach }) => reach),
-          name: cluster.topology.name,
-          sentinelRetryStrategy: () => 50,
-          maxRetriesPerRequest: null,
-        });
-
-      it("let a client in the network and one on this machine follow a failover by what Sentinel tells", async () => {
-        const client = createHostClient();
-        client.on("error", () => {}); // a connection that breaks in a failover is what is expected
-        try {
-          await client.set("host", "before");
-          expect(await runInNetwork(`${CONNECT_TO_MASTER} set inside before`)).toBe("OK");
-          const oldMaster = await cluster.getMaster();
-          await dockerEnv.engine().docker("kill", `${cluster.topology.name}-${oldMaster}`);
-          await cluster.waitForNewMaster(oldMaster);
-          await client.set("host", "after");
-          // A Sentinel may still name the old one: then this client gets nowhere.
-          const tryWrite = async () =>
-            (await runInNetwork(`${CONNECT_TO_MASTER} set inside after`).catch(() => "")) === "OK";
-          expect(await pollUntil(tryWrite, { timeoutMs: 20_000, intervalMs: 200 })).not.toBeNull();
-          expect(await client.mget("host", "inside")).toEqual(["after", "after"]);
-          await cluster.waitForConvergence();
-        } finally {
-          client.disconnect();
-        }
-      });
-
-      it("are what `vedette addresses` tells, each tried from here", async () => {
-        const result = runVedetteSync(cluster.dir, "addresses");
-        expect(result.code).toBe(0);
-        expect(result.out).toMatch(/A client on this machine reaches every address/);
-        const addressList = await probeAdvertisedAddresses(cluster.ctx);
-        expect(addressList.addresses).toHaveLength(6);
-        expect(
-          addressList.addresses.every(({ node, answeredMs }) => node !== null && answeredMs !== null),
-        ).toBe(true);
-      });
-
-      it("ADDRESS_UNREACHABLE, when who looks gets to a node through its published port alone", async () => {
-        // Only who is in this group is kept away from the nodes' own network.
-        const group = 4242;
-        const replica = cluster.topology.redis.nodes[1];
-        const rule = `OUTPUT -p tcp -d ${replica?.host} --dport ${replica?.port} -m owner --gid-owner ${group}`;
-        const listWarningsAndErrors = () => {
-          const { out } = runVedetteAsGroup(group, cluster.dir, "doctor", "--json");
-          const { findings } = JSON.parse(out) as {
-            findings: { code: string; severity: string; node: string; action: string }[];
-          };
-          return findings.filter(({ severity }) => severity !== "info");
-        };
-        const listUnreachable = () =>
-          listWarningsAndErrors().filter(({ code }) => code === "ADDRESS_UNREACHABLE");
-        expect(listWarningsAndErrors()).toEqual([]);
-        await withFirewallRule(`${rule} -j REJECT --reject-with tcp-reset`, async () => {
-          const [finding, ...others] = listUnreachable();
-          expect([finding?.node, others]).toEqual(["redis-slave-1", []]);
-          expect(finding?.action).toContain("vedette addresses");
-          expect(runVedetteAsGroup(group, cluster.dir, "addresses").out).toContain("natMap");
-        });
-        expect(listUnreachable()).toEqual([]);
-      });
-
-      it("are named by `vedette addresses` when a client here could not get there", async () => {
-        const master = await cluster.getMaster();
-        const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
-        expect(runVedetteSync(cluster.dir, "stop", replica).code).toBe(0);
-        const failed = runVedetteSync(cluster.dir, "addresses", "--json");
-        expect(failed.code).toBe(1);
-        const { addresses } = JSON.parse(failed.out) as {
-          addresses: { node: string; error: string | null }[];
-        };
-        expect(addresses.find(({ node }) => node === replica)?.error).toMatch(
-          /refused|timed out|unreachable/i,
-        );
-        expect(runVedetteSync(cluster.dir, "start", replica).code).toBe(0);
-      });
+  describe("in a dedicated Docker network", () => {
+    const shared = useSharedCluster(() => startDockerCluster(NO_AUTH_YAML));
+    let cluster: LiveCluster;
+    beforeEach(async () => {
+      cluster = shared();
+      await cluster.waitForConvergence();
     });
 
-    itExtended(
-      "are there again after `docker network prune`, which deletes the network of a stopped cluster",
-      async () => {
-        const cluster = await startDockerCluster(SMALL_CLUSTER_YAML);
-        try {
-          await cluster.writeReplicated("kept", "1");
-          expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
-          await dockerEnv.engine().docker("network", "rm", getDockerNetworkName(cluster.topology.name));
-          const { code, err } = await runVedetteInProcess(cluster.dir, "up");
-          expect(code, err).toBe(0);
-          expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
-        } finally {
-          await cluster.destroy();
-        }
-      },
-    );
+    /**
+     * Runs a script in a Redis container on the cluster's network, as a client that has only one Sentinel's
+     * address.
+     */
+    const runInNetwork = async (script: string) => {
+      const sentinel = cluster.topology.sentinel.nodes[0];
+      const args = [
+        "run",
+        "--rm",
+        "--network",
+        getDockerNetworkName(cluster.topology.name),
+        "--entrypoint",
+        "sh",
+      ];
+      args.push("-e", `S=-h ${sentinel.host} -p ${sentinel.port}`, "-e", `NAME=${cluster.topology.name}`);
+      return dockerEnv.engine().docker(...args, ENGINE_IMAGES.redis, "-c", script);
+    };
+    const CONNECT_TO_MASTER =
+      "set -- $(redis-cli $S sentinel get-master-addr-by-name $NAME) && redis-cli -h $1 -p $2";
+    const createHostClient = () =>
+      new Redis({
+        sentinels: cluster.topology.sentinel.nodes.map(({ reach }) => reach),
+        name: cluster.topology.name,
+        sentinelRetryStrategy: () => 50,
+        maxRetriesPerRequest: null,
+      });
 
-    itExtended(
-      "refuse a live change of bind or ports, which restart --all-at-once then applies",
-      async () => {
-        const before = await startDockerCluster(`${SMALL_CLUSTER_YAML}security: { auth: password }\n`);
-        onTestFinished(() => before.destroy());
-        await before.waitForConvergence();
-        await before.writeReplicated("kept", "1");
-        const file = join(before.dir, "vedette.yaml");
-        const original = readFileSync(file, "utf8");
-        const base = await reserveTestPorts(10);
-        const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
-        const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
-        const listPids = async () => (await before.runtime.inspect()).map(({ pid }) => pid);
-        const pids = await listPids();
-        for (const edited of [original + bind, moved]) {
-          writeFileSync(file, edited);
-          expect(await runVedetteInProcess(before.dir, "up", "--finish")).toMatchObject({
-            code: 2,
-            err: expect.stringMatching(/nothing was touched[^]*restart --all-at-once/),
-          });
-        }
-        expect(await listPids()).toEqual(pids);
+    it("lets clients in the network and on the host find the new master through Sentinel after a failover", async () => {
+      const client = createHostClient();
+      client.on("error", () => {}); // Connection errors are expected during the failover.
+      try {
+        await client.set("host", "before");
+        expect(await runInNetwork(`${CONNECT_TO_MASTER} set inside before`)).toBe("OK");
+        const oldMaster = await cluster.getMaster();
+        await dockerEnv.engine().docker("kill", `${cluster.topology.name}-${oldMaster}`);
+        await cluster.waitForNewMaster(oldMaster);
+        await client.set("host", "after");
+        // The Sentinel may still report the old master, in which case the write fails and is retried.
+        const tryWrite = async () =>
+          (await runInNetwork(`${CONNECT_TO_MASTER} set inside after`).catch(() => "")) === "OK";
+        expect(await pollUntil(tryWrite, { timeoutMs: 20_000, intervalMs: 200 })).not.toBeNull();
+        expect(await client.mget("host", "inside")).toEqual(["after", "after"]);
+        await cluster.waitForConvergence();
+      } finally {
+        client.disconnect();
+      }
+    });
 
-        writeFileSync(file, moved + bind);
-        const { code, err } = await runVedetteInProcess(before.dir, "restart", "--all-at-once", "--yes");
-        expect(code, err).toBe(0);
-        const after = LiveCluster.open(before.dir, "docker");
-        expect((await after.waitForConvergence()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
-        const added = { host: "127.0.0.2", port: base };
-        expect(await tryNodeCommand({ ...added, reach: added }, after.ctx.access, ["GET", "kept"])).toBe("1");
-      },
-    );
+    it("lists every address in `vedette addresses` and probes it from the host", async () => {
+      const result = runVedetteSync(cluster.dir, "addresses");
+      expect(result.code).toBe(0);
+      expect(result.out).toMatch(/A client on this machine reaches every address/);
+      const addressList = await probeAdvertisedAddresses(cluster.ctx);
+      expect(addressList.addresses).toHaveLength(6);
+      expect(
+        addressList.addresses.every(({ node, answeredMs }) => node !== null && answeredMs !== null),
+      ).toBe(true);
+    });
 
-    itExtended(
-      "may be those of the machine itself, where a node that waits says its password to nobody",
-      async () => {
-        const yaml = `runtime: docker\ndocker: { network: host }\n${SMALL_CLUSTER_YAML}security: { auth: password }\n`;
-        const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true }, "docker");
-        const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
-        const received: string[] = [];
-        const foreignListener = createServer((socket) =>
-          socket.on("data", (data) => {
-            received.push(String(data));
-            socket.destroy();
-          }),
-        );
-        try {
-          const oldMaster = await cluster.getMaster();
-          const getContainerName = (id: string) => `${cluster.topology.name}-${id}`;
-          await docker("kill", getContainerName(oldMaster));
-          expect((await cluster.waitForNewMaster(oldMaster)).master?.host).toBe("127.0.0.1");
-          await cluster.waitForConvergence();
-          const replica = cluster.topology.redis.nodes.find(({ id }) => id === oldMaster);
-          const healthCheck = await docker(
-            "inspect",
-            "-f",
-            "{{index .Config.Healthcheck.Test 1}}",
-            getContainerName(oldMaster),
-          );
-          expect(
-            await docker("exec", getContainerName(oldMaster), "sh", "-c", `${healthCheck} && echo healthy`),
-          ).toContain("healthy");
-          await cluster.ctx.runtime.stopSupervisor(10_000);
-          for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
-          await docker("restart", getContainerName(oldMaster));
-          await once(foreignListener.listen(replica?.port, "127.0.0.1"), "listening");
-          const output = await docker(
-            "exec",
-            getContainerName(oldMaster),
-            "sh",
-            "-c",
-            `${healthCheck} || echo ill`,
-          );
-          expect(output).toContain("ill");
-          expect(received).toEqual([]);
-        } finally {
-          foreignListener.close();
-          await cluster.destroy();
-        }
-      },
-    );
-
-    const lanAddress = Object.values(networkInterfaces())
-      .flat()
-      .find((each) => each?.family === "IPv4" && !each.internal && !each.address.startsWith("172."))?.address;
-
-    (lanAddress === undefined ? it.skip : itExtended)(
-      "a server of the machine is adopted, also by a node that dies meanwhile",
-      async () => {
-        // Other machines can reach it.
-        const password = randomUUID();
-        vi.stubEnv("REDISCLI_AUTH", password);
-        onTestFinished(() => void vi.unstubAllEnvs());
-        const externalMaster = await StandaloneServer.start(password, [
-          "--bind",
-          "127.0.0.1",
-          lanAddress ?? "",
-        ]);
-        onTestFinished(() => externalMaster.stop());
-        const cluster = await startDockerCluster(`security: { auth: acl }\n${SMALL_CLUSTER_YAML}`);
-        onTestFinished(() => cluster.destroy());
-        const runConfirmed = async (...args: string[]) => {
-          const result = await runVedetteInProcess(cluster.dir, ...args, "--yes");
-          expect(result.code, result.err).toBe(0);
+    it("reports ADDRESS_UNREACHABLE when a node is reachable only through its published port", async () => {
+      // The firewall rule blocks the nodes' network only for processes in this group.
+      const group = 4242;
+      const replica = cluster.topology.redis.nodes[1];
+      const rule = `OUTPUT -p tcp -d ${replica?.host} --dport ${replica?.port} -m owner --gid-owner ${group}`;
+      const listWarningsAndErrors = () => {
+        const { out } = runVedetteAsGroup(group, cluster.dir, "doctor", "--json");
+        const { findings } = JSON.parse(out) as {
+          findings: { code: string; severity: string; node: string; action: string }[];
         };
-        await cluster.waitForConvergence();
-        await runConfirmed("adopt", `${lanAddress}:${externalMaster.port}`);
-        await cluster.kill("redis-slave-1");
-        await externalMaster.call("SET", "from", "before");
-        await cluster.start("redis-slave-1");
-        await cluster.waitForConvergence();
-        await runConfirmed("switchover", "--to", "redis-slave-1");
-        expect(await cluster.call("redis-slave-1", "GET", "from")).toBe("before");
-      },
-    );
+        return findings.filter(({ severity }) => severity !== "info");
+      };
+      const listUnreachable = () =>
+        listWarningsAndErrors().filter(({ code }) => code === "ADDRESS_UNREACHABLE");
+      expect(listWarningsAndErrors()).toEqual([]);
+      await withFirewallRule(`${rule} -j REJECT --reject-with tcp-reset`, async () => {
+        const [finding, ...others] = listUnreachable();
+        expect([finding?.node, others]).toEqual(["redis-slave-1", []]);
+        expect(finding?.action).toContain("vedette addresses");
+        expect(runVedetteAsGroup(group, cluster.dir, "addresses").out).toContain("natMap");
+      });
+      expect(listUnreachable()).toEqual([]);
+    });
 
-    (lanAddress === undefined ? it.skip : itExtended)(
-      "may be one that other machines see, which every node then announces",
-      async () => {
-        const dir = mkdtempSync(join(tmpdir(), "vedette-lan-"));
-        writeFileSync(join(dir, "secret"), "a-password", { mode: 0o600 });
-        const cluster = await startDockerCluster(
-          `bind: [127.0.0.1, ${lanAddress}]\nannounce: ${lanAddress}\nsecurity: { passwordFile: ${dir}/secret }\n${SMALL_CLUSTER_YAML}`,
+    it("fails `vedette addresses` and names the node when an address is unreachable from the host", async () => {
+      const master = await cluster.getMaster();
+      const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
+      expect(runVedetteSync(cluster.dir, "stop", replica).code).toBe(0);
+      const failed = runVedetteSync(cluster.dir, "addresses", "--json");
+      expect(failed.code).toBe(1);
+      const { addresses } = JSON.parse(failed.out) as { addresses: { node: string; error: string | null }[] };
+      expect(addresses.find(({ node }) => node === replica)?.error).toMatch(/refused|timed out|unreachable/i);
+      expect(runVedetteSync(cluster.dir, "start", replica).code).toBe(0);
+    });
+  });
+
+  itExtended(
+    "recreates the network after `docker network prune` has deleted it from a stopped cluster",
+    async () => {
+      const cluster = await startDockerCluster(SMALL_CLUSTER_YAML);
+      try {
+        await cluster.writeReplicated("kept", "1");
+        expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+        await dockerEnv.engine().docker("network", "rm", getDockerNetworkName(cluster.topology.name));
+        const { code, err } = await runVedetteInProcess(cluster.dir, "up");
+        expect(code, err).toBe(0);
+        expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
+      } finally {
+        await cluster.destroy();
+      }
+    },
+  );
+
+  itExtended(
+    "refuses a live change of bind or ports, and applies it with restart --all-at-once",
+    async () => {
+      const before = await startDockerCluster(`${SMALL_CLUSTER_YAML}security: { auth: password }\n`);
+      onTestFinished(() => before.destroy());
+      await before.waitForConvergence();
+      await before.writeReplicated("kept", "1");
+      const file = join(before.dir, "vedette.yaml");
+      const original = readFileSync(file, "utf8");
+      const base = await reserveTestPorts(10);
+      const moved = original.replaceAll(/port: \d+(\d)\b/g, (_, last) => `port: ${base + Number(last)}`);
+      const bind = "bind: [127.0.0.1, 127.0.0.2]\n";
+      const listPids = async () => (await before.runtime.inspect()).map(({ pid }) => pid);
+      const pids = await listPids();
+      for (const edited of [original + bind, moved]) {
+        writeFileSync(file, edited);
+        expect(await runVedetteInProcess(before.dir, "up", "--finish")).toMatchObject({
+          code: 2,
+          err: expect.stringMatching(/nothing was touched[^]*restart --all-at-once/),
+        });
+      }
+      expect(await listPids()).toEqual(pids);
+
+      writeFileSync(file, moved + bind);
+      const { code, err } = await runVedetteInProcess(before.dir, "restart", "--all-at-once", "--yes");
+      expect(code, err).toBe(0);
+      const after = LiveCluster.open(before.dir, "docker");
+      expect((await after.waitForConvergence()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
+      const added = { host: "127.0.0.2", port: base };
+      expect(await tryNodeCommand({ ...added, reach: added }, after.ctx.access, ["GET", "kept"])).toBe("1");
+    },
+  );
+
+  itExtended(
+    "supports host networking, and does not send the password to a foreign listener on a waiting node's port",
+    async () => {
+      const yaml = `runtime: docker\ndocker: { network: host }\n${SMALL_CLUSTER_YAML}security: { auth: password }\n`;
+      const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true }, "docker");
+      const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
+      const received: string[] = [];
+      const foreignListener = createServer((socket) =>
+        socket.on("data", (data) => {
+          received.push(String(data));
+          socket.destroy();
+        }),
+      );
+      try {
+        const oldMaster = await cluster.getMaster();
+        const getContainerName = (id: string) => `${cluster.topology.name}-${id}`;
+        await docker("kill", getContainerName(oldMaster));
+        expect((await cluster.waitForNewMaster(oldMaster)).master?.host).toBe("127.0.0.1");
+        await cluster.waitForConvergence();
+        const replica = cluster.topology.redis.nodes.find(({ id }) => id === oldMaster);
+        const healthCheck = await docker(
+          "inspect",
+          "-f",
+          "{{index .Config.Healthcheck.Test 1}}",
+          getContainerName(oldMaster),
         );
-        try {
-          const snapshot = await cluster.waitForConvergence();
-          expect(snapshot.nodes.every(({ host }) => host === lanAddress)).toBe(true);
-          expect(snapshot.nodes.filter(({ follows }) => follows?.host === lanAddress)).toHaveLength(1);
-          const { addresses } = await probeAdvertisedAddresses(cluster.ctx);
-          expect(addresses.every(({ host, answeredMs }) => host === lanAddress && answeredMs !== null)).toBe(
-            true,
-          );
-        } finally {
-          await cluster.destroy();
-          rmSync(dir, { recursive: true, force: true });
-        }
-      },
-    );
-  },
-);
+        expect(
+          await docker("exec", getContainerName(oldMaster), "sh", "-c", `${healthCheck} && echo healthy`),
+        ).toContain("healthy");
+        await cluster.ctx.runtime.stopSupervisor(10_000);
+        for (const { id } of cluster.topology.sentinel.nodes) await docker("stop", getContainerName(id));
+        await docker("restart", getContainerName(oldMaster));
+        await once(foreignListener.listen(replica?.port, "127.0.0.1"), "listening");
+        const output = await docker(
+          "exec",
+          getContainerName(oldMaster),
+          "sh",
+          "-c",
+          `${healthCheck} || echo ill`,
+        );
+        expect(output).toContain("ill");
+        expect(received).toEqual([]);
+      } finally {
+        foreignListener.close();
+        await cluster.destroy();
+      }
+    },
+  );
+
+  const lanAddress = Object.values(networkInterfaces())
+    .flat()
+    .find((each) => each?.family === "IPv4" && !each.internal && !each.address.startsWith("172."))?.address;
+
+  (lanAddress === undefined ? it.skip : itExtended)(
+    "adopts a server on the host, even if a node crashes during the adoption",
+    async () => {
+      // Use a random password, because other hosts can reach this server.
+      const password = randomUUID();
+      vi.stubEnv("REDISCLI_AUTH", password);
+      onTestFinished(() => void vi.unstubAllEnvs());
+      const externalMaster = await StandaloneServer.start(password, [
+        "--bind",
+        "127.0.0.1",
+        lanAddress ?? "",
+      ]);
+      onTestFinished(() => externalMaster.stop());
+      const cluster = await startDockerCluster(`security: { auth: acl }\n${SMALL_CLUSTER_YAML}`);
+      onTestFinished(() => cluster.destroy());
+      const runConfirmed = async (...args: string[]) => {
+        const result = await runVedetteInProcess(cluster.dir, ...args, "--yes");
+        expect(result.code, result.err).toBe(0);
+      };
+      await cluster.waitForConvergence();
+      await runConfirmed("adopt", `${lanAddress}:${externalMaster.port}`);
+      await cluster.kill("redis-slave-1");
+      await externalMaster.call("SET", "from", "before");
+      await cluster.start("redis-slave-1");
+      await cluster.waitForConvergence();
+      await runConfirmed("switchover", "--to", "redis-slave-1");
+      expect(await cluster.call("redis-slave-1", "GET", "from")).toBe("before");
+    },
+  );
+
+  (lanAddress === undefined ? it.skip : itExtended)(
+    "announces an externally reachable address on every node when one is configured",
+    async () => {
+      const dir = mkdtempSync(join(tmpdir(), "vedette-lan-"));
+      writeFileSync(join(dir, "secret"), "a-password", { mode: 0o600 });
+      const cluster = await startDockerCluster(
+        `bind: [127.0.0.1, ${lanAddress}]\nannounce: ${lanAddress}\nsecurity: { passwordFile: ${dir}/secret }\n${SMALL_CLUSTER_YAML}`,
+      );
+      try {
+        const snapshot = await cluster.waitForConvergence();
+        expect(snapshot.nodes.every(({ host }) => host === lanAddress)).toBe(true);
+        expect(snapshot.nodes.filter(({ follows }) => follows?.host === lanAddress)).toHaveLength(1);
+        const { addresses } = await probeAdvertisedAddresses(cluster.ctx);
+        expect(addresses.every(({ host, answeredMs }) => host === lanAddress && answeredMs !== null)).toBe(
+          true,
+        );
+      } finally {
+        await cluster.destroy();
+        rmSync(dir, { recursive: true, force: true });
+      }
+    },
+  );
+});

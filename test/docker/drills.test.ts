@@ -2,10 +2,11 @@
 import { expect, it } from "vitest";
 import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../kit/docker-drills.ts";
 
-it("there is a drill that processes of a machine cannot have", () => {
+it("includes a drill scenario that only containers support", () => {
   expect(DOCKER_SCENARIO_IDS).toContain("unplugged");
   expect(DOCKER_SCENARIO_IDS.length).toBeGreaterThanOrEqual(13);
 });
 
-// Whose faults are made in another way here; the others are practised with processes, and by `make soak` here as well.
+// These drills inject their faults differently in containers. The others run with local processes, and
+// `make soak` also runs them in containers.
 defineDockerDrillTests(["unplugged", "steward-loss"]);

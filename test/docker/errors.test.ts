@@ -48,8 +48,8 @@ function runUpWithDockerHost(
   return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
-describe("without an engine that could be used", () => {
-  it("says that none answers, and how to get one", () => {
+describe("without a usable Docker engine", () => {
+  it("reports an unreachable engine and how to install one", () => {
     const { code, err } = runUpWithDockerHost("unix:///nowhere/docker.sock");
     expect(err).toMatch(/no Docker engine answers at \/nowhere\/docker\.sock/);
     expect(err).toMatch(/install Docker .* or choose --runtime local/);
@@ -57,18 +57,18 @@ describe("without an engine that could be used", () => {
     expect(code).toBe(1);
   });
 
-  it("refuses one of another machine, which would not see the files that we write", () => {
+  it("refuses a remote engine, which cannot read the generated files", () => {
     const { code, err } = runUpWithDockerHost("tcp://10.1.2.3:2375");
     expect(err).toMatch(/its engine is at tcp:\/\/10\.1\.2\.3:2375/);
     expect(code).toBe(2);
   });
 
-  it("says which version is too old", async () => {
+  it("reports an engine version that is too old", async () => {
     const socket = join(dir, "old.sock");
     const server = createServer((_, response) => response.end('{"Version":"18.09.1","ApiVersion":"1.39"}'));
     server.listen(socket);
     await once(server, "listening");
-    // The command must not block this process, which is the engine.
+    // Run the command asynchronously, because this process serves the fake engine.
     const stderr = await new Promise<string>((done) => {
       const env = { ...process.env, DOCKER_HOST: `unix://${socket}` };
       execFile(process.execPath, [resolve("dist/vedette.js"), "up"], { cwd: dir, env }, (_, __, err) =>
@@ -81,12 +81,12 @@ describe("without an engine that could be used", () => {
   });
 });
 
-describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?? "Docker"})`, () => {
+describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();
   const docker = (...args: string[]) => dockerEnv.engine().docker(...args);
   const expectNoContainers = async () => expect(await docker("ps", "-aq")).toBe("");
 
-  it("says that its socket may not be used, and which group is needed", () => {
+  it("reports a permission error on the socket and the required group", () => {
     chownSync(dir, 65_534, 65_534);
     chmodSync(dockerEnv.engine().dir, 0o755);
     const { code, err } = runUpWithDockerHost(
@@ -100,7 +100,7 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     expect(code).toBe(1);
   });
 
-  it("names who has a port, before anything is made", async () => {
+  it("names the process that occupies a port, before creating any container", async () => {
     const server = createTcpServer().listen(port + 1, "127.0.0.1");
     await once(server, "listening");
     const { code, err } = runVedetteSync(dir, "up");
@@ -110,7 +110,7 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     await expectNoContainers();
   });
 
-  it("names the network that has the subnet, before anything is made", async () => {
+  it("names the network that overlaps the subnet, before creating any container", async () => {
     await docker("network", "create", "--subnet", subnet.replace(".0/24", ".128/25"), `other${port}`);
     const { code, err } = runVedetteSync(dir, "up");
     await docker("network", "rm", `other${port}`);
@@ -119,7 +119,7 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     await expectNoContainers();
   });
 
-  it("names a container that has a node's name", async () => {
+  it("reports an existing container that has a node's name", async () => {
     await docker("create", "--name", `err${port}-redis-slave-2`, ENGINE_IMAGES.redis, "true");
     const { code, err } = runVedetteSync(dir, "up");
     await docker("rm", `err${port}-redis-slave-2`);
@@ -128,7 +128,7 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     await expectNoContainers();
   });
 
-  it("says that an image cannot be fetched, and how to get it without a network", async () => {
+  it("reports an image that cannot be pulled and how to load it offline", async () => {
     writeConfig(", images: { redis: 'redis:0.0.1' }");
     const { code, err } = runVedetteSync(dir, "up");
     expect(err).toMatch(/fetching the image redis:0\.0\.1/);
@@ -137,7 +137,7 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     await expectNoContainers();
   });
 
-  it("has the image's own server say what it does not accept, before anything is made", async () => {
+  it("validates the configuration with the image's Redis server before starting any node", async () => {
     const file = join(dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("redis: { ", "redis: { config: { maxmemory: lots }, "));
@@ -149,19 +149,19 @@ describe.skipIf(dockerSkipReason !== null)(`with an engine (${dockerSkipReason ?
     await expectNoContainers();
 
     writeFileSync(file, text.replace("docker: { ", "docker: { images: { redis: 'redis:0.0.1' }, "));
-    const { code, out } = runVedetteSync(dir, "validate"); // fetches nothing
+    const { code, out } = runVedetteSync(dir, "validate"); // `validate` does not pull images.
     expect(code).toBe(0);
     expect(out).toMatch(/^info .*no server has tried this configuration: .*redis:0\.0\.1.*docker pull/m);
   });
 
-  it("says that Compose is missing", async () => {
+  it("reports that Compose is not installed", async () => {
     const { err, code } = runUpWithDockerHost(`unix://${dockerEnv.engine().socket}`, { PATH: "/nowhere" });
     expect(err).toMatch(/neither `docker compose` nor `docker-compose` works/);
     expect(code).toBe(1);
     await expectNoContainers();
   });
 
-  itExtended("goes on where an up was killed half-way", async () => {
+  itExtended("resumes an `up` that was killed halfway", async () => {
     const cluster = LiveCluster.open(dir, "docker");
     const running = spawnVedette(dir, "up");
     const hasStartedContainers = async () =>

@@ -22,7 +22,7 @@ const kinds = ["exporter", "prometheus", "alertmanager", "proxy"] as const;
 const isBinaryMissing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
 const isSkipped = dockerSkipReason !== null || (isBinaryMissing && process.env["CI"] === undefined);
 
-describe.skipIf(isSkipped)("a cluster in containers that is watched", () => {
+describe.skipIf(isSkipped)("monitoring and proxy in Docker", () => {
   const dockerEnv = setUpDockerEngine();
   let cluster: LiveCluster;
 
@@ -30,7 +30,7 @@ describe.skipIf(isSkipped)("a cluster in containers that is watched", () => {
     await importAuxServiceImages(dockerEnv.engine());
     const port = await reserveTestPorts(13);
     const settings = `exporters: { port: ${port} }, steward: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }, grafana: off, pace: 0.03, alertmanager: { port: ${port + 12}, webhook: "http://127.0.0.1:9/" }`;
-    // With a password and certificates, which exporters and the proxy have to find in their containers.
+    // Enable a password and TLS: the exporters and the proxy must find the secrets inside their containers.
     const passwordFile = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(passwordFile, "s3cret-$HOME-#1\n", { mode: 0o600 });
     cluster = await startDockerCluster(
@@ -42,13 +42,13 @@ security: { passwordFile: ${passwordFile}, tls: on }
   });
   afterAll(async () => cluster?.destroy());
 
-  it("has all of it in containers, and Prometheus reaches everything, the steward too", async () => {
+  it("runs all auxiliary services in containers, and Prometheus scrapes every target including the supervisor", async () => {
     const services = await cluster.runtime.companions.inspect();
     expect(services.map(({ node, state, reason }) => `${node} ${state} ${reason ?? ""}`.trim())).toEqual(
       services.map(({ node }) => `${node} running`),
     );
     const api = await requirePrometheus(cluster.ctx);
-    // Every node and Sentinel, Prometheus itself, and the steward.
+    // The targets are every data node and Sentinel, Prometheus itself, and the supervisor.
     const expected = listAllNodes(cluster.topology).length + 2;
     let downTargets: string[] = [];
     const allUp = await pollUntil(
@@ -63,12 +63,12 @@ security: { passwordFile: ${passwordFile}, tls: on }
     expect([allUp, downTargets]).toEqual([true, []]);
   });
 
-  it("is not taken for strange, and starts nothing twice", async () => {
+  it("reports no auxiliary service as a dropped node or as having pending changes", async () => {
     expect(await cluster.runtime.listOrphanedNodes()).toEqual([]);
     expect(await cluster.runtime.companions.getPendingChanges()).toEqual([]);
   });
 
-  it("tells of a failover, and then who is master", async () => {
+  it("fires the failover alert and then reports the new master", async () => {
     await cluster.kill(await cluster.getMaster());
     const fired = await pollUntil(
       async () => {
@@ -80,7 +80,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
       { timeoutMs: 40_000, intervalMs: 250 },
     );
     expect(fired).toBe(true);
-    // Alertmanager takes it from Prometheus, and from nobody else on this machine.
+    // Alertmanager accepts notifications from Prometheus and rejects unauthenticated local requests.
     const api = await requirePrometheus(cluster.ctx);
     const isSent = async () =>
       (await api.query("prometheus_notifications_sent_total > 0")).length > 0 || null;
@@ -98,7 +98,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
     expect(masterSeries.map(({ labels }) => labels["instance"])).toEqual([newMaster]);
   });
 
-  it("has a proxy that leads clients of this machine to whoever is master", async () => {
+  it("routes clients on the host to the master on the write port and to a replica on the read port", async () => {
     await cluster.waitForConvergence();
     const { topology, ctx } = cluster;
     const queryRole = async (port = 0) => {
@@ -118,12 +118,12 @@ security: { passwordFile: ${passwordFile}, tls: on }
     expect(await pollUntil(() => isRoutedToRole(topology.proxy?.readPort, "slave"), pollOptions)).toBe(true);
   });
 
-  it("has the log of its proxy", async () => {
+  it("provides the proxy's log file", async () => {
     const [file = ""] = await cluster.runtime.listLogFiles(PROXY_ID);
-    expect(readFileSync(file, "utf8")).toContain("DOWN"); // each replica is, for who asks for the master
+    expect(readFileSync(file, "utf8")).toContain("DOWN"); // every replica is DOWN in the master backend
   });
 
-  it("goes with the cluster when that is deleted", async () => {
+  it("deletes the auxiliary services' resources together with the cluster", async () => {
     await cluster.destroy();
     expect(await cluster.runtime.listOwnedResources()).toEqual([]);
   });

@@ -5,7 +5,7 @@ import { withJsonSerialization, defineNodeHostContract } from "../kit/host-contr
 import { LiveCluster } from "../kit/live-cluster.ts";
 
 describe.skipIf(dockerSkipReason !== null)(
-  `a host of containers behind a wire (${dockerSkipReason ?? "Docker"})`,
+  `Docker NodeHost with JSON-serialized calls (${dockerSkipReason ?? "Docker"})`,
   () => {
     setUpDockerEngine();
     const renderYaml = () => `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()} }\n`;

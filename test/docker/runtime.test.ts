@@ -21,9 +21,10 @@ import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { itExtended } from "../kit/seldom.ts";
 
-describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "Docker"})`, () => {
+describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();
-  // On a busy host the supervisor can need 5 s to see a container exit, and it defers to Sentinel when down-after is near.
+  // Use a long down-after: on a busy host the supervisor can take 5 s to detect a container exit, and it
+  // leaves the failover to Sentinel when down-after is about to expire.
   const getCluster = useSharedCluster(() => startDockerCluster(LONG_DOWN_AFTER_YAML));
   let cluster: LiveCluster;
   beforeEach(async () => {
@@ -34,7 +35,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
   const inspectContainer = (node: string, format: string) =>
     dockerEnv.engine().docker("inspect", "-f", format, `${cluster.topology.name}-${node}`);
 
-  it("come up as a settled cluster, each at an address of its own", async () => {
+  it("starts a healthy cluster in which each container has its own IP address", async () => {
     const snapshot = await cluster.observe();
     expect(snapshot.master?.node).toBe("redis-master");
     const prefix = cluster.topology.docker.subnet.replace(".0/24", "");
@@ -44,7 +45,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     );
   });
 
-  it("run as the server's user, without privileges, on a file system that they cannot write to", async () => {
+  it("runs containers as the server user, without capabilities, on a read-only file system", async () => {
     expect(
       await inspectContainer(
         "redis-master",
@@ -58,7 +59,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     );
   });
 
-  it("are published on the loopback address alone", async () => {
+  it("publishes ports only on the loopback address", async () => {
     const ports = JSON.parse(
       await inspectContainer("redis-master", "{{json .HostConfig.PortBindings}}"),
     ) as Record<string, { HostIp: string }[]>;
@@ -69,14 +70,14 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     ).toEqual(["127.0.0.1"]);
   });
 
-  // With users there is no one password to change.
+  // With ACL users there is no single password to change.
   if (process.env["TEST_SECURITY"] === undefined)
-    itExtended("have health checks that fail when the server is not there for clients", async () => {
+    itExtended("fails the container health check when the server rejects clients", async () => {
       const getHealth = (node: string) => inspectContainer(node, "{{.State.Health.Status}}");
       const waitForHealth = (node: string, status: string) =>
         pollUntil(async () => (await getHealth(node)) === status, { timeoutMs: 60_000, intervalMs: 200 });
       expect(await waitForHealth("redis-slave-2", "healthy")).not.toBeNull();
-      // As a container whose password was changed: the server answers NOAUTH, and redis-cli exits with 0.
+      // Simulate a changed password: the server replies NOAUTH, but `redis-cli` still exits with 0.
       await cluster.call("redis-slave-2", "CONFIG", "SET", "requirepass", "another");
       expect(await waitForHealth("redis-slave-2", "unhealthy")).not.toBeNull();
       await dockerEnv
@@ -96,7 +97,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
         );
     });
 
-  it("move their master on request without losing a write", async () => {
+  it("promotes another node on a switchover request", async () => {
     const oldMaster = await cluster.getMaster();
     const result = await switchover(
       cluster.ctx,
@@ -106,7 +107,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     expect(result.promoted).not.toBe(oldMaster);
   });
 
-  it("fail over at once when the master's container dies, for that is certain", async () => {
+  it("fails over immediately when the master's container is killed", async () => {
     const master = await cluster.getMaster();
     await cluster.writeReplicated("before", "its death");
     const result = await testFailover(
@@ -115,7 +116,8 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
       () => {},
       new AbortController().signal,
     );
-    // Not `lost: 0`: a container takes its network with it, and with that what was on its way to the replicas.
+    // Do not assert `lost: 0`: the container's network goes down with it, so writes in flight to the replicas
+    // are lost.
     expect(result).toMatchObject({ ok: true, before: master });
     expect(await cluster.call(await cluster.getMaster(), "GET", "before")).toBe("its death");
     expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(
@@ -123,7 +125,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     );
   });
 
-  it("fail over at once when the server crashes, though the engine starts its container again at once", async () => {
+  it("fails over immediately after a server crash, even though Docker restarts the container right away", async () => {
     const countFastFailovers = () =>
       readHistoryFile(cluster.runtime.paths.history).filter(({ cause }) =>
         cause?.includes("failover started immediately"),
@@ -143,12 +145,13 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     expect((await runVedetteInProcess(cluster.dir, "history")).out).toMatch(/node-down .* ended by SIGKILL/);
   });
 
-  itExtended("keep the writes that a master had taken alone when its server crashed, or hung", async () => {
+  itExtended("recovers unreplicated writes after the master crashes or hangs", async () => {
     for (const fault of ["kill", "hang"] as const) {
       await cluster.waitForConvergence();
       const oldMaster = await cluster.getMaster();
+      // nothing listens on this port
       for (const id of cluster.listDataNodeIds())
-        if (id !== oldMaster) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1"); // nobody is there
+        if (id !== oldMaster) await cluster.call(id, "REPLICAOF", "127.0.0.1", "1");
       await cluster.call(oldMaster, "SET", fault, "alone");
       await cluster.runtime.injectFault(oldMaster, fault);
       await cluster.waitForNewMaster(oldMaster);
@@ -164,7 +167,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     }
   });
 
-  it("are told by every command as processes are", async () => {
+  it("runs every read-only command successfully against containers", async () => {
     for (const args of [
       ["status"],
       ["health"],
@@ -174,11 +177,12 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
       ["info"],
       ["logs", "-n", "3"],
     ]) {
-      // So is a node that answers a busy machine too late, for one look.
+      // Retry: on a busy host, a late reply from a node can cause a finding for one observation.
       const tryCommand = async () => {
         const result = await runVedetteInProcess(cluster.dir, ...args);
         if (result.code === 0) return result;
-        // What the crashes of other tests have dropped is a finding, and the steward may come to it only now.
+        // Writes lost in the crashes of earlier tests also cause a finding, and the supervisor may collect
+        // them only now.
         await runSuccessfully("lost-writes", "--forget", "--yes");
         return null;
       };
@@ -192,7 +196,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     );
     const ps = (await runVedetteInProcess(cluster.dir, "ps")).out;
     expect(ps.match(/running/g)).toHaveLength(7);
-    expect(ps).toMatch(/redis-master .* \d+\.?\d* MiB/); // the server's memory, not that of Docker's init before it
+    expect(ps).toMatch(/redis-master .* \d+\.?\d* MiB/); // the server's memory, not that of Docker's init process
   });
 
   const runSuccessfully = async (...args: string[]) => {
@@ -206,12 +210,12 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     return cluster.call(await cluster.getMaster(), "GET", "kept");
   };
 
-  it("back up from a replica, and prove it with the image's own server", async () => {
+  it("takes a backup from a replica and verifies it with the image's server", async () => {
     await cluster.writeReplicated("kept", "1");
     expect((await runSuccessfully("backup")).out).toMatch(/good: loaded in/);
   });
 
-  itExtended("get a backup back, look into one, and undo a restore", async () => {
+  itExtended("inspects a backup, restores it, and rolls back the restore", async () => {
     await cluster.writeReplicated("kept", "1");
     await runSuccessfully("backup");
     await cluster.writeReplicated("kept", "2");
@@ -225,7 +229,10 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     expect((await cluster.runtime.data.getDiskUsage("redis-master")).aside).toEqual([]);
   });
 
-  /** Ends a node whose append-only file ends in nonsense then; returns its finding once the steward has given it up. */
+  /**
+   * Corrupts a node's append-only file and restarts its container. Waits until the supervisor gives up on the
+   * node, then returns the `NODE_GAVE_UP` finding.
+   */
   const corruptAof = async (testCluster: LiveCluster, node: string) => {
     const name = `${testCluster.topology.name}-${node}`;
     const corruptScript = "cd /data/appendonlydir && printf nonsense >> $(ls | grep incr)";
@@ -240,7 +247,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
   };
 
   itExtended(
-    "rebuild a replica that cannot read its data from its master, keeping the old until the new is there",
+    "reinitializes a replica with a corrupt AOF and keeps its old data until the sync completes",
     async () => {
       const replica = cluster.listDataNodeIds().find((node) => node !== "redis-master") ?? "";
       const target = (await cluster.getMaster()) === replica ? "redis-master" : replica;
@@ -254,25 +261,28 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     },
   );
 
-  itExtended("mend the data of a node that has no other to copy from, as its finding says", async () => {
-    const singleNode = await startDockerCluster(
-      "redis: { port: BASE, replicas: 0 }\nsentinel: { port: SENTINELS, count: 1 }\n",
-    );
-    try {
-      await singleNode.writeReplicated("kept", "1");
-      const finding = await corruptAof(singleNode, "redis-master");
-      const [, command = ""] =
-        /^(docker run .*manifest'), .* then vedette start/.exec(finding?.action ?? "") ?? [];
-      execFileSync("sh", ["-c", command.replace(" -it ", " -i ")], { input: "y\n" }); // no terminal here
-      expect((await runVedetteInProcess(singleNode.dir, "start", "redis-master")).code).toBe(0);
-      await singleNode.waitForConvergence();
-      expect(await singleNode.call("redis-master", "GET", "kept")).toBe("1");
-    } finally {
-      await singleNode.destroy();
-    }
-  });
+  itExtended(
+    "repairs a corrupt AOF on a single-node cluster with the command that the finding suggests",
+    async () => {
+      const singleNode = await startDockerCluster(
+        "redis: { port: BASE, replicas: 0 }\nsentinel: { port: SENTINELS, count: 1 }\n",
+      );
+      try {
+        await singleNode.writeReplicated("kept", "1");
+        const finding = await corruptAof(singleNode, "redis-master");
+        const [, command = ""] =
+          /^(docker run .*manifest'), .* then vedette start/.exec(finding?.action ?? "") ?? [];
+        execFileSync("sh", ["-c", command.replace(" -it ", " -i ")], { input: "y\n" }); // tests have no TTY
+        expect((await runVedetteInProcess(singleNode.dir, "start", "redis-master")).code).toBe(0);
+        await singleNode.waitForConvergence();
+        expect(await singleNode.call("redis-master", "GET", "kept")).toBe("1");
+      } finally {
+        await singleNode.destroy();
+      }
+    },
+  );
 
-  itExtended("restart one by one and come back in sync", async () => {
+  itExtended("restarts a replica, and stops and starts a Sentinel, without changing the master", async () => {
     expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-2")).code).toBe(0);
     await cluster.waitForConvergence();
     const master = await cluster.getMaster();
@@ -282,30 +292,25 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     expect(await cluster.getMaster()).toBe(master);
   });
 
-  itExtended(
-    "take over what a running Redis can change, and the container's own limits at its next start",
-    async () => {
-      const file = join(cluster.dir, "vedette.yaml");
-      const changed = readFileSync(file, "utf8")
-        .replace("docker: {", "docker: { memory: 900mb,")
-        .replace("replicas: 2", "replicas: 2, config: { maxmemory: 300mb }");
-      writeFileSync(file, changed);
-      const startedAt = await inspectContainer("redis-slave-1", "{{.State.StartedAt}}");
-      expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
-      expect(await cluster.call("redis-slave-1", "CONFIG", "GET", "maxmemory")).toEqual([
-        "maxmemory",
-        "314572800",
-      ]);
-      expect(await inspectContainer("redis-slave-1", "{{.State.StartedAt}}")).toBe(startedAt);
-      expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
-      expect(await inspectContainer("redis-slave-1", "{{.HostConfig.Memory}}")).toBe(
-        String(900 * 1024 * 1024),
-      );
-    },
-  );
+  itExtended("applies Redis settings live, and container limits at the next restart", async () => {
+    const file = join(cluster.dir, "vedette.yaml");
+    const changed = readFileSync(file, "utf8")
+      .replace("docker: {", "docker: { memory: 900mb,")
+      .replace("replicas: 2", "replicas: 2, config: { maxmemory: 300mb }");
+    writeFileSync(file, changed);
+    const startedAt = await inspectContainer("redis-slave-1", "{{.State.StartedAt}}");
+    expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
+    expect(await cluster.call("redis-slave-1", "CONFIG", "GET", "maxmemory")).toEqual([
+      "maxmemory",
+      "314572800",
+    ]);
+    expect(await inspectContainer("redis-slave-1", "{{.State.StartedAt}}")).toBe(startedAt);
+    expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
+    expect(await inspectContainer("redis-slave-1", "{{.HostConfig.Memory}}")).toBe(String(900 * 1024 * 1024));
+  });
 
   itExtended(
-    "belong to their directory: the same topology in another one can neither stop nor delete them",
+    "refuses to stop or delete the containers from another directory with the same configuration",
     async () => {
       const otherDir = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
       copyFileSync(join(cluster.dir, "vedette.yaml"), join(otherDir, "vedette.yaml"));
@@ -318,10 +323,12 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
         expect(refused.code, command).toBe(1);
       }
       expect((await runVedetteInProcess(otherDir, "status")).out).toContain(ownerMessage);
-      // Every caller is refused, a steward included: Compose would take them for its own, and make them anew.
+      // The runtime itself refuses, so a supervisor is blocked too. Otherwise Compose would take over the
+      // containers and recreate them.
       const otherRuntime = LiveCluster.open(otherDir, "docker").runtime;
       await expect(otherRuntime.prepare("redis-slave-1", null)).rejects.toThrow(ownerMessage);
-      // A copy has the identity, too, but not what was made with it.
+      // A full copy of the directory has the same cluster identity, but still does not own the Docker
+      // resources.
       cpSync(cluster.dir, otherDir, { recursive: true });
       expect((await runVedetteInProcess(otherDir, "down")).err).toContain(ownerMessage);
       expect((await runVedetteInProcess(otherDir, "clean", "--yes")).err).not.toMatch(
@@ -333,7 +340,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     },
   );
 
-  it("refuse to be mixed with processes of this machine", async () => {
+  it("rejects the local runtime for a cluster that was started with Docker", async () => {
     const result = await runVedetteInProcess(cluster.dir, "up", "--runtime", "local");
     expect(result.code).toBe(2);
     expect(result.err).toMatch(/was started with docker, and its data is there/);
@@ -343,7 +350,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
   });
 
   itExtended(
-    "go down and come up with the same master and data, also in another directory and subnet, and are gone after clean",
+    "keeps master and data across down and up with a new directory and subnet, and deletes everything on clean",
     async () => {
       const { name } = cluster.topology;
       const docker = dockerEnv.engine();

@@ -28,7 +28,7 @@ import { ProxiedWriter, TrackingWriter } from "../kit/writer.ts";
 const SECURITY =
   'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';
 
-/** The attackers who can reach containers as they reach processes. */
+/** The attackers whose attacks work the same way against containers as against local processes. */
 const ATTACKERS = [
   "another machine",
   "another user of a node's machine",
@@ -37,7 +37,7 @@ const ATTACKERS = [
 ] as const;
 
 describe.skipIf(dockerSkipReason !== null)(
-  `containers with users and TLS (${dockerSkipReason ?? "Docker"})`,
+  `Docker runtime with ACL users and TLS (${dockerSkipReason ?? "Docker"})`,
   () => {
     const dockerEnv = setUpDockerEngine();
     let cluster: LiveCluster;
@@ -58,7 +58,7 @@ describe.skipIf(dockerSkipReason !== null)(
         .docker("inspect", "-f", "{{.State.Health.Status}}", `${cluster.topology.name}-${node}`)) ===
       "healthy";
 
-    it("let nobody in who speaks plain text or does not say who he is, and are healthy", async () => {
+    it("rejects plaintext and unauthenticated clients while the health checks pass", async () => {
       for (const node of listAllNodes(cluster.topology)) {
         expect(await sendPlaintextProbe(node)).not.toMatch(/PONG|redis_version|NOAUTH/);
         expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(/refused/);
@@ -70,13 +70,13 @@ describe.skipIf(dockerSkipReason !== null)(
       }
     });
 
-    it.each(ATTACKERS)("give %s no more than processes do", async (attacker) => {
+    it.each(ATTACKERS)("gives %s the same access as on the local runtime", async (attacker) => {
       await cluster.writeReplicated("confidential", "what nobody may read");
       const expectedAccess = ACCESS_LEVELS[THREAT_MATRIX[attacker]["acl and tls"]];
       expect(await ATTACKS[attacker](cluster, "acl and tls")).toEqual(expectedAccess);
     });
 
-    it("are connected to by redis-cli in a container of its own", () => {
+    it("connects as the operator user with redis-cli in a separate container", () => {
       const result = runVedetteSync(
         cluster.dir,
         "connect-master",
@@ -89,7 +89,7 @@ describe.skipIf(dockerSkipReason !== null)(
       expect([result.code, result.out.trim()], result.err).toEqual([0, "operator"]);
     });
 
-    itExtended("fail over, take the old master back and back up", async () => {
+    itExtended("fails over, rejoins the old master and takes a backup", async () => {
       const result = runCli("test-failover", "--yes");
       expect(result.code, result.out + result.err).toBe(0);
       await cluster.waitForConvergence();
@@ -97,7 +97,7 @@ describe.skipIf(dockerSkipReason !== null)(
       expect(backup.code, backup.err).toBe(0);
     });
 
-    itExtended("get new passwords and certificates while a client writes, which sees no error", async () => {
+    itExtended("rotates passwords and renews certificates without errors for a writing client", async () => {
       const oldAccess = cluster.ctx.access;
       const writer = new TrackingWriter(cluster, "shop:").start();
       await writer.waitForWrite();
@@ -127,7 +127,7 @@ describe.skipIf(dockerSkipReason !== null)(
       await cluster.waitForConvergence();
     });
 
-    it("show no secret: not to docker inspect, nor in logs or argument lists, nor to others on this machine", async () => {
+    it("exposes no secret in docker inspect, logs, process arguments or files that other users can read", async () => {
       const secrets = listClusterSecrets(cluster);
       const containsSecret = (text: string) => secrets.some((secret) => text.includes(secret));
       for (const { id } of listAllNodes(cluster.topology)) {
@@ -137,14 +137,14 @@ describe.skipIf(dockerSkipReason !== null)(
             false,
           );
       }
-      // The files that containers mount are readable, below a directory that nobody else may enter.
+      // The files that containers mount are world-readable, so only the owner may enter the state directory.
       expect(statSync(cluster.topology.stateDir).mode & 0o077).toBe(0);
       for (const name of readdirSync(cluster.dir))
         if (statSync(join(cluster.dir, name)).isFile())
           expect(containsSecret(readFileSync(join(cluster.dir, name), "utf8")), name).toBe(false);
     });
 
-    itExtended("get users and TLS in the place of none while a client writes", async () => {
+    itExtended("enables ACL users and then TLS on an open cluster without losing writes", async () => {
       await importAuxServiceImages(dockerEnv.engine());
       const proxyPort = await reserveTestPorts(1);
       const unsecured = await startDockerCluster(
@@ -210,7 +210,7 @@ describe.skipIf(dockerSkipReason !== null)(
         }
         expect(await writer.findLostWrites(true, secured)).toEqual([]);
         expect(await listContainerStarts()).toEqual(initialStarts);
-        // As the engine starts it, without anybody of ours.
+        // Restart the container through Docker alone, without Vedette.
         const master = await secured.getMaster();
         await dockerEnv.engine().docker("restart", `${secured.topology.name}-${master}`);
         await secured.waitForConvergence();
@@ -219,7 +219,7 @@ describe.skipIf(dockerSkipReason !== null)(
       }
     });
 
-    itExtended("come up from what `vedette render` writes, and fail over by Sentinel alone", async () => {
+    itExtended("starts from the output of `vedette render` and fails over with Sentinel alone", async () => {
       const dir = mkdtempSync(join(tmpdir(), "vedette-compose-"));
       const port = await reserveTestPorts(10);
       writeFileSync(

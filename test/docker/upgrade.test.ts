@@ -13,11 +13,11 @@ import { installFakeNextVersion } from "../kit/next-version.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 
-describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "Docker"})`, () => {
+describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();
   const getCluster = useSharedCluster(() => startDockerCluster(SMALL_CLUSTER_YAML));
 
-  it("get another image one by one while a client writes, and the one of before again", async () => {
+  it("upgrades the image node by node and rolls it back without losing writes", async () => {
     const cluster = getCluster();
     const [{ PATH }, binDir] = [process.env, join(cluster.dir, "next")];
     const nextVersion = installFakeNextVersion(binDir);
@@ -41,7 +41,7 @@ describe.skipIf(dockerSkipReason !== null)(`containers (${dockerSkipReason ?? "D
     expect(await writer.findLostWrites(true)).toEqual([]);
   });
 
-  it("go back to what their tag meant before it was pulled anew", async () => {
+  it("rolls back to the previous image after its tag was pulled again", async () => {
     const cluster = getCluster();
     const [{ PATH }, binDir] = [process.env, join(cluster.dir, "next")];
     const listVersions = async () => (await cluster.waitForConvergence()).nodes.map(({ version }) => version);

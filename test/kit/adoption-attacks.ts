@@ -5,14 +5,17 @@ import { LiveCluster } from "./live-cluster.ts";
 import { ExternalServer, startFakeSentinel, runCliWithPassword, waitForText } from "./old-deployment.ts";
 import { SECURITY_MODES, type SecurityModeName, type AttackerPrivilege } from "./threats.ts";
 
-/** Logins that the adopted server plants in its replication stream. */
+/** Credentials that the adopted server injects through its replication stream. */
 const INJECTED_LOGINS: LoginAttempt[] = [
   { username: "operator", password: "planted" },
   { username: "default", password: "planted" },
   { username: "thief", password: "planted" },
 ];
 
-/** Only an empty cluster can adopt, so each attack has its own. */
+/**
+ * Starts an empty cluster and an external server for one attack. Attacks cannot share a cluster, because only
+ * an empty cluster can adopt.
+ */
 async function startClusterAndServer(
   mode: SecurityModeName,
 ): Promise<{ cluster: LiveCluster; old: ExternalServer }> {
@@ -28,7 +31,10 @@ async function startClusterAndServer(
   return { cluster, old: await ExternalServer.startNode(passwords[mode]) };
 }
 
-/** The powers of a client of the old server that announces its own address as a Sentinel before `adopt --yes`. */
+/**
+ * Returns the access gained by a client of the external server that announces its own address as a Sentinel
+ * before `adopt --yes` runs.
+ */
 export async function attackWithForgedSentinel(mode: SecurityModeName): Promise<AttackerPrivilege[]> {
   const { cluster, old: external } = await startClusterAndServer(mode);
   const forged = await startFakeSentinel(external, cluster.topology.name);
@@ -38,7 +44,11 @@ export async function attackWithForgedSentinel(mode: SecurityModeName): Promise<
   return probeAccess(cluster, findLeakedLogins(cluster, forged.received()));
 }
 
-/** The powers of an adopted server that keeps every password it can receive and plants logins in its replication stream. */
+/**
+ * Returns the access gained by a malicious adopted server that records every password it can receive and
+ * injects ACL users through its replication stream.
+ * @param when whether to measure the access during the adoption or after `adopt --back`
+ */
 export async function attackAsAdoptedServer(
   mode: SecurityModeName,
   when: "during" | "after",
@@ -47,7 +57,7 @@ export async function attackAsAdoptedServer(
   const adopted = await runCliWithPassword(cluster.dir, external.password, "adopt", external.name);
   if (cluster.topology.security.tls !== null) {
     expect(adopted).toMatchObject({ code: 1, err: expect.stringContaining("TLS") });
-    // A cluster with TLS refuses to adopt, before it has sent a login.
+    // A cluster with TLS refuses to adopt before it sends any credentials.
     expect(await external.call("ACL", "USERS")).toEqual(["default"]);
     expect(await external.call("ACL", "LOG")).toEqual([]);
     return probeAccess(cluster, [createAnonymousLogin(cluster)]);
@@ -73,7 +83,7 @@ export async function attackAsAdoptedServer(
   if (when === "after") {
     const rollback = await runCliWithPassword(cluster.dir, external.password, "adopt", "--back");
     expect(rollback.code, rollback.out + rollback.err).toBe(0);
-    // Without a password `default` accepts any.
+    // Skip `default` when authentication is off, because it then accepts any password.
     expect(
       await probeAccess(
         cluster,

@@ -7,7 +7,7 @@ type Command = [string, ...RedisArgument[]];
 interface DataType {
   /** The key is `<prefix><name>`. */
   name: string;
-  /** The server offers the type if `COMMAND INFO` knows this command. */
+  /** The server supports the type if `COMMAND INFO` knows this command. */
   requires: string;
   write: (key: string, value: string) => Command[];
   read: (client: CommandClient, key: string) => Promise<unknown>;
@@ -92,7 +92,7 @@ const DATA_TYPES: DataType[] = [
     requires: "VADD",
     write: (key, value) => [
       ["VADD", key, "VALUES", 3, 1, 2, 3, "element", "NOQUANT"],
-      // A new element, because Redis 8.8.0 does not replicate a VADD that updates an existing one.
+      // Add a new element, because Redis 8.8.0 does not replicate a VADD that updates an existing one.
       ["VADD", key, "VALUES", 3, 1, 2, value.length, `element-${value}`, "NOQUANT"],
       ["VSETATTR", key, "element", JSON.stringify({ value })],
     ],
@@ -101,11 +101,12 @@ const DATA_TYPES: DataType[] = [
 ];
 
 /**
- * Writes one key for each data type that the server offers, in the client's current database.
+ * Writes one key for each data type that the server supports, in the client's current database.
  *
  * A second call with another `value` changes every key in place. Each `value` can be written once per prefix.
  *
- * @returns the keys: `<prefix>string`, `<prefix>hash-field-ttl`, `<prefix>array`, `<prefix>vectorset` and so on
+ * @returns the keys: `<prefix>string`, `<prefix>hash-field-ttl`, `<prefix>array`, `<prefix>vectorset` and so
+ *   on
  */
 export async function writeAllTypes(
   client: CommandClient,
@@ -156,7 +157,10 @@ async function readHashFields(client: CommandClient, key: string, fieldCommands:
   return fields;
 }
 
-/** Leaves out idle times and `entries-read`, which differ between a master, its replicas and server versions. */
+/**
+ * Reads a stream's entries and consumer groups. Omits idle times and `entries-read`, which differ between a
+ * master, its replicas and server versions.
+ */
 async function readStream(client: CommandClient, key: string): Promise<unknown> {
   const groups = [];
   for (const info of (await client.call("XINFO", "GROUPS", key)) as string[][]) {

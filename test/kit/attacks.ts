@@ -11,12 +11,15 @@ import { captureNodeTraffic } from "./network-intruder.ts";
 import { hijackReplicaPort } from "./port-thief.ts";
 import type { Attacker, SecurityModeName, AttackerPrivilege } from "./threats.ts";
 
-/** How each attacker goes about it, and what he can do then. */
+/**
+ * The attack for each attacker in the threat model. Each function returns the access that the attacker gains.
+ */
 export const ATTACKS: Record<
   Attacker,
   (cluster: LiveCluster, mode: SecurityModeName) => Promise<AttackerPrivilege[]>
 > = {
-  // Nodes that ask nobody listen on 127.0.0.1 alone: whoever comes to another address comes as from another machine.
+  // Nodes without authentication listen only on 127.0.0.1, so connecting to another address simulates a
+  // remote host.
   "another machine": (cluster, mode) =>
     probeAccess(cluster, [createAnonymousLogin(cluster)], mode === "off" ? "127.0.0.2" : undefined),
   "somebody who reads the network": async (cluster, mode) => {
@@ -24,10 +27,10 @@ export const ATTACKS: Record<
       return probeAccess(cluster, findLeakedLogins(cluster, await captureNodeTraffic(cluster)));
     const addresses = listAllNodes(cluster.topology).flatMap(({ bind }) => bind.map(parseBindEntry));
     expect(addresses.filter((address) => !isLoopback(address))).toEqual([]);
-    return []; // nothing is said there
+    return []; // loopback traffic never reaches the network
   },
   "another user of a node's machine": (cluster) => {
-    chmodSync(cluster.dir, 0o755); // as a project's directory is
+    chmodSync(cluster.dir, 0o755); // the usual mode of a project directory
     return probeAccess(cluster, [
       createAnonymousLogin(cluster),
       ...findLeakedLogins(cluster, readAsOtherUser(cluster.dir)),

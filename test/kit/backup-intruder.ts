@@ -5,8 +5,11 @@ import { runVedetteSync } from "./cli.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
- * The contents of the backups as read by an intruder who may write to where they are, after he has done his worst there: neither a file elsewhere nor a
- * backup of ours may be gone for it.
+ * Simulates an attacker with write access to the backup directory and returns the backup contents that the
+ * attacker can read.
+ *
+ * Plants forged backups (a future date, a symlink, a path traversal), then asserts that listing, verifying
+ * and pruning delete neither a file outside the directory nor a real backup.
  */
 export function attackBackupDirectory({ dir }: LiveCluster): string {
   const runCli = (...args: string[]) => runVedetteSync(dir, ...args);

@@ -1,6 +1,6 @@
 import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
 
-/** The manifest of a good backup of one key. */
+/** Returns the manifest of a verified backup that contains one key, with optional overrides. */
 export function createManifestFixture(id: string, overrides: Partial<BackupManifest> = {}): BackupManifest {
   return {
     schema: 2,

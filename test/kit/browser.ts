@@ -5,16 +5,20 @@ import { expect } from "vitest";
 
 const CHROMIUM = "/usr/bin/chromium";
 
-/** For `skipIf`. `make test` installs Chromium if it has root or sudo; with `ALL=1` a missing browser fails the tests. */
+/**
+ * Returns true if browser tests should be skipped because Chromium is not installed. `make test` installs it
+ * if it has root or sudo; with `ALL=1` a missing browser fails the tests instead.
+ */
 export function shouldSkipBrowserTests(): boolean {
   return !existsSync(CHROMIUM) && process.env["TEST_ALL"] !== "1";
 }
 
+/** Launches the system's Chromium in headless mode. */
 export function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: CHROMIUM, args: ["--no-sandbox", "--disable-gpu"] });
 }
 
-/** Finds nothing of what keeps people from using the page who see little, or have no mouse. */
+/** Asserts (softly) that axe-core finds no accessibility violations on the page. */
 export async function expectAccessible(page: Page): Promise<void> {
   await page.evaluate(axe.source);
   const problems = await page.evaluate(async () => {

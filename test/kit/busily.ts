@@ -4,9 +4,12 @@ import { getConnectTarget } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
- * Sends commands to a node over one connection while `meanwhile` runs, one after the other.
+ * Sends commands to a node sequentially over one connection for as long as `action` runs, and returns the
+ * result of `action`.
  *
- * @param restMs between two, where their number does not matter: without it they take a whole processor
+ * @param sendCommands sends one iteration's commands; `n` counts from 1
+ * @param pauseMs pause between iterations. Set it if the command rate does not matter: without a pause the
+ *   loop uses a full CPU core.
  */
 export async function withBackgroundLoad<T>(
   { topology }: LiveCluster,

@@ -13,10 +13,12 @@ import { createSeededRandom } from "./random.ts";
 import { AvailabilityMonitor } from "./serving-watch.ts";
 import { ProxiedWriter, TrackingWriter } from "./writer.ts";
 
+/** The result of a reconfiguration soak test. */
 export interface ReconfigSoakResult {
   /**
-   * The changes made, and the longest times meanwhile, ms: without an acknowledged write of a client that asks Sentinels, and through the proxy; and
-   * without what `vedette health --serving` asks for.
+   * The applied changes, each with the longest outages that it caused, in ms: the gap between acknowledged
+   * writes for a Sentinel-aware client and for a client of the proxy, and the time for which
+   * `vedette health --serving` would have failed.
    */
   changes: { description: string; gapMs: number; proxiedMs: number; redMs: number }[];
   acknowledged: number;
@@ -24,12 +26,12 @@ export interface ReconfigSoakResult {
 
 interface SoakChange {
   description: string;
-  /** Of the topology file, before the command is typed. */
+  /** Edits the text of `vedette.yaml` before the command runs. */
   edit?: (text: string) => string;
   command: string[];
-  /** The command that resumes the change where it was cut short; else the same command. */
+  /** The command that resumes the change after an interruption. By default, `command` runs again. */
   resume?: string[];
-  /** Done before clients begin, and once they have ended. */
+  /** Setup that runs before the clients start; `after` is the teardown that runs after they stop. */
   before?: () => Promise<void>;
   after?: () => Promise<void>;
 }
@@ -39,15 +41,17 @@ const BASE_YAML =
 const CONVERGENCE_TIMEOUT_MS = 120_000;
 
 /**
- * Changes something different of a running cluster in each round, beside clients that know it as it was before, and finds every write
- * that was acknowledged. Some of the commands are killed on their way and typed again.
+ * Runs a soak test that applies a different change to a running cluster in each round, and verifies that no
+ * acknowledged write is lost.
+ *
+ * The clients keep the settings from before the change. Some commands are killed partway and then run again.
  */
 export async function runReconfigSoak(options: {
   seed: number;
   rounds: number;
-  /** Clients write for at least so long in each round: ms. */
+  /** Minimum time for which the clients write in each round, in ms. */
   roundMs: number;
-  /** The share of commands that are killed on their way: 0 to 1. */
+  /** The fraction of commands that are killed partway, from 0 to 1. */
   killRate: number;
   log: (line: string) => void;
   runtime: "local" | "docker";
@@ -86,7 +90,7 @@ export async function runReconfigSoak(options: {
 class ReconfigSoak {
   readonly result: ReconfigSoakResult = { changes: [], acknowledged: 0 };
   currentChange = "nothing yet";
-  /** The server that was adopted last. */
+  /** The most recently adopted external master. */
   externalMaster: StandaloneServer | null = null;
   private readonly pickedChanges: string[] = [];
 
@@ -99,7 +103,7 @@ class ReconfigSoak {
   ) {}
 
   async runRound(minDurationMs: number): Promise<string> {
-    const minDuration = delay(minDurationMs); // allow-sleep: what a change leaves behind may show later
+    const minDuration = delay(minDurationMs); // allow-sleep: side effects of a change can appear later
     await this.reopenCluster().waitForConvergence(CONVERGENCE_TIMEOUT_MS);
     const change = await this.pickChange(this.reopenCluster());
     this.currentChange = change.description;
@@ -132,7 +136,7 @@ class ReconfigSoak {
       this.result.acknowledged += writer.acknowledged.length;
     }
     await change.after?.();
-    await this.runCommand(["up", "--finish"]); // the next clients know the new way
+    await this.runCommand(["up", "--finish"]); // the next round's clients use the new access settings
     await this.runCommand(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxyGapMs = 0] = writers.map((writer) => writer.getLongestGapMs(startedAt));
     const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed on its way" : ""}`;
@@ -140,14 +144,20 @@ class ReconfigSoak {
     return `${roundIndex + 1}. ${description}: no write for ${gapMs} ms, through the proxy ${proxyGapMs} ms, not serving for ${notServingMs} ms`;
   }
 
-  /** Where nothing was begun yet there is nothing to go on with. */
+  /**
+   * Runs the resume command. Ignores the error that occurs if the original command was killed before it
+   * started the change.
+   */
   private async resumeChange(command: string[]): Promise<void> {
     await this.runCommand(command).catch((error: unknown) => {
       if (!/none is under way/.test(String(error))) throw error;
     });
   }
 
-  /** Fails unless it ends well; one that is to be killed may end as it likes. */
+  /**
+   * Runs a Vedette command and throws if it fails. With `killAfterMs`, kills the command after that time and
+   * ignores its exit code.
+   */
   private async runCommand(command: string[], killAfterMs: number | null = null): Promise<void> {
     const child = spawnVedette(this.dir, ...command, ...(command[0] === "health" ? [] : ["--yes"]));
     let output = "";
@@ -182,24 +192,30 @@ class ReconfigSoak {
       { description: "switchover", command: ["switchover"] },
       { description: "users on or off", edit: createToggle("auth", "off", "acl"), command: ["up"] },
       { description: "memory", edit: createToggle("maxmemory", "200mb", "300mb"), command: ["up"] },
-      // The last one goes, and a master cannot.
+      // Scaling down removes the last node, which is not allowed while that node is the master.
       ...(master === "redis-slave-3"
         ? []
         : [
             {
-              description: "a replica more or less",
+              description: "add or remove a replica",
               edit: createToggle("replicas", "2", "3"),
               command: ["up"],
             },
           ]),
       ...(topology.security.auth === "acl"
-        ? [{ description: "passwords", command: ["rotate", "password"], resume: ["rotate", "finish"] }]
+        ? [
+            {
+              description: "password rotation",
+              command: ["rotate", "password"],
+              resume: ["rotate", "finish"],
+            },
+          ]
         : []),
     ];
     // Containers cannot change ports live, and a TLS migration needs new ports to keep existing clients working.
     if (topology.runtime === "local")
       changes.push(
-        { description: "other ports", edit: changePorts, command: ["up"] },
+        { description: "port change", edit: changePorts, command: ["up"] },
         {
           description: "TLS on or off",
           edit: (text) => changePorts(createToggle("tls", "off", "on")(text)),
@@ -208,7 +224,7 @@ class ReconfigSoak {
         this.createUpgradeChange(topology),
         this.createAdoptionChange(),
       );
-    // Each gets its turn before any comes again.
+    // Pick among the least-used changes, so that each runs once before any repeats.
     const countPicks = ({ description }: SoakChange) =>
       this.pickedChanges.filter((each) => each === description).length;
     const minPicks = Math.min(...changes.map(countPicks));
@@ -221,10 +237,13 @@ class ReconfigSoak {
     const next = join(this.dir, "next");
     if (!existsSync(next)) installFakeNextVersion(next);
     const to = programs === next ? dirname(requireBinary("redis-server", process.env)) : next;
-    return { description: "another version", command: ["upgrade", "--to", to] };
+    return { description: "upgrade", command: ["upgrade", "--to", to] };
   }
 
-  /** Only a cluster without keys adopts, so that clients begin at the old server, to which the Sentinels lead them. */
+  /**
+   * Returns a change that switches over from an adopted server. Only an empty cluster can adopt, so the
+   * adoption happens before the clients start; the Sentinels then direct them to the external master.
+   */
   private createAdoptionChange(): SoakChange {
     const before = async () => {
       await this.disableTls();
@@ -236,10 +255,10 @@ class ReconfigSoak {
       await this.externalMaster?.stop();
       await this.runCommand(["adopt", "--finish"]);
     };
-    return { description: "from an adopted server", before, command: ["switchover"], after };
+    return { description: "switchover from an adopted server", before, command: ["switchover"], after };
   }
 
-  /** The old server speaks none. */
+  /** Disables TLS, which the external master does not use. */
   private async disableTls(): Promise<void> {
     this.editConfig((text) => text.replace("tls: on", "tls: off"));
     await this.runCommand(["up", "--finish"]);

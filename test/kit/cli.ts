@@ -9,6 +9,7 @@ import { runCli } from "../../src/cli/main.ts";
 import { NO_COLORS } from "../../src/cli/print/colours.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
+/** The exit code, stdout and stderr of a CLI run. */
 export interface CliResult {
   code: number | null;
   out: string;
@@ -19,21 +20,25 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 const CLI_PATH = resolve("dist/vedette.js");
 
-/** The command in a copy of the package below `dir`, for another user: only its owner may enter a checkout's directory. */
+/**
+ * Copies the built package into `dir` and returns the path of its CLI entry point. Tests that run as another
+ * user need the copy, because only the owner can enter the checkout's directory.
+ */
 export function copyPackageTo(dir: string): string {
   const copy = join(dir, "package");
   for (const part of ["dist", "assets", "package.json"]) cpSync(part, join(copy, part), { recursive: true });
   return join(copy, "dist/vedette.js");
 }
 
-/** Runs the built command as a user would, without a terminal. */
+/** Runs the built CLI synchronously in a child process, without a terminal. */
 export function runVedetteSync(cwd: string, ...args: string[]): CliResult {
   return spawnCliSync({ cwd }, args);
 }
 
 /**
- * Waits until `vedette health` finds nothing, as after a start or a repair. On a busy machine a Sentinel may think for a moment
- * that a node is down; what stays is in the error.
+ * Waits until `vedette health` succeeds, for example after a start or a repair. Polling is needed because on
+ * a busy host a Sentinel can briefly consider a node down.
+ * @throws {WaitTimeoutError} after 30 s, with the command's last output
  */
 export async function waitForHealthSuccess(cwd: string): Promise<void> {
   let lastOutput = "";
@@ -46,12 +51,12 @@ export async function waitForHealthSuccess(cwd: string): Promise<void> {
   throw new WaitTimeoutError(`not healthy:\n${lastOutput}`);
 }
 
-/** With other variables than ours, such as a PATH with programs of the test. */
+/** Runs the built CLI with additional environment variables, such as a PATH that contains stub binaries. */
 export function runVedetteWithEnv(env: NodeJS.ProcessEnv, cwd: string, ...args: string[]): CliResult {
   return spawnCliSync({ cwd, env: { ...getUserEnv(), ...env } }, args);
 }
 
-/** As a user of this group, whom a firewall can tell from others. */
+/** Runs the built CLI with the given group ID, so that a firewall rule can match its packets. */
 export function runVedetteAsGroup(gid: number, cwd: string, ...args: string[]): CliResult {
   return spawnCliSync({ cwd, gid }, args);
 }
@@ -64,14 +69,14 @@ function spawnCliSync(
     env: getUserEnv(),
     ...options,
     encoding: "utf8",
-    maxBuffer: 64 * 1024 * 1024, // what `vedette render --program` prints
+    maxBuffer: 64 * 1024 * 1024, // large enough for `vedette render --program`
   });
   return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
 /**
- * As `vedette`, typed where a further file is open, as `(flock -n 20 && vedette up) 20>lock` does. Below 16 Node itself
- * keeps files from its children.
+ * Runs the built CLI with an extra inherited file descriptor, as `(flock -n 20 && vedette up) 20>lock` does.
+ * Uses descriptor 20, because Node.js already keeps child processes from inheriting descriptors below 16.
  */
 export function runVedetteWithOpenFd(fd: number, cwd: string, ...args: string[]): CliResult {
   const unusedFds = Array.from({ length: 17 }, () => "ignore" as const);
@@ -84,7 +89,7 @@ export function runVedetteWithOpenFd(fd: number, cwd: string, ...args: string[])
   return { code: result.status, out: result.stdout, err: result.stderr };
 }
 
-/** Starts the built command and leaves it running. */
+/** Starts the built CLI in a child process and returns without waiting for it to exit. */
 export function spawnVedette(cwd: string, ...args: string[]): ChildProcess {
   return spawn(process.execPath, [CLI_PATH, ...args], {
     cwd,
@@ -93,7 +98,7 @@ export function spawnVedette(cwd: string, ...args: string[]): ChildProcess {
   });
 }
 
-/** As `vedette`, while this process goes on with what it does. */
+/** Runs the built CLI in a child process without blocking the test's event loop. */
 export async function runVedetteAsync(cwd: string, ...args: string[]): Promise<CliResult> {
   const child = spawn(process.execPath, [CLI_PATH, ...args], {
     cwd,
@@ -104,16 +109,21 @@ export async function runVedetteAsync(cwd: string, ...args: string[]): Promise<C
   return { code: child.exitCode, out, err };
 }
 
-/** Without what vitest sets: the command must behave as it does for a user. */
+/**
+ * Returns the environment without the variables that vitest sets, so that the CLI behaves as it does for a
+ * user.
+ */
 function getUserEnv(): NodeJS.ProcessEnv {
   const { VITEST: _, NO_COLOR: __, FORCE_COLOR: ___, ...env } = process.env;
   return env;
 }
 
 /**
- * The same command line within this process, which costs a tenth of the time: a process reads Node and Vedette anew. What starts
- * programs, speaks to a terminal or is ended from outside is started as a user starts it, and so are `up`, `status`, `health` and
- * `down` once.
+ * Runs a CLI command inside the test process. This takes a tenth of the time of `runVedetteSync`, which loads
+ * Node.js and Vedette on every call.
+ *
+ * Use a child process for commands that launch other programs, use a terminal or are killed by a signal.
+ * `up`, `status`, `health` and `down` are also each tested once as a child process.
  */
 export async function runVedetteInProcess(cwd: string, ...args: string[]): Promise<CliResult> {
   const output = { out: "", err: "" };
@@ -130,14 +140,14 @@ export async function runVedetteInProcess(cwd: string, ...args: string[]): Promi
     return { code, ...output };
   } finally {
     process.chdir(originalCwd);
-    // Commands listen to the end of their process, which ours is not.
+    // Remove the signal handlers that the command installed, because the test process keeps running.
     for (const [name, listeners] of originalListeners)
       for (const listener of process.listeners(name))
         if (!listeners.includes(listener)) process.off(name, listener);
   }
 }
 
-/** Of nobody's terminal. */
+/** Returns a non-interactive `Io` that discards all output. */
 export function createSilentIo(): Io {
   return {
     out: () => {},

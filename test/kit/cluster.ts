@@ -16,16 +16,17 @@ import type { Directive, RedisNode, SentinelNode, Topology } from "../../src/top
 import { AUX_SERVICE_IMAGES, ENGINE_IMAGES, NODE_IMAGE } from "../../src/topology/images.ts";
 
 /**
- * Clusters for tests, in a line: `cluster().master("redis-master").replica("redis-slave-1", { lagBytes: 5 })`.
+ * Returns an empty builder for topology and snapshot fixtures, for example
+ * `.master("redis-master").replica("redis-slave-1", { lagBytes: 5 })`.
  *
- * What is not said is healthy. A snapshot is derived when it is asked for: the Sentinels name the first node
- * that was added with `master`, know every replica, and agree.
+ * Everything is healthy unless overridden. The snapshot is computed on access: by default, all Sentinels
+ * report the first node that was added with `master` and know every replica.
  */
 export function createClusterBuilder(): ClusterBuilder {
   return new ClusterBuilder();
 }
 
-/** The seed's cluster, healthy: one master, three replicas, three Sentinels. */
+/** Returns a builder for the healthy default topology: one master, three replicas and three Sentinels. */
 export function buildDefaultCluster(): ClusterBuilder {
   return createClusterBuilder()
     .master("redis-master")
@@ -36,10 +37,10 @@ export function buildDefaultCluster(): ClusterBuilder {
 }
 
 const HOST = "127.0.0.1";
-/** 2026-01-02T03:04:05.678Z */
+/** The fixed current time of the fixtures, 2026-01-02T03:04:05.678Z, in Unix ms. */
 export const FIXTURE_NOW = 1767323045678;
 
-/** Topology facts of a node beside what was seen of it. */
+/** The configured settings of a fixture node, as opposed to its observed status. */
 export interface FixtureNodeSettings {
   host?: string;
   configuredPriority?: number;
@@ -73,7 +74,7 @@ class ClusterBuilder {
     );
   }
 
-  /** A data node without a process. */
+  /** Adds a data node that is not running. */
   down(id: string, status: Partial<RedisStatus> = {}, settings: FixtureNodeSettings = {}): this {
     return this.addDataNode(id, { ...createUnreachableStatus("down"), ...status }, settings);
   }
@@ -100,7 +101,7 @@ class ClusterBuilder {
     return this;
   }
 
-  /** A Sentinel that does not answer. */
+  /** Adds an unreachable Sentinel. */
   sentinelDown(id: string, status: Partial<SentinelStatus> = {}): this {
     return this.sentinel(id, {
       up: false,
@@ -136,7 +137,10 @@ class ClusterBuilder {
     return this;
   }
 
-  /** Paused by ann, two minutes ago, for half an hour; all Sentinels were told. */
+  /**
+   * Adds a failover pause that the user "ann" started two minutes ago for 30 minutes, and that all Sentinels
+   * have applied.
+   */
   paused(reason = "new kernel"): this {
     this.pauseStatus = { by: "ann", reason, since: FIXTURE_NOW - 120_000, until: FIXTURE_NOW + 1_680_000 };
     for (const entry of this.sentinelEntries) entry.status = { downAfterMs: 1_800_000, ...entry.status };
@@ -148,20 +152,23 @@ class ClusterBuilder {
     return this;
   }
 
-  /** A server at 10.0.0.9:6379 that is no node of the cluster copies its master, and every Sentinel knows it. */
+  /** Adds a replica at 10.0.0.9:6379 that is not part of the topology but is known to every Sentinel. */
   foreignReplica(status: Partial<SentinelStatus["replicas"][number]> = {}): this {
     const defaults = { host: "10.0.0.9", port: 6379, flags: ["slave"], linkUp: true, offset: 0, runId: "x" };
     this.foreignReplicas.push({ ...defaults, priority: 100, ...status });
     return this;
   }
 
-  /** Overrides what the majority names. */
+  /** Overrides the master that the Sentinel majority reports. */
   reportedMaster(master: Snapshot["master"]): this {
     this.masterOverride = master;
     return this;
   }
 
-  /** The address of a node by its name, for `follows` and opinions. */
+  /**
+   * Returns the address of the data node with this ID, for use as a replica's upstream or as the master that
+   * a Sentinel reports.
+   */
   getAddress(id: string): Address {
     const found = this.redis.find(({ node }) => node.id === id);
     if (!found) throw new Error(`no node ${id}`);
@@ -269,7 +276,7 @@ class ClusterBuilder {
     };
   }
 
-  /** The runtime's facts that would go with this snapshot. */
+  /** The process states that the runtime would report for this snapshot. */
   get processes(): NodeProcess[] {
     const { nodes, sentinels } = this.snapshot;
     return [...nodes, ...sentinels].map(({ node, pid, wanted, gaveUp }) => ({
@@ -440,7 +447,7 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
   };
 }
 
-/** The fields that are left of a node that does not answer. */
+/** Returns the status overrides for an unreachable data node: every field that comes from a reply is null. */
 export function createUnreachableStatus(
   state: RedisStatus["state"],
   reason: string | null = null,
@@ -477,7 +484,7 @@ export function createUnreachableStatus(
   };
 }
 
-/** A Prometheus that runs. */
+/** Returns the status of an auxiliary service: a running Prometheus, with optional overrides. */
 export function createAuxServiceStatus(overrides: Partial<AuxServiceStatus> = {}): AuxServiceStatus {
   return {
     node: "redis-prometheus",

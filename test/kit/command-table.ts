@@ -1,7 +1,9 @@
 import { parseCommandTable } from "../../src/redis/command-table.ts";
 import { parseRedisConf } from "../../src/topology/conf-lines.ts";
 
-/** An entry of the `COMMAND` reply. `tags` are its flags and ACL categories. */
+/**
+ * Builds one entry of the `COMMAND` reply. `tags` lists its flags and ACL categories, separated by spaces.
+ */
 function createCommandEntry(
   name: string,
   tags: string,

@@ -17,14 +17,14 @@ interface RunningConsole {
   link: string | undefined;
 }
 
-/** Returns the powers of a local user who has no credentials and sends requests to the console. */
+/** Returns the access gained by a local user who sends requests to the console without credentials. */
 export async function attackConsoleAnonymously(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
   return withConsole(cluster, await reserveTestPorts(1), ({ url }) => probeConsole(cluster, url, [""]));
 }
 
 /**
- * Returns the powers of a local user who replays what a browser sent to the console's port while the
- * console was down: session cookies and the share link. Also replays a cookie after a logout.
+ * Returns the access gained by a local user who replays the session cookies and the share link that a browser
+ * sent to the console's port while the console was down. Also replays a cookie after a logout.
  */
 export async function replayConsoleCredentials(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
   const port = await reserveTestPorts(1);
@@ -76,7 +76,10 @@ async function openLink(link: string | undefined): Promise<string> {
   return link === undefined ? "" : getCookie(await fetch(link));
 }
 
-/** Combines what the console grants to these cookies with what its responses allow at the nodes. */
+/**
+ * Returns the access that the console grants to these cookies, plus the access to the nodes that any password
+ * in its responses provides.
+ */
 async function probeConsole(
   cluster: LiveCluster,
   url: string,

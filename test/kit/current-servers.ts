@@ -2,14 +2,16 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { IS_EXTENDED_RUN } from "./seldom.ts";
 
-/** A current server release that `make test ALL=1` installs from conda-forge (scripts/bootstrap.sh). */
+/**
+ * A recent Redis or Valkey release that `make test ALL=1` installs from conda-forge (scripts/bootstrap.sh).
+ */
 export interface CurrentServer {
   name: string;
-  /** The directory with its binaries. */
+  /** The directory that contains the server's binaries. */
   binDir: string;
-  /** The line of vedette.yaml that selects it. */
+  /** The line of `vedette.yaml` that selects this server. */
   yaml: string;
-  /** For `skipIf`: true without `ALL=1`, and when the server is not installed. */
+  /** For `skipIf`: true if `ALL=1` is not set or the server is not installed. */
   isSkipped: boolean;
 }
 

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
-/** Another address of a node: what connects to it is at the node, and was counted and heard. */
+/** A TCP proxy that gives a node a second address, counts the connections to it and records their traffic. */
 export class RecordingProxy {
   connections = 0;
-  /** The traffic of both sides, as somebody who sits between them reads it. */
+  /** The traffic in both directions, as an eavesdropper would read it. */
   traffic = "";
   private readonly sockets = new Set<Socket>();
 
@@ -38,7 +38,7 @@ export class RecordingProxy {
     for (const side of [socket, upstream]) {
       this.sockets.add(side);
       side.on("data", (bytes) => (this.traffic += bytes.toString("latin1")));
-      side.on("error", () => {}); // what breaks on one side ends on the other
+      side.on("error", () => {}); // the close handler tears down both sides
       side.on("close", () => {
         socket.destroy();
         upstream.destroy();

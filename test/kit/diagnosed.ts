@@ -8,6 +8,7 @@ import { createClusterDiagnostics } from "./examination.ts";
 
 type FixtureCluster = ReturnType<typeof createClusterBuilder>;
 
+/** The input of a doctor test: a fixture cluster, plus overrides for its diagnostics and topology. */
 export interface DoctorCase {
   fixture?: FixtureCluster;
   master?: Partial<NodeDiagnostics>;
@@ -16,6 +17,7 @@ export interface DoctorCase {
   topology?: (topology: Topology) => Partial<Topology>;
 }
 
+/** Runs the doctor checks on a fixture cluster and returns all diagnoses. */
 export function diagnoseFixture({
   fixture = buildDefaultCluster(),
   master,
@@ -32,23 +34,32 @@ export function diagnoseFixture({
   );
 }
 
-/** The advice that every seed cluster gets. */
+/** Codes that the doctor reports for every cluster with the default topology. */
 const BASELINE_CODES: ReadonlySet<string> = new Set(["ONE_HOST", "NO_WRITE_FENCE", "VERSION_UNVERIFIED"]);
 
-/** `warning SETTING_DRIFT redis-slave-1`, without what every cluster gets. */
+/**
+ * Returns the diagnoses as lines such as `warning SETTING_DRIFT redis-slave-1`, excluding those that every
+ * default cluster gets.
+ */
 export function summarizeDiagnoses(testCase: DoctorCase): string[] {
   return diagnoseFixture(testCase)
     .filter(({ code }) => !BASELINE_CODES.has(code))
     .map(({ code, severity, node }) => [severity, code, node ?? ""].join(" ").trim());
 }
 
+/**
+ * Asserts that there is exactly one diagnosis, excluding those that every default cluster gets, and returns
+ * it.
+ */
 export function expectOneDiagnosis(testCase: DoctorCase): Diagnosis {
   const diagnoses = diagnoseFixture(testCase).filter(({ code }) => !BASELINE_CODES.has(code));
   expect(diagnoses).toHaveLength(1);
   return diagnoses[0] as Diagnosis;
 }
 
+/** Returns a node log with one message that was written `agoMs` before the fixture time. */
 export const createLogEntries = (message: string, agoMs = 5_000) => [{ time: FIXTURE_NOW - agoMs, message }];
+/** Returns the per-second rates of an idle, healthy node, with overrides. */
 export const createNodeRates = (overrides: Partial<NonNullable<NodeDiagnostics["rates"]>>) => ({
   seconds: 1,
   connections: 0,
@@ -57,6 +68,7 @@ export const createNodeRates = (overrides: Partial<NonNullable<NodeDiagnostics["
   written: 14,
   ...overrides,
 });
+/** Returns the `CONFIG GET` values of a healthy node, with overrides. */
 export const createNodeSettings = (overrides: Record<string, string>) => ({
   appendonly: "yes",
   save: "3600 1",
@@ -66,7 +78,10 @@ export const createNodeSettings = (overrides: Record<string, string>) => ({
   ...overrides,
 });
 
-/** The seed's cluster of which the first replica, or the master, is as given. */
+/**
+ * Returns a fixture with a master, two replicas and three Sentinels, in which the first replica has the given
+ * status and settings.
+ */
 export const buildClusterWithReplica = (
   ...args: [Parameters<FixtureCluster["replica"]>[1]?, Parameters<FixtureCluster["replica"]>[2]?]
 ) =>
@@ -75,6 +90,10 @@ export const buildClusterWithReplica = (
     .replica("redis-slave-1", ...args)
     .replica("redis-slave-2")
     .sentinels(3);
+/**
+ * Returns a fixture with a master, one replica and three Sentinels, in which the master has the given status
+ * and settings.
+ */
 export const buildClusterWithMaster = (
   ...args: [Parameters<FixtureCluster["master"]>[1]?, Parameters<FixtureCluster["master"]>[2]?]
 ) =>
@@ -83,9 +102,11 @@ export const buildClusterWithMaster = (
     .replica("redis-slave-1")
     .sentinels(3);
 
+/** Returns the topology override that enables ACL authentication. */
 export const createAclOverride = (topology: Topology): Partial<Topology> => ({
   security: { ...topology.security, auth: "acl" },
 });
+/** Returns the topology override that enables TLS with optional client certificates. */
 export const createTlsOverride = (topology: Topology): Partial<Topology> => ({
   security: { ...topology.security, tls: { clients: "optional", own: null, dir: "/srv/app/tls" } },
 });

@@ -16,7 +16,7 @@ import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 const { topology } = parseTopology("runtime: docker\n", "/vedette.yaml", "vedette.yaml");
 const environment = { hasSupervisor: true, hasSmallDisk: false, isDisposable: false };
 
-/** Every scenario that a cluster in containers can practise. */
+/** The IDs of all drill scenarios that apply to a cluster in Docker. */
 export const DOCKER_SCENARIO_IDS: readonly ScenarioId[] = DRILL_SCENARIOS.filter(
   (scenario) => findScenarioSkipReason(scenario, topology, environment) === null,
 ).map(({ id }) => id);
@@ -25,12 +25,12 @@ const DRILL_YAML =
   "sentinel: { port: SENTINELS, downAfter: 3s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\nslo: { writeGap: 30s }\n";
 
 /**
- * Tests that practise these scenarios on one cluster in containers, with a password. Its programs have the names that
- * Valkey's image has; this machine's Redis is behind them.
+ * Defines tests that run these drill scenarios on one password-protected cluster in Docker. The image uses
+ * Valkey's binary names, but they wrap the host's Redis.
  */
 export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
   describe.skipIf(dockerSkipReason !== null)(
-    `drills in containers of Valkey, with a password (${dockerSkipReason ?? "Docker"})`,
+    `drills in Docker with Valkey and a password (${dockerSkipReason ?? "Docker"})`,
     () => {
       const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
       const dockerEnv = setUpDockerEngine();
@@ -48,7 +48,7 @@ export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
       });
       afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
-      it.each(ids)("of %s end as the scenario expects", async (id) => {
+      it.each(ids)("passes the %s drill and leaves exactly one master", async (id) => {
         const run = await runDrillScenario(cluster, id);
         expect(run.checks.filter(({ ok }) => ok === false)).toEqual([]);
         expect(run.ok).toBe(true);
@@ -58,7 +58,7 @@ export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
         expect(await dockerEnv.engine().docker("ps", "-q", "--filter", "status=paused")).toBe("");
       });
 
-      it("are reached by the commands that use its programs", async () => {
+      it("runs connect-master and backup with Valkey's binary names", async () => {
         await cluster.writeReplicated("kept", "1");
         expect(runVedetteSync(cluster.dir, "connect-master", "--", "GET", "kept")).toMatchObject({
           out: "1\n",
@@ -66,7 +66,7 @@ export function defineDockerDrillTests(ids: readonly ScenarioId[]): void {
         expect(runVedetteSync(cluster.dir, "backup")).toMatchObject({ code: 0 });
       });
 
-      it("show the password nowhere: not to docker inspect, nor in the log or arguments of a container", async () => {
+      it("does not expose the password in docker inspect, container logs or process arguments", async () => {
         const docker = dockerEnv.engine();
         for (const node of [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()]) {
           const name = `${cluster.topology.name}-${node}`;

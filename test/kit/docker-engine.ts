@@ -9,13 +9,13 @@ import { listEnginePids, killPids, recordEngineOwner, acquireOrphanedEngines } f
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
 const REQUIRED_BINARIES = ["dockerd", "docker", "docker-compose", "containerd"];
-/** The subnets of test clusters are within. */
+/** The address range that contains the subnets of all test clusters. */
 const TEST_NETWORKS = "172.31.0.0/16";
 
 const START_TIMEOUT_MS = 60_000;
 const STOP_TIMEOUT_MS = 30_000;
 
-/** Why no Docker engine can be started here, or null. */
+/** Returns the reason why a test Docker daemon cannot start on this host, or null if it can. */
 export function findDockerBlocker(): string | null {
   if (process.platform !== "linux" || process.getuid?.() !== 0)
     return "an engine of its own needs Linux and root";
@@ -35,8 +35,11 @@ function isInstalled(binary: string): boolean {
 }
 
 /**
- * A Docker engine of its own: socket, images, containers and networks in one directory, which `stop` deletes. It leaves
- * the firewall alone, so that it disturbs no engine that this machine has; published ports are served by docker-proxy.
+ * An isolated Docker daemon for tests. Its socket, images, containers and networks are in one directory,
+ * which `stop` deletes.
+ *
+ * The daemon does not manage iptables, so it cannot disturb another Docker daemon on the host. docker-proxy
+ * serves the published ports.
  */
 export class DockerEngine {
   private constructor(
@@ -46,7 +49,7 @@ export class DockerEngine {
 
   static async start(): Promise<DockerEngine> {
     for (const orphan of acquireOrphanedEngines()) await DockerEngine.cleanUpOrphan(orphan);
-    const dir = mkdtempSync(join(tmpdir(), "vdk-")); // short: a socket's path may have 107 characters
+    const dir = mkdtempSync(join(tmpdir(), "vdk-")); // keep it short: socket paths are limited to 107 characters
     recordEngineOwner(dir);
     const engine = new DockerEngine(dir, spawnDaemon(dir));
     updateForwardRule("-I");
@@ -54,7 +57,10 @@ export class DockerEngine {
     return engine;
   }
 
-  /** Ends what a killed test run left. Only its engine knows its networks: it is started again, to remove them. */
+  /**
+   * Cleans up a daemon left behind by a killed test run. Only that daemon knows its networks, so it is
+   * restarted to remove them.
+   */
   private static async cleanUpOrphan(dir: string): Promise<void> {
     killPids(listEnginePids(dir));
     await pollUntil(async () => listEnginePids(dir).length === 0, { timeoutMs: STOP_TIMEOUT_MS });
@@ -62,7 +68,7 @@ export class DockerEngine {
     try {
       await engine.waitUntilReady();
     } catch {
-      return; // `ready` has deleted it; a new engine does not need to know why the old one was broken
+      return; // `DockerEngine.waitUntilReady` has deleted the directory; the cause does not affect a new daemon
     }
     await engine.stop();
   }
@@ -78,7 +84,7 @@ export class DockerEngine {
     return join(this.dir, "sock");
   }
 
-  /** The environment variables that make `docker`, Compose and Vedette use this engine. */
+  /** The environment variables that make `docker`, Compose and Vedette use this daemon. */
   get env(): Record<string, string> {
     return { DOCKER_HOST: `unix://${this.socket}`, DOCKER_CONFIG: join(this.dir, "config") };
   }
@@ -93,9 +99,9 @@ export class DockerEngine {
     return (await promisify(execFile)("docker-compose", args, options)).stdout.trim();
   }
 
-  /** Ends all containers and the engine, and deletes everything. */
+  /** Removes all containers, stops the daemon and deletes its directory. */
   async stop(): Promise<void> {
-    if (!existsSync(this.dir)) return; // a second time would take away the forwarding of another engine
+    if (!existsSync(this.dir)) return; // a second call would delete another daemon's FORWARD rule
     if (await this.isResponding()) {
       const ids = (await this.docker("ps", "-aq")).split("\n").filter((id) => id !== "");
       if (ids.length > 0) await this.docker("rm", "-f", ...ids);
@@ -108,7 +114,10 @@ export class DockerEngine {
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  /** As a machine that goes down without a word and comes back: every process at once, then the engine alone. */
+  /**
+   * Simulates a power failure and reboot: kills the daemon and all containers at once, then starts only the
+   * daemon.
+   */
   async reboot(): Promise<void> {
     const ids = (await this.docker("ps", "-q")).split("\n");
     const pids = (await this.docker("inspect", "-f", "{{.State.Pid}}", ...ids)).split("\n").map(Number);
@@ -135,7 +144,7 @@ export class DockerEngine {
     try {
       process.kill(-(this.process.pid ?? NaN), signal);
     } catch {
-      // it has ended
+      // The process group has already exited.
     }
   }
 
@@ -159,7 +168,10 @@ function spawnDaemon(dir: string): ChildProcess {
   return spawn("dockerd", args, { stdio: ["ignore", log, log], detached: true });
 }
 
-/** After an end without a word: what it would have tidied up is in the way. */
+/**
+ * Restarts the daemon after it was killed, first removing the stale mounts, PID file and exec directory that
+ * would block it.
+ */
 function respawnDaemon(dir: string): ChildProcess {
   for (const mount of listMountsUnder(dir)) execFileSync("umount", ["-l", mount], { stdio: "ignore" });
   rmSync(join(dir, "pid"), { force: true });
@@ -168,15 +180,15 @@ function respawnDaemon(dir: string): ChildProcess {
 }
 
 /**
- * Lets containers of the tests' subnets speak with each other (`-I`), or no longer (`-D`): another engine of this
- * machine may have forbidden everything that it does not know.
+ * Inserts (`-I`) or deletes (`-D`) the iptables rule that allows traffic between the test subnets. Another
+ * Docker daemon on the host may have set the FORWARD chain to drop all unknown traffic.
  */
 function updateForwardRule(action: "-I" | "-D"): void {
   const rule = ["-s", TEST_NETWORKS, "-d", TEST_NETWORKS, "-j", "ACCEPT"];
   try {
     execFileSync("iptables", [action, "FORWARD", ...rule], { stdio: "ignore" });
   } catch {
-    // no iptables: then nothing is forbidden either
+    // Without iptables, no traffic is blocked either.
   }
 }
 

@@ -17,21 +17,27 @@ import { basename, dirname, join } from "node:path";
 import type { DockerEngine } from "./docker-engine.ts";
 import { AUX_SERVICE_IMAGES } from "../../src/topology/images.ts";
 
-/** The contents of the official images, as far as nodes need them, made of this machine's own programs. */
+/**
+ * The server binaries in the test image. Test images are assembled from the host's binaries and contain only
+ * the parts of the official images that nodes need.
+ */
 
 const SERVER_BINARIES =
   `redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb redis-check-aof`.split(" ");
 const SHELL_TOOLS =
   `awk basename cat chmod chown cp cut date df dirname du echo env expr find grep head id kill ln ls mkdir mv
   od printf rm sed sleep sort stat sync tail test timeout touch tr true uname uniq wc`.split(/\s+/);
-/** Of the user `redis` or `valkey` in the official images. */
+/** The UID and GID of the user `redis` or `valkey` in the official images. */
 const SERVER_UID = 999;
-/** Of the user `nobody`, who runs Prometheus in its image. */
+/** The UID and GID of the user `nobody`, which runs Prometheus in the official image. */
 const PROMETHEUS_UID = 65_534;
-/** Of the user `node` in those of Node.js. */
+/** The UID and GID of the user `node` in the official Node.js images. */
 const NODEJS_UID = 1000;
 
-/** Imports an image with Redis under this name; `engine` names its programs. */
+/**
+ * Imports an image with the host's Redis under the given name. `engine` selects whether the binaries are
+ * named `redis-*` or `valkey-*`.
+ */
 export async function importRedisImage(
   docker: DockerEngine,
   name: string,
@@ -40,7 +46,8 @@ export async function importRedisImage(
   const dir = engine === "redis" ? "/usr/local/bin" : "/usr/local/lib";
   const binaries = SERVER_BINARIES.map((binary): [string, string] => [binary, `${dir}/${binary}`]);
   await importImage(docker, name, binaries, ["WORKDIR /data", "VOLUME /data"], (root) => {
-    // Redis' programs are one, which goes by its name: another name needs a script before it.
+    // Redis is a single binary that selects its mode by its file name, so the Valkey names need wrapper
+    // scripts.
     for (const [binary, path] of engine === "redis" ? [] : binaries) {
       const script = join(root, "usr/local/bin", binary.replace("redis", engine));
       writeFileSync(script, `#!/bin/sh\nexec ${path} "$@"\n`, { mode: 0o755 });
@@ -48,7 +55,10 @@ export async function importRedisImage(
   });
 }
 
-/** Imports what the Dockerfile builds: Node.js, the built package, and the places that it keeps. */
+/**
+ * Imports an image equivalent to the one that the Dockerfile builds: Node.js, the built package, and the
+ * cluster and state directories.
+ */
 export async function importSupervisorImage(docker: DockerEngine, name: string): Promise<void> {
   const file = readFileSync("Dockerfile", "utf8");
   const copied = [...file.matchAll(/^COPY --from=build \/vedette\/(\S+) \/vedette\/(\S+)$/gm)];
@@ -67,7 +77,10 @@ export async function importSupervisorImage(docker: DockerEngine, name: string):
   );
 }
 
-/** Imports what the images of exporters, Prometheus, Alertmanager and HAProxy have, under the names of the defaults. */
+/**
+ * Imports substitutes for the exporter, Prometheus, Alertmanager and HAProxy images under their default
+ * names.
+ */
 export async function importAuxServiceImages(docker: DockerEngine): Promise<void> {
   const { exporter, prometheus, alertmanager, proxy } = AUX_SERVICE_IMAGES;
   const binary = "prometheus-redis-exporter";
@@ -77,7 +90,7 @@ export async function importAuxServiceImages(docker: DockerEngine): Promise<void
   await importStatefulImage(docker, alertmanager, "prometheus-alertmanager", "alertmanager");
 }
 
-/** A program that keeps what it knows in a directory of its own name. */
+/** Imports the image of a service that stores its data in `/<name>` (Prometheus or Alertmanager). */
 async function importStatefulImage(
   docker: DockerEngine,
   image: string,
@@ -88,7 +101,7 @@ async function importStatefulImage(
   await importImage(docker, image, [[binary, `/bin/${name}`]], changes, (root) => {
     mkdirSync(join(root, name));
     chownSync(join(root, name), PROMETHEUS_UID, PROMETHEUS_UID);
-    // The official Alertmanager has its templates within, Debian's beside it.
+    // The official Alertmanager binary embeds its templates, but Debian's reads them from disk.
     const templates = `/usr/share/prometheus/${name}`;
     if (existsSync(templates)) cpSync(templates, join(root, templates), { recursive: true });
   });
@@ -125,7 +138,10 @@ async function importImage(
   }
 }
 
-/** A program with the libraries that it is linked with; links are followed, so that each file is whole. */
+/**
+ * Copies a binary and its shared libraries into the image root. Resolves symlinks, so that each copy is a
+ * regular file.
+ */
 function addBinary(root: string, binary: string, path: string): void {
   const found = execFileSync("which", [binary], { encoding: "utf8" }).trim();
   const source = realpathSync(found);
@@ -138,7 +154,7 @@ function listSharedLibraries(binary: string): string[] {
     const output = execFileSync("ldd", [binary], { encoding: "utf8", stdio: ["ignore", "pipe", "ignore"] });
     return output.match(/\/[^\s)]+/g) ?? [];
   } catch {
-    return []; // a script, or linked statically
+    return []; // a script or a statically linked binary
   }
 }
 

@@ -3,28 +3,38 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Engines outlive a test run that is killed, and so do their bridges, whose subnet the next run may want. */
+/**
+ * Docker daemons and their bridges outlive a killed test run, and can occupy a subnet that the next run
+ * needs.
+ */
 
-/** Says that the engine in this directory belongs to this process. */
+/** Records this process as the owner of the test Docker daemon in `dir`. */
 export function recordEngineOwner(dir: string): void {
   const tempFile = join(dir, `owner.${process.pid}.new`);
   writeFileSync(tempFile, `${process.pid} ${readProcessStartTime(process.pid)}`);
   renameSync(tempFile, join(dir, "owner"));
 }
 
-/** The directories of engines whose owner has ended. They are this process's now; another one gets none of them. */
+/**
+ * Takes ownership of the test Docker daemons whose owner has exited, and returns their directories. Each
+ * directory goes to only one process.
+ */
 export function acquireOrphanedEngines(): string[] {
   const names = readdirSync(tmpdir()).filter((name) => name.startsWith("vdk-"));
   return names.map((name) => join(tmpdir(), name)).filter((dir) => tryAcquireOrphan(dir));
 }
 
-/** Without an owner it is no engine's directory, or one that is being made. */
+/**
+ * Takes ownership of `dir` if its owner has exited, and returns true on success. Skips a directory without an
+ * owner file, which is either not a daemon's or still being created.
+ */
 function tryAcquireOrphan(dir: string): boolean {
   try {
     const owner = readFileSync(join(dir, "owner"), "utf8");
     const [pid = "", start = ""] = owner.split(" ");
     if (readProcessStartTime(Number(pid)) === start) return false;
-    // Of those who see the same dead owner only one can make this file, and who comes later sees a living one.
+    // Of the processes that see the same dead owner, only one can create this file. Later processes see the
+    // new, live owner.
     writeFileSync(join(dir, `heir-of-${pid}-${start}`), "", { flag: "wx" });
   } catch {
     return false;
@@ -33,15 +43,21 @@ function tryAcquireOrphan(dir: string): boolean {
   return true;
 }
 
-/** When a process started, in ticks since the boot, for a pid may be another one's by now; "" without one. */
+/**
+ * Returns a process's start time in clock ticks since boot, or "" if the process does not exist. The start
+ * time detects PID reuse.
+ */
 function readProcessStartTime(pid: number): string {
   const file = `/proc/${pid}/stat`;
   if (!existsSync(file)) return "";
-  // The second field is the program's name, in parentheses, and may have blanks in it.
+  // The second field is the command name in parentheses, which can contain spaces.
   return readFileSync(file, "utf8").split(") ").at(-1)?.split(" ")[19] ?? "";
 }
 
-/** The processes of the engine in this directory, itself first: those between it and the containers, and theirs. */
+/**
+ * Returns the PIDs of the Docker daemon in `dir`, its containerd and shims, followed by the container
+ * processes.
+ */
 export function listEnginePids(dir: string): number[] {
   const listed = execFileSync("ps", ["-eo", "pid=,ppid=,args="], { encoding: "utf8" }).split("\n");
   const all = listed.map((line) => {
@@ -59,13 +75,16 @@ export function listEnginePids(dir: string): number[] {
   return [...engine, ...inContainers].map(({ pid }) => pid);
 }
 
-/** SIGKILL, in this order; a process may be gone already, since one takes others with it. */
+/**
+ * Sends SIGKILL to the processes in order. Ignores those that have already exited, because killing one can
+ * terminate others.
+ */
 export function killPids(pids: readonly number[]): void {
   for (const pid of pids) {
     try {
       process.kill(pid, "SIGKILL");
     } catch {
-      // it went with another one
+      // The process has already exited.
     }
   }
 }

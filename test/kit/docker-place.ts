@@ -5,10 +5,16 @@ import { DockerEngine, findDockerBlocker } from "./docker-engine.ts";
 import { importRedisImage } from "./docker-image.ts";
 import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 
-/** In CI a test of Docker that is skipped is one that nobody has run. */
+/**
+ * The reason to skip Docker tests, or null. Always null in CI, where a missing Docker must fail the tests
+ * rather than skip them.
+ */
 export const dockerSkipReason = process.env["CI"] === undefined ? findDockerBlocker() : null;
 
-/** An engine for the tests of one file, with the images that a default topology names; this process talks to it. */
+/**
+ * Registers hooks that start an isolated Docker daemon for the current test file, import the default Redis
+ * image and point this process at the daemon.
+ */
 export function setUpDockerEngine(): { engine: () => DockerEngine } {
   let engine: DockerEngine | null = null;
   const originalEnv = { host: process.env["DOCKER_HOST"], config: process.env["DOCKER_CONFIG"] };
@@ -40,12 +46,15 @@ function restoreEnvVar(name: string, value: string | undefined): void {
 
 const allocatedOctets = new Set<number>();
 
-/** Test files run side by side, each in a worker with a number of its own: so many may choose at the same moment. */
+/**
+ * The maximum number of parallel test workers. Each worker picks subnets from its own share, so simultaneous
+ * picks cannot collide.
+ */
 const MAX_WORKERS = 8;
 
 /**
- * A subnet for a test cluster: not the default's, and none that this machine has, be it of another test's engine, which
- * this one does not know of.
+ * Returns an unused /24 subnet in 172.31.0.0/16 for a test cluster. Avoids the default subnet and every
+ * subnet that the host has a route to, including those of other tests' daemons, which this daemon cannot see.
  */
 export function allocateTestSubnet(): string {
   const taken = listRoutedOctets();
@@ -59,20 +68,28 @@ export function allocateTestSubnet(): string {
   throw new Error("no free subnet below 172.31");
 }
 
-/** The third byte of all 172.31.x that this machine has a route to. The kernel shows addresses as little-endian hex. */
+/**
+ * Returns the third octet of every 172.31.x network that the host has a route to. The kernel lists addresses
+ * as little-endian hex.
+ */
 function listRoutedOctets(): Set<number> {
   const rows = readFileSync("/proc/net/route", "utf8").split("\n").slice(1);
   const networks = rows.map((row) => row.split("\t")[1] ?? "").filter((network) => network.endsWith("1FAC"));
   return new Set(networks.map((network) => Number.parseInt(network.slice(2, 4), 16)));
 }
 
-/** A running cluster in containers, with two replicas and a steward, and ports and a subnet of its own. */
+/**
+ * Starts a cluster in Docker with a supervisor, its own ports and subnet, and two replicas unless `yaml` sets
+ * `redis`.
+ * @param yaml additional top-level keys of `vedette.yaml`
+ * @param dockerYaml additional keys under `docker`, with a leading comma
+ */
 export function startDockerCluster(yaml = "", dockerYaml = ""): Promise<LiveCluster> {
   const runtimeYaml = `runtime: docker\ndocker: { subnet: ${allocateTestSubnet()}${dockerYaml} }\n`;
   const redis = yaml.includes("redis:") ? "" : "redis: { port: BASE, replicas: 2 }\n";
   return LiveCluster.createAndStart(`${runtimeYaml}${redis}${yaml}`, { supervisor: true }, "docker");
 }
 
-/** The fewest containers that can show a thing: a master, a replica and a Sentinel. */
+/** The smallest useful cluster: one master, one replica and one Sentinel. */
 export const SMALL_CLUSTER_YAML =
   "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1, periods: { info: 500ms, publish: 300ms } }\n";

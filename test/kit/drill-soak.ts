@@ -6,23 +6,31 @@ import { getMinReplicasToWrite } from "../../src/topology/durability.ts";
 import { LiveCluster } from "./live-cluster.ts";
 import { createSeededRandom } from "./random.ts";
 
+/** The result of a drill soak test. */
 export interface DrillSoakResult {
-  /** How often each scenario was run. */
+  /** The number of runs of each scenario. */
   runs: Record<string, number>;
   acknowledged: number;
-  /** Acknowledged writes that are gone; only scenarios may lose any that say so. */
+  /**
+   * The number of lost acknowledged writes per scenario. Only scenarios that declare possible write loss may
+   * lose any.
+   */
   lost: Record<string, number>;
 }
 
-/** Quick enough for hundreds of faults, and every period in the proportion that rules A and B ask for. */
+/**
+ * Sentinel timing that is fast enough for hundreds of faults and still passes the validation of down-after
+ * against the ping period, and of the ping period against the INFO period.
+ */
 const FAST_SENTINEL_YAML =
   "sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }";
 
 /**
- * Runs `faults` drills in a row, drawn at random, on one cluster with a steward, and demands of each that it passes.
+ * Runs `faults` randomly selected drills in sequence on one cluster with a supervisor. The same `seed`
+ * selects the same scenarios.
  *
- * The same seed draws the same scenarios. Throws at the first that fails its own verdict, that leaves the cluster
- * without exactly one master, or that loses a write which was acknowledged under `durability: confirmed`.
+ * @throws at the first drill that fails its checks, does not leave exactly one master, or loses a write that
+ *   was acknowledged under `durability: confirmed`
  */
 export async function runDrillSoak(options: {
   seed: number;

@@ -2,10 +2,10 @@ import type { DrillRun } from "../../src/operations/drill/record.ts";
 import type { DrillSuite } from "../../src/operations/drill/suite.ts";
 import { summarizeDrillRuns } from "../../src/operations/drill/figures.ts";
 
-/** Hostile text that others may put into names and messages. */
+/** An XSS payload for testing that names and messages are escaped. */
 export const XSS_PAYLOAD = `<script>alert("x")</script>'&`;
 
-/** A master was killed, and all went well. */
+/** Returns the result of a successful `kill` drill, with optional overrides. */
 export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillRun {
   return {
     scenario: "kill",
@@ -87,7 +87,10 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
   };
 }
 
-/** Of one scenario, and of one that was skipped for a reason. */
+/**
+ * Returns a drill suite result with the given runs of the `kill` scenario. If `skipped` is set, adds a
+ * scenario that was skipped for that reason.
+ */
 export function createDrillSuiteFixture(runs: DrillRun[], skipReason: string | null = null): DrillSuite {
   const killScenario = {
     id: "kill" as const,

@@ -7,13 +7,14 @@ import type { DrillScenario, ScenarioId } from "../../src/operations/drill/scena
 import { findDrillScenario } from "../../src/operations/drill/scenarios.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
+/** Returns the drill scenario with this ID, or throws if there is none. */
 export function requireDrillScenario(id: ScenarioId): DrillScenario {
   const scenario = findDrillScenario(id);
   if (scenario === null) throw new Error(`no scenario ${id}`);
   return scenario;
 }
 
-/** One run of a scenario, which must at least have made its fault. */
+/** Runs a drill scenario once, asserts that it injected its fault, and returns the result. */
 export async function runDrillScenario(
   cluster: LiveCluster,
   id: ScenarioId,
@@ -32,7 +33,7 @@ export async function runDrillScenario(
   return run;
 }
 
-/** Interrupts a drill at the first thing that it tells, which is its fault. */
+/** Starts a drill, aborts it at its first event (the fault injection), and asserts that it rejects. */
 export async function interruptDrillAtFault(cluster: LiveCluster, id: ScenarioId): Promise<void> {
   const controller = new AbortController();
   const request = { scenario: requireDrillScenario(id), run: 0, requiredReplicas: 0 };
@@ -41,7 +42,10 @@ export async function interruptDrillAtFault(cluster: LiveCluster, id: ScenarioId
   await cluster.speedUpSentinels();
 }
 
-/** Nothing of a drill is left: no keys, lease, hold or frozen process, and the user's one key is there. */
+/**
+ * Asserts that a drill left no keys, lease, restart hold or frozen process behind, and that every node still
+ * has the user's key `user:1`.
+ */
 export async function expectDrillCleanedUp(cluster: LiveCluster): Promise<void> {
   const snapshot = await cluster.waitForConvergence();
   expect(snapshot.operation).toBeNull();
@@ -49,7 +53,7 @@ export async function expectDrillCleanedUp(cluster: LiveCluster): Promise<void> 
     expect(readFileSync(`/proc/${process.pid}/status`, "utf8")).not.toMatch(/^State:\s+T/m);
     expect(existsSync(cluster.runtime.paths.hold(process.node))).toBe(false);
   }
-  await cluster.waitFor("all have the user's key only", ({ nodes }) =>
+  await cluster.waitFor("every node has only the user's key", ({ nodes }) =>
     nodes.every((status) => status.keys?.["db0"] === 1),
   );
   for (const node of cluster.listDataNodeIds())

@@ -9,7 +9,7 @@ import { FIXTURE_NOW } from "./cluster.ts";
 
 const GB = 2 ** 30;
 
-/** A host without a fault, large enough for the seed's cluster. */
+/** Diagnostics of a healthy host that is large enough for the default topology. */
 export const HEALTHY_HOST_DIAGNOSTICS: HostDiagnostics = {
   memoryBytes: 16 * GB,
   availableBytes: 12 * GB,
@@ -18,7 +18,7 @@ export const HEALTHY_HOST_DIAGNOSTICS: HostDiagnostics = {
   somaxconn: 4096,
 };
 
-/** A node that was looked at closely, and has nothing. */
+/** Returns the diagnostics of a healthy node, with optional overrides. */
 export function createNodeDiagnostics(
   node: string,
   overrides: Partial<NodeDiagnostics> = {},
@@ -53,7 +53,10 @@ export function createNodeDiagnostics(
   };
 }
 
-/** The result of a closer look at a cluster when there is nothing to find. `nodes` changes single ones, by name. */
+/**
+ * Returns diagnostics for the given cluster in which the doctor finds no problem.
+ * @param nodeOverrides overrides for individual nodes, by node ID
+ */
 export function createClusterDiagnostics(
   { topology, snapshot }: { topology: Topology; snapshot: Snapshot },
   nodeOverrides: Record<string, Partial<NodeDiagnostics>> = {},

@@ -11,34 +11,55 @@ import { createSeededRandom } from "./random.ts";
 import { TrackingWriter } from "./writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
 
-/** The master's process is killed, frozen, or frozen and killed a moment later, before or after it is held for down. */
+/**
+ * The faults injected into the master process: kill it, freeze it, or freeze it and kill it shortly before or
+ * after the Sentinels mark it as down.
+ */
 export const MASTER_FAULTS = ["kill", "hang", "hang-then-kill"] as const;
 export type MasterFault = (typeof MASTER_FAULTS)[number];
 
+/** The result of a failover soak test. */
 export interface FailoverSoakResult {
-  /** Until a majority of the Sentinels named another master, for each fault in its order: ms. */
+  /**
+   * Time from each fault until a majority of the Sentinels reported a new master, in ms, by fault type and in
+   * order of injection.
+   */
   failoverMs: Record<MasterFault, number[]>;
-  /** Attempts that the Sentinels gave up before one succeeded. */
+  /** The `-failover-abort` events of attempts that the Sentinels abandoned before one succeeded. */
   aborted: string[];
-  /** How often the steward asked at once, spread a decision, or only saw the master move. */
+  /**
+   * The number of failovers by cause: the supervisor requested it immediately, propagated a Sentinel's
+   * decision, or only observed the new master.
+   */
   causes: Record<string, number>;
-  /** From the request, or from a Sentinel's choice, until all were told; the longest first: ms. */
+  /**
+   * Time from the failover request, or from a Sentinel's selection of a replica, until all Sentinels were
+   * updated, in ms. Sorted longest first.
+   */
   propagationMs: number[];
   confirmed: number;
 }
 
-/** Sentinel may try again after twice its timeout, and a machine may be busy: ms. */
+/**
+ * Timeout for recovery from a fault. Allows for a busy host and for a Sentinel retry, which comes after twice
+ * the failover timeout.
+ */
 const RECOVERY_TIMEOUT_MS = 60_000;
 
 /**
- * Makes the master fail `each` times in each way, in an order and with pauses that the seed gives, with `failover: fast`
- * and a steward, under a writing client. Throws at the first failover that was not exactly one, at a second master
- * that takes writes, and at a lost confirmed write.
+ * Injects each master fault `runsPerFault` times while a client writes, on a cluster with `failover: fast`
+ * and a supervisor. The `seed` option determines the order and the delays.
+ *
+ * @throws if a fault does not cause exactly one failover, a second master accepts writes, or a confirmed
+ *   write is lost
  */
 export async function runFailoverSoak(options: {
   seed: number;
   runsPerFault: number;
-  /** Moves of a healthy master that are let pass: a busy machine may stall one for the second that is its down-after. */
+  /**
+   * The number of tolerated failovers of a healthy master. A busy host can stall the master for longer than
+   * its down-after of 1 s.
+   */
   maxSpuriousFailovers?: number;
   log: (line: string) => void;
 }): Promise<FailoverSoakResult> {
@@ -77,7 +98,7 @@ class FailoverSoakRunner {
   };
   private readonly writer: TrackingWriter;
   private readonly masterPoller: MasterAddressPoller;
-  /** The events heard from the Sentinels in this round. */
+  /** The Sentinel events received in the current round. */
   private events: ReceivedSentinelEvent[] = [];
 
   constructor(
@@ -97,7 +118,7 @@ class FailoverSoakRunner {
     const polling = masterPoller.run(controller.signal);
     try {
       for (const [index, fault] of order.entries()) await this.runRound(index, fault, order.length);
-      // A second failover of the last master would be told by now.
+      // Once the cluster has converged, an extra failover after the last fault would be in the logs.
       await cluster.waitForConvergence();
       await this.expectFailoverCount(order.length);
     } finally {
@@ -122,7 +143,8 @@ class FailoverSoakRunner {
     await writer.waitForWrite();
     const oldMaster = cluster.topology.redis.nodes.find(({ id }) => id === before.master?.node);
     if (oldMaster === undefined) throw new Error("no master is named");
-    // A frozen master that goes on takes writes until it is told: that is no second promotion.
+    // A frozen master that resumes accepts writes until it is demoted. That is not a second promotion, so do
+    // not probe it.
     const others = cluster.listDataNodeIds().filter((id) => id !== oldMaster.id);
     const prober = new WriteProber(cluster).start(fault === "hang" ? others : cluster.listDataNodeIds());
     const events: ReceivedSentinelEvent[] = (this.events = []);

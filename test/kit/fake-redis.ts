@@ -2,10 +2,13 @@ import { createServer, type AddressInfo, type Socket } from "node:net";
 
 type Reply = string | number | null | Error | Reply[];
 
-/** A server that speaks enough of Redis' protocol to play a node or a Sentinel whose answers a test decides. */
+/**
+ * A minimal RESP server that simulates a data node or a Sentinel. The test supplies the reply to each
+ * command.
+ */
 export class FakeRedis {
   private readonly sockets = new Set<Socket>();
-  /** With the pattern that each has subscribed to, null for a channel. */
+  /** Maps each subscribed socket to its pattern, or to null if it subscribed to a channel. */
   private readonly subscribers = new Map<Socket, string | null>();
   private readonly server = createServer((socket) => this.serve(socket));
 
@@ -35,7 +38,7 @@ export class FakeRedis {
       );
   }
 
-  /** Ends all connections; new ones are taken. */
+  /** Closes all connections but keeps accepting new ones. */
   disconnect(): void {
     for (const socket of this.sockets) socket.destroy();
   }
@@ -75,7 +78,10 @@ export class FakeRedis {
   }
 }
 
-/** The first whole command of a text, and what follows it. */
+/**
+ * Parses the first RESP command in `text` and returns it with the remaining text, or null if the command is
+ * incomplete.
+ */
 function parseCommand(text: string): { args: string[]; rest: string } | null {
   const head = /^\*(\d+)\r\n/.exec(text);
   if (head === null) return null;

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Socket } from "node:net";
 
-/** An RDB file without a key: magic, end, and no checksum. */
+/** An RDB file with no keys: the magic string, the EOF marker and a zero checksum. */
 const EMPTY_RDB = Buffer.concat([Buffer.from("REDIS0009\xff", "latin1"), Buffer.alloc(8)]);
 
 /**
- * A master that sends those who follow it one command. Replicas do whatever their master says, as if they had thought of it
- * themselves (mustObeyClient): no ACL is asked.
+ * A fake master that sends one command to each replica that syncs from it. A replica executes every command
+ * from its master without an ACL check (`mustObeyClient` in the Redis source).
  */
 export class RogueMaster {
   private readonly sockets = new Set<Socket>();

@@ -1,10 +1,16 @@
 import { spawnSync } from "node:child_process";
 import { expect } from "vitest";
 
-/** Why a test that filters packets is left out, or null. As root it is not: CI must be able to. */
+/**
+ * The reason to skip tests that filter packets, or null. They are never skipped for root, so a CI run without
+ * a working iptables fails.
+ */
 export const firewallSkipReason = process.getuid?.() === 0 ? null : "needs root for iptables";
 
-/** Does `work` while packets that match `rule` (`INPUT -p tcp --dport 7000 -j DROP`) are treated so. */
+/**
+ * Runs `work` with an iptables rule in place, such as `INPUT -p tcp --dport 7000 -j DROP`, and then deletes
+ * the rule.
+ */
 export async function withFirewallRule(rule: string, work: () => Promise<void>): Promise<void> {
   const runIptables = (action: string) =>
     spawnSync("iptables", ["-w", action, ...rule.split(" ")], { encoding: "utf8" });

@@ -1,6 +1,8 @@
 /**
- * The script that turns the code of docs/clients.md into an application: tasks numbered from 0 are sent without end. It tells of each that is
- * done, `ok N`, and of each that could not be sent, `no N why`, as guests do.
+ * Returns the script that turns the Celery example in docs/clients.md into a worker or a sender.
+ *
+ * The sender enqueues tasks numbered from 0 in an endless loop. The scripts print `ok N` for a completed task
+ * and `no N <reason>` for a task that could not be sent, which is the format that `Guest` parses.
  */
 export const renderCeleryDriver = (role: "worker" | "sender") =>
   `${CELERY_TASK}${role === "worker" ? CELERY_WORKER : CELERY_SENDER}`;
@@ -34,7 +36,7 @@ for at in itertools.count():
     time.sleep(0.05)
 `;
 
-/** Behind the code for ioredis and that for BullMQ. */
+/** The script that drives BullMQ. Append it to the ioredis and BullMQ examples from docs/clients.md. */
 export const BULLMQ_DRIVER = `
 let next = 0;
 function deliver({ at }) {

@@ -7,26 +7,30 @@ import { pollUntil } from "../../src/clock.ts";
 import type { RunnableGuide } from "./guides.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-/** Debian's own, for whose packages it is; another one may come first on the PATH. */
+/** Debian's Python, which the apt packages are installed for. Another Python may come first on the PATH. */
 const PYTHON = "/usr/bin/python3";
 
-/** The version of redis-py here, or null. */
+/** Returns the installed version of redis-py, or null if it is not installed. */
 export function getRedisPyVersion(): string | null {
   const result = spawnSync(PYTHON, ["-c", "import redis; print(redis.__version__)"], { encoding: "utf8" });
   return result.status === 0 ? result.stdout.trim() : null;
 }
 
+/** Returns true if Celery is installed for the system's Python. */
 export function hasCelery(): boolean {
   return spawnSync(PYTHON, ["-c", "import celery"]).status === 0;
 }
 
-/** A client of somebody else's making: a process that runs a guide's code and tells of its writes. */
+/**
+ * A child process that runs a client guide's example with a third-party Redis client and reports the result
+ * of each write.
+ */
 export class ExampleClient {
-  /** Numbers of writes that it took for written. */
+  /** The sequence numbers of the writes that the client reported as successful. */
   readonly acknowledged: number[] = [];
-  /** The errors that it got instead of an acknowledgement. */
+  /** The errors of the writes that failed. */
   readonly errors: string[] = [];
-  /** The role that it found where it reads. */
+  /** The role of the node that the client reads from. */
   role: string | null = null;
   private stderrTail = "";
   private lastAckAt = performance.now();
@@ -45,13 +49,16 @@ export class ExampleClient {
     );
   }
 
-  /** @param env what it finds in its environment, beside the PATH */
+  /**
+   * Starts `code` with the interpreter for this guide. The process inherits only PATH; `options.env` adds
+   * more variables.
+   */
   static start(
     guide: RunnableGuide,
     code: string,
     options: { name?: string; env?: Record<string, string> } = {},
   ): ExampleClient {
-    // Beside our own packages, where imports find ioredis and redis.
+    // Place the script under `node_modules`, so that its imports of ioredis and redis resolve.
     mkdirSync(resolve("node_modules/.cache"), { recursive: true });
     const dir = mkdtempSync(resolve("node_modules/.cache/guest-"));
     const [interpreterPath, file] = selectInterpreter(guide);
@@ -61,14 +68,17 @@ export class ExampleClient {
     return new ExampleClient(options.name ?? guide, child, dir);
   }
 
-  /** Forgets gaps and errors so far. */
+  /** Resets the recorded write gaps and errors. */
   resetStats(): void {
     this.maxGapMs = 0;
     this.lastAckAt = performance.now();
     this.errors.length = 0;
   }
 
-  /** The longest time without an acknowledgement since `mark`, the present one included: ms. */
+  /**
+   * Returns the longest time without an acknowledged write since `ExampleClient.resetStats`, including the
+   * current gap, in ms.
+   */
   getLongestGapMs(): number {
     return Math.max(this.maxGapMs, this.getMsSinceLastAck());
   }
@@ -77,7 +87,7 @@ export class ExampleClient {
     return performance.now() - this.lastAckAt;
   }
 
-  /** Resolves when it was acknowledged so many writes more. */
+  /** Waits until `count` more writes are acknowledged. Throws if the process exits or the timeout expires. */
   async waitForWrites(count: number, timeoutMs = 60_000): Promise<void> {
     const target = this.acknowledged.length + count;
     const checkProgress = async () =>
@@ -91,7 +101,7 @@ export class ExampleClient {
     );
   }
 
-  /** The last that it wrote on stderr. */
+  /** Returns the end of the client's stderr, under a header with its name. */
   formatStderr(): string {
     return `--- ${this.name}\n${this.stderrTail}`;
   }

@@ -1,17 +1,23 @@
 import { readFileSync } from "node:fs";
 
-/** Client guides that can run wherever Redis does; `redis-py` where Debian's python3-redis is. */
+/**
+ * The client guides whose examples the tests can run. `redis-py` needs Debian's python3-redis; the others run
+ * wherever Redis does.
+ */
 export const RUNNABLE_GUIDES = ["ioredis", "node-redis", "redis-py", "cli"] as const;
 export type RunnableGuide = (typeof RUNNABLE_GUIDES)[number];
 
-/** The code of docs/clients.md, by client. Tests and benches run where the package is. */
+/**
+ * Returns the code examples in docs/clients.md by client name. The working directory must be the package
+ * root, as it is for tests and benchmarks.
+ */
 export function readGuideExamples(): Map<string, string> {
   const text = readFileSync("docs/clients.md", "utf8");
   const blocks = text.matchAll(/<!-- ([a-z-]+) -->\n\n```\w+\n([\s\S]*?)\n```\n\n<!-- end -->/g);
   return new Map([...blocks].map(([, name = "", code = ""]) => [name, code]));
 }
 
-/** The default cluster's code with the addresses and the name of another one. */
+/** Replaces the default master name and Sentinel ports in a guide's example with those of another cluster. */
 export function adaptExampleToCluster(code: string, name: string, sentinelPorts: readonly number[]): string {
   return code
     .replaceAll("mymaster", name)
@@ -19,8 +25,11 @@ export function adaptExampleToCluster(code: string, name: string, sentinelPorts:
 }
 
 /**
- * The code that turns a guide into a client: it writes `PREFIX0`, `PREFIX1`, … and tells of each, `ok N` or `no N why`. First it
- * tells what it found at a replica, `role WHAT`. It ends when nobody listens any more.
+ * Returns the code that turns a guide's example into a client that writes the keys `<prefix>0`, `<prefix>1`
+ * and so on.
+ *
+ * The client first prints `role <role>` for its replica connection, then `ok N` or `no N <reason>` for each
+ * write. It exits when its stdout is closed.
  */
 export function renderGuideDriver(guide: RunnableGuide, prefix: string, intervalMs: number): string {
   const [key, periodMs] = [JSON.stringify(prefix), intervalMs];
@@ -38,7 +47,10 @@ export function renderGuideDriver(guide: RunnableGuide, prefix: string, interval
 
 const renderRoleReport = (expression: string) => `console.log("role", ${expression});`;
 
-/** A write each time, whatever became of those before it, as in a server with many requests. */
+/**
+ * Returns a JavaScript loop that writes at a fixed interval without waiting for earlier writes, like a server
+ * that handles concurrent requests.
+ */
 function renderJavaScriptLoop(key: string, periodMs: number): string {
   return `let next = 0;
 setInterval(() => {

@@ -7,15 +7,15 @@ import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
 import { HELM_BINARY, execForOutput } from "./kubernetes-cluster.ts";
 
-/** Helm's record of a release, as far as tests read it. */
+/** The fields of a Helm release record that the tests read. */
 export interface HelmRelease {
   manifest: string;
   info: { notes: string };
-  /** Bytes that it takes in its Secret, which holds a megabyte. */
+  /** The size of the release in its Secret, in bytes. A Secret holds at most 1 MiB. */
   size: number;
 }
 
-/** The resources of a Kubernetes, as far as the chart makes any of them: group and version → resource → kind. */
+/** The Kubernetes resources that the chart creates: group and version → resource → kind. */
 const RESOURCES: Record<string, Record<string, string>> = {
   v1: {
     configmaps: "ConfigMap",
@@ -30,18 +30,21 @@ const RESOURCES: Record<string, Record<string, string>> = {
   "rbac.authorization.k8s.io/v1": { roles: "Role", rolebindings: "RoleBinding" },
 };
 
-/** Why the chart cannot be tried here; null where it can. */
+/** The reason to skip the Helm chart tests, or null if Helm is available. */
 export const HELM_SKIP_REASON =
   HELM_BINARY === undefined ? "there is no helm, nor a micromamba to install it" : null;
 
-/** Helm's output. @throws with what it complains of */
+/**
+ * Runs Helm and returns its stdout.
+ * @throws with Helm's output if it fails
+ */
 export function runHelm(args: readonly string[], input = ""): Promise<string> {
   return execForOutput(HELM_BINARY ?? "helm", args, input);
 }
 
 /**
- * Renders charts as `helm install` does, without a Kubernetes: in its place is a server that knows what it is asked for, takes the release, and
- * refuses all that comes after it.
+ * Renders charts with `helm install` against a fake Kubernetes API. The fake API serves discovery requests,
+ * accepts the release Secret, and rejects everything that Helm creates afterward.
  */
 export class OfflineHelmRenderer {
   private readonly dir = mkdtempSync(join(tmpdir(), "vedette-helm-"));
@@ -52,9 +55,9 @@ export class OfflineHelmRenderer {
   private readonly resources;
 
   /**
-   * @param budgets the version of PodDisruptionBudget that it has
-   * @param there path → an object that templates look up
-   * @param more resources that not every Kubernetes has
+   * @param pdbVersion the PodDisruptionBudget API version that the fake API serves
+   * @param existingObjects existing objects that templates can look up, by API path
+   * @param extraResources optional resources that not every Kubernetes cluster has
    */
   constructor(
     pdbVersion: "policy/v1" | "policy/v1beta1",
@@ -113,7 +116,7 @@ export class OfflineHelmRenderer {
     const path = request.url?.split("?")[0] ?? "";
     if (request.method === "POST" && path.endsWith("/secrets"))
       this.capturedRelease ??= parseReleaseSecret(body);
-    if (path === "/openapi/v2") return void response.end(); // one that has no schemas
+    if (path === "/openapi/v2") return void response.end(); // an empty OpenAPI document
     const found =
       request.method === "GET" ? (this.getDiscoveryResponse(path) ?? this.existingObjects[path]) : undefined;
     const notFound = { kind: "Status", apiVersion: "v1", status: "Failure", reason: "NotFound", code: 404 };
@@ -152,7 +155,10 @@ export class OfflineHelmRenderer {
   }
 }
 
-/** A release in a Secret as it is sent, be it JSON or a message of Protocol Buffers: compressed, and in base64. */
+/**
+ * Extracts the Helm release (gzipped and base64-encoded) from the request body of a Secret, which is JSON or
+ * Protocol Buffers. Returns null if the body contains none.
+ */
 function parseReleaseSecret(secret: Buffer): HelmRelease | null {
   const data = secret[0] === "{".charCodeAt(0) ? (JSON.parse(secret.toString()) as Secret).data : undefined;
   const payload = data === undefined ? secret : Buffer.from(data.release ?? "", "base64");

@@ -9,10 +9,11 @@ import type { Runtime } from "../../src/runtimes/runtime.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
 /**
- * The guarantees that operations need from any `NodeHost`, as tests of one cluster's life. A new runtime has to pass them.
+ * Defines the contract tests that every `NodeHost` implementation must pass. The tests run in order and cover
+ * the lifecycle of one cluster.
  *
- * @param create a cluster with two replicas, of which nothing runs yet
- * @param through what lies between operations and the runtime
+ * @param createCluster creates a cluster with two replicas that has not been started
+ * @param wrapRuntime wraps the runtime before operations use it
  */
 export function defineNodeHostContract(
   createCluster: () => Promise<LiveCluster>,
@@ -34,7 +35,7 @@ export function defineNodeHostContract(
     await cluster.waitForConvergence();
   };
 
-  it("knows of no process, data or obstacle before the first start", async () => {
+  it("reports no processes, data or start blockers before the first start", async () => {
     const all = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()];
     const states = Object.fromEntries((await host.inspect()).map(({ node, state }) => [node, state]));
     expect(states).toEqual(Object.fromEntries(all.map((node) => [node, "stopped"])));
@@ -43,7 +44,7 @@ export function defineNodeHostContract(
     expect(await host.listOrphanedNodes()).toEqual([]);
   });
 
-  it("starts what does not run, and nothing twice", async () => {
+  it("starts stopped nodes and does not start a running node again", async () => {
     await start();
     await cluster.writeReplicated("kept", "1");
     const { pid } = (await findProcess("redis-master")) ?? {};
@@ -55,12 +56,12 @@ export function defineNodeHostContract(
     expect(await host.persistsOnShutdown("redis-master")).toBe(true);
   });
 
-  it("tells no node that runs who is master", async () => {
+  it("refuses to reset the role of a running node", async () => {
     const initialMaster = { master: { host: "127.0.0.1", port: 1 }, epoch: 9 };
     await expect(host.resetRole("redis-master", initialMaster)).rejects.toThrow("it runs");
   });
 
-  it("tells how a node has ended, and that one had already", async () => {
+  it("reports how a node was stopped, or that it was already stopped", async () => {
     const node = "redis-sentinel-1";
     expect(await host.stop(node, "graceful", 30_000)).toMatchObject({ node, outcome: "graceful" });
     expect(await findProcess(node)).toMatchObject({ state: "stopped", pid: null });
@@ -72,7 +73,7 @@ export function defineNodeHostContract(
     await cluster.waitForConvergence();
   });
 
-  it("brings a former master back as a replica, with the data set that it had", async () => {
+  it("restarts a former master as a replica with the same data set", async () => {
     const before = await host.readDataIds();
     expect(before["redis-master"]).toEqual(expect.any(String));
     const { to } = await prepareSwitchover(ctx, null);
@@ -83,7 +84,7 @@ export function defineNodeHostContract(
     expect(await host.readDataIds()).toEqual(before);
   });
 
-  it("reads what nodes have written down while none runs, and starts them from that", async () => {
+  it("reads the persisted state of stopped nodes and restarts them from it", async () => {
     const master = await cluster.getMaster();
     await bringClusterDown(ctx, false);
     const { redis, sentinels } = await host.readRecords();
@@ -95,7 +96,7 @@ export function defineNodeHostContract(
     expect(await cluster.call(master, "GET", "kept")).toBe("1");
   });
 
-  it("has a master that is held wait, with the reason, until it is released", async () => {
+  it("delays the start of a master under a restart hold, with the reason, until the hold is released", async () => {
     const master = await cluster.getMaster();
     const setDownAfter = ["SET", cluster.topology.name, "down-after-milliseconds", "120000"];
     for (const sentinel of cluster.listSentinelIds())
@@ -108,11 +109,11 @@ export function defineNodeHostContract(
     expect(await host.isHeld(master)).toBe(true);
     await host.releaseHold(master);
     expect(await host.isHeld(master)).toBe(false);
-    await cluster.waitFor("it is back", ({ nodes }) => nodes.every(({ state }) => state === "up"));
+    await cluster.waitFor("all nodes are up", ({ nodes }) => nodes.every(({ state }) => state === "up"));
   });
 }
 
-/** The services of a machine to its nodes: a method that is missing here does not compile. */
+/** The method names of `NodeHost`. The type makes a missing method a compile error. */
 const NODE_HOST_METHODS: Record<keyof NodeHost, true> = {
   inspect: true,
   getProgress: true,
@@ -139,7 +140,10 @@ const NODE_HOST_METHODS: Record<keyof NodeHost, true> = {
 const roundTripJson = <T>(value: T): T =>
   value === undefined ? value : (JSON.parse(JSON.stringify(value)) as T);
 
-/** A runtime whose nodes are behind a wire: what JSON does not carry is lost on the way there, and on the way back. */
+/**
+ * Wraps a runtime so that the arguments and results of its `NodeHost` methods pass through JSON, as they
+ * would over a network. Values that JSON cannot represent are lost in both directions.
+ */
 export function withJsonSerialization<T extends Runtime>(runtime: T): T {
   return new Proxy(runtime, {
     get(target, name) {

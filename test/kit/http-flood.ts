@@ -17,7 +17,7 @@ export async function connectRawClient(port: number): Promise<RawClient> {
   return client;
 }
 
-/** Opens `count` connections, one after the other. */
+/** Opens `count` connections to a loopback port sequentially. */
 export async function connectRawClients(port: number, count: number): Promise<RawClient[]> {
   const clients: RawClient[] = [];
   while (clients.length < count) clients.push(await connectRawClient(port));

@@ -9,13 +9,19 @@ import type { LiveCluster } from "./live-cluster.ts";
 import { UNPRIVILEGED_UID } from "./neighbour.ts";
 import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threats.ts";
 
-/** How somebody tries to come in. */
+/** The credentials and TLS options with which an attacker tries to connect. */
 export type LoginAttempt = Partial<ConnectOptions>;
 
-/** The errors that a server gives only to clients who may send the command: it looks at rights first. */
+/**
+ * Errors that prove that a command was authorized, because the server checks permissions before it returns
+ * them.
+ */
 const AUTHORIZED_ERROR_PATTERN = /Invalid master port|READONLY/;
 
-/** Without rights each is refused; with them none changes anything that other tests see. */
+/**
+ * The commands that test for each kind of access. Each is rejected without permission, and has no effect on
+ * other tests if it is allowed.
+ */
 const PROBE_COMMANDS: Record<
   AttackerPrivilege,
   { target: "redis" | "sentinel"; command: [string, ...string[]] }[]
@@ -33,7 +39,10 @@ const PROBE_COMMANDS: Record<
   ],
 };
 
-/** The powers at all data nodes and Sentinels of a client that comes in one of these ways; `host`: at another address of this machine. */
+/**
+ * Returns the combined access that these logins give on all data nodes and Sentinels.
+ * @param host connect to this local address instead of each node's own
+ */
 export async function probeAccess(
   { topology }: LiveCluster,
   logins: readonly LoginAttempt[],
@@ -73,7 +82,10 @@ async function tryConnect(node: ClusterNode, login: LoginAttempt): Promise<Redis
   }
 }
 
-/** The ways in of somebody who has read or heard this: with every name and every password that is in it. */
+/**
+ * Returns the logins available to an attacker who has read `text`: each cluster password that appears in it,
+ * combined with every username.
+ */
 export function findLeakedLogins(cluster: LiveCluster, text: string): LoginAttempt[] {
   const { stateDir, security } = cluster.topology;
   const dir = join(stateDir, "secrets");
@@ -87,12 +99,18 @@ export function findLeakedLogins(cluster: LiveCluster, text: string): LoginAttem
   );
 }
 
-/** Without a password, and with TLS that trusts anybody where one needs it. */
+/**
+ * Returns a login without credentials. If the cluster uses TLS, the login uses TLS without certificate
+ * verification.
+ */
 export function createAnonymousLogin({ topology }: LiveCluster): LoginAttempt {
   return { tls: topology.security.tls === null ? null : { rejectUnauthorized: false } };
 }
 
-/** Everything below a directory, and of all processes, that another user of this machine can read. */
+/**
+ * Returns everything that an unprivileged local user can read from the files under `dir` and from the command
+ * lines and environments of all processes.
+ */
 export function readAsOtherUser(dir: string): string {
   const script = 'grep -rash "" "$1"; cat /proc/[0-9]*/cmdline /proc/[0-9]*/environ 2>/dev/null';
   const options = { uid: UNPRIVILEGED_UID, gid: UNPRIVILEGED_UID, cwd: "/", maxBuffer: 2 ** 28 };

@@ -18,16 +18,19 @@ interface ChainOptions {
   intermediateExpiresAt?: number;
 }
 
-/** The chain that an authority with an issuing one below it gives to a customer; each certificate in PEM. */
+/** A certificate chain with a root CA, an intermediate CA and a leaf certificate, all in PEM format. */
 export interface CertificateChain {
   root: string;
   issuing: string;
   own: PemKeyPair;
-  /** Another one by the same two. */
+  /** Issues a new leaf certificate from the same CAs. */
   renew(options?: ChainOptions): Promise<CertificateChain>;
 }
 
-/** As public authorities and those of companies issue: `own` signed by `issuing`, that one by `root`. */
+/**
+ * Issues a certificate chain as a public or corporate CA would: the root signs the intermediate, which signs
+ * the leaf.
+ */
 export async function issueCertificateChain(options: ChainOptions = {}): Promise<CertificateChain> {
   x509.cryptoProvider.set(webcrypto as unknown as Parameters<typeof x509.cryptoProvider.set>[0]);
   const caExtensions = [new x509.BasicConstraintsExtension(true, undefined, true)];

@@ -12,30 +12,37 @@ import { runVedetteSync } from "./cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "./live-cluster.ts";
 import { createSeededRandom } from "./random.ts";
 
+/** The result of a durability soak test. */
 export interface DurabilitySoakResult {
   faults: string[];
   acknowledged: number;
-  /** Of them: dropped by a failover, and found in `vedette lost-writes`. */
+  /** The number of acknowledged writes that a failover dropped and that `vedette lost-writes` captured. */
   captured: number;
-  /** Of them: in no file yet when their node was killed, see `diskDelayMs`. */
+  /**
+   * The number of acknowledged writes that were not yet on disk when their node was killed; see
+   * `getMaxPersistenceDelayMs`.
+   */
   unpersisted: number;
   backups: number;
 }
 
-/** However the faults meet, nobody should have to do anything: ms. */
+/** The cluster must recover from any combination of faults within this time, without intervention. */
 const RECOVERY_TIMEOUT_MS = 120_000;
-/** For some thousand questions at once: ms. */
+/** Timeout for a pipeline of several thousand commands. */
 const PIPELINE_TIMEOUT_MS = 30_000;
 const BACKUP_YAML =
   'backup: { schedule: "* * * * *", jitter: 1ms, keep: { hourly: 3, daily: 2, weekly: 0, monthly: 0 } }\n';
 const STORE_YAML =
   "redis: { port: BASE, replicas: 2, config: { maxmemory: 2gb, appendfsync: FSYNC } }\nprofile: store\n";
-/** Values larger than this are deleted after each round, or they would fill the machine: bytes. */
+/** Values larger than this are deleted after each round, so that they do not fill up the host. */
 const MAX_RETAINED_VALUE_BYTES = 1_000_000;
 
 /**
- * Makes one fault after the other beside a client that writes values of 1 kB to 100 MB and backups of each minute, and finds after
- * each of them every acknowledged write on the master or among the lost ones, and the last full backup in its place.
+ * Runs a soak test that injects faults one at a time, while a client writes values of 1 kB to 100 MB and a
+ * backup runs every minute.
+ *
+ * After each fault, verifies that every acknowledged write is on the master or among the captured lost
+ * writes, and that the backup with the most keys has not been pruned.
  */
 export async function runDurabilitySoak(options: {
   seed: number;
@@ -66,7 +73,7 @@ export async function runDurabilitySoak(options: {
 
 interface AcknowledgedWrite {
   bytes: number;
-  /** When it was acknowledged: ms. */
+  /** The time of the acknowledgment, in Unix ms. */
   acknowledgedAt: number;
 }
 
@@ -83,13 +90,13 @@ class DurabilitySoak {
     unpersisted: 0,
     backups: 0,
   };
-  /** Acknowledged writes that should be there, by their numbers. */
+  /** The acknowledged writes that must be on the master, by sequence number. */
   private readonly expected = new Map<number, AcknowledgedWrite>();
   private nextSequence = 0;
-  /** When a master was last killed: ms. */
+  /** The time at which a master was last killed, in Unix ms. */
   private killedAt = -Infinity;
   private onFlushed: (() => void) | null = null;
-  /** The fullest backup, and how many keys it has: it must outlive whatever empties the cluster. */
+  /** The backup with the most keys. It must survive any fault that empties the cluster. */
   private largestBackup: { id: string; keys: number } | null = null;
 
   constructor(
@@ -168,7 +175,10 @@ class DurabilitySoak {
     this.killedAt = Date.now();
   }
 
-  /** As an application may: nobody asked us. The writer does it, who alone knows what it had written by then. */
+  /**
+   * Sends FLUSHALL as an application would, bypassing Vedette. The write loop sends it, because only that
+   * loop knows which writes came before the flush.
+   */
   private async flush(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.onFlushed = resolve;
@@ -196,7 +206,7 @@ class DurabilitySoak {
     this.cluster = LiveCluster.open(this.cluster.dir);
   }
 
-  /** One after the other, wherever the Sentinels say that the master is. */
+  /** Writes keys sequentially to the master that the Sentinels report, until `signal` aborts. */
   private async runWriteLoop(signal: AbortSignal): Promise<void> {
     let redis: RedisConnection | null = null;
     while (!signal.aborted) {
@@ -242,7 +252,10 @@ class DurabilitySoak {
     });
   }
 
-  /** Every acknowledged write is there, or kept. Returns how many are kept. */
+  /**
+   * Verifies that every acknowledged write is on the master or among the captured lost writes, unless it
+   * could not have reached the disk before a kill. Returns the number of writes missing from the master.
+   */
   private async verifyWrites(): Promise<number> {
     const missing = await this.findMissingWrites();
     const areAllCaptured = async () => {
@@ -266,7 +279,7 @@ class DurabilitySoak {
     return missing.length;
   }
 
-  /** Whether it may have been in the memory of a node alone that was killed then. */
+  /** Returns true if the write may have existed only in memory when its node was killed. */
   private isPossiblyUnpersisted(sequence: number): boolean {
     const ageAtKillMs = this.killedAt - (this.expected.get(sequence)?.acknowledgedAt ?? 0);
     return ageAtKillMs >= 0 && ageAtKillMs <= getMaxPersistenceDelayMs(this.cluster.topology);
@@ -280,7 +293,10 @@ class DurabilitySoak {
     return sequences.filter((sequence, index) => prefixes[index] !== `${sequence}:`);
   }
 
-  /** The master may be replaced meanwhile, too: on a busy machine it misses a beat by itself. */
+  /**
+   * Sends the commands to the current master as a pipeline. Retries on errors, because a busy host can cause
+   * a failover even without an injected fault.
+   */
   private async queryMaster(commands: [string, ...RedisArgument[]][]): Promise<readonly unknown[]> {
     let lastError: unknown;
     const replies = await pollUntil(

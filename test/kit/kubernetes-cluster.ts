@@ -10,18 +10,27 @@ import type { lostWritesSchema } from "../../src/runtimes/lost-writes.ts";
 import { loadTopology } from "../../src/topology/load.ts";
 import { listAllNodes, type ClusterNode, type Topology } from "../../src/topology/model.ts";
 
-/** A command that takes `stop`, `start`, `cut` or `heal` and the name of a machine. Without it no machine is touched, nor drained. */
+/**
+ * A shell command that takes `stop`, `start`, `cut` or `heal` and the name of a Kubernetes node. If it is
+ * unset, the tests do not disrupt or drain any Kubernetes node.
+ */
 export const NODE_CONTROL_COMMAND = process.env["TEST_KUBERNETES_MACHINE"];
 
-/** The machine's own, or the one that `make test` has installed (scripts/bootstrap.sh). */
+/**
+ * The Helm binary on the PATH, or else the one that `make test` installed (scripts/bootstrap.sh). Undefined
+ * if there is none.
+ */
 export const HELM_BINARY = ["helm", resolve("node_modules/.cache/helm/bin/helm")].find(
   (binary) => spawnSync(binary, ["version"]).status === 0,
 );
 
-/** A program's output. All that it said is in the error when it fails. */
+/**
+ * Runs a binary and returns its trimmed stdout.
+ * @throws with its stdout and stderr if it fails
+ */
 export async function execForOutput(binary: string, args: readonly string[], input = ""): Promise<string> {
   const running = promisify(execFile)(binary, args, { maxBuffer: 2 ** 26 });
-  running.child.stdin?.on("error", () => {}).end(input); // it need not read
+  running.child.stdin?.on("error", () => {}).end(input); // the process may exit without reading stdin
   try {
     return (await running).stdout.trim();
   } catch (cause) {
@@ -29,6 +38,10 @@ export async function execForOutput(binary: string, args: readonly string[], inp
   }
 }
 
+/**
+ * Stops, starts, disconnects (`cut`) or reconnects (`heal`) a Kubernetes node with the command in
+ * `TEST_KUBERNETES_MACHINE`.
+ */
 export async function controlKubernetesNode(
   action: "stop" | "start" | "cut" | "heal",
   name: string,
@@ -36,7 +49,10 @@ export async function controlKubernetesNode(
   await execForOutput("sh", ["-c", `${NODE_CONTROL_COMMAND} ${action} ${name}`]);
 }
 
-/** Tries until it succeeds, and throws its last error when it has not in time. */
+/**
+ * Retries `work` every second until it succeeds. After the timeout, tries once more and throws that attempt's
+ * error.
+ */
 export async function retryUntilResolved(work: () => Promise<unknown>, timeoutMs = 240_000): Promise<void> {
   const attempt = () =>
     work().then(
@@ -46,15 +62,21 @@ export async function retryUntilResolved(work: () => Promise<unknown>, timeoutMs
   if ((await pollUntil(attempt, { timeoutMs, intervalMs: 1_000 })) === null) await work();
 }
 
-/** The cluster `cache` on the Kubernetes that kubectl reaches, in a namespace of its own. */
+/** A test cluster named `cache`, deployed in its own namespace of the current kubectl context. */
 export class KubernetesCluster {
   readonly namespace = `vedette-test-${randomBytes(4).toString("hex")}`;
   readonly dir = mkdtempSync(join(tmpdir(), "vedette-kubernetes-"));
   readonly file = join(this.dir, "vedette.yaml");
-  /** For each failover that dropped writes, how many of them were kept; null where nobody could tell. */
+  /**
+   * For each failover that dropped writes, the number of commands that were captured, or null if it is
+   * unknown.
+   */
   readonly lostWriteCounts: (number | null)[] = [];
 
-  /** Nothing runs yet. Since Kubernetes 1.23 that namespace refuses a pod that is not confined. */
+  /**
+   * Creates the namespace and the configuration file without starting the cluster. On Kubernetes 1.23 and
+   * later, the namespace enforces the restricted Pod Security Standard.
+   */
   async create(yaml = ""): Promise<void> {
     await this.kubectl("create", "namespace", this.namespace);
     await this.kubectl("label", "namespace", this.namespace, "pod-security.kubernetes.io/enforce=restricted");
@@ -62,12 +84,16 @@ export class KubernetesCluster {
   }
 
   async destroy(): Promise<void> {
-    // A machine that died in a test that failed says nothing of its pods.
+    // Do not wait: a failed test can leave a Kubernetes node down, which then never confirms the deletion of
+    // its pods.
     await this.kubectl("delete", "namespace", this.namespace, "--wait=false", "--ignore-not-found");
     rmSync(this.dir, { recursive: true, force: true });
   }
 
-  /** @param more keys below `kubernetes`, after a comma */
+  /**
+   * Writes the cluster's `vedette.yaml`.
+   * @param kubernetesYaml additional keys under `kubernetes`, with a leading comma
+   */
   configure(yaml: string, kubernetesYaml = ""): void {
     const kubernetesSection = `kubernetes: { namespace: ${this.namespace}, storage: 1Gi${kubernetesYaml} }`;
     writeFileSync(this.file, `name: cache\nruntime: kubernetes\n${kubernetesSection}\n${yaml}`);
@@ -97,7 +123,10 @@ export class KubernetesCluster {
     );
   }
 
-  /** @param object such as `pod/cache-redis-0` */
+  /**
+   * Returns the value at a JSONPath of a Kubernetes object.
+   * @param object the kind and name, such as `pod/cache-redis-0`
+   */
   getField(object: string, path: string): Promise<string> {
     return this.kubectl("get", object, "-o", `jsonpath={${path}}`);
   }
@@ -110,7 +139,10 @@ export class KubernetesCluster {
     return this.getField(`pod/cache-${node}`, ".spec.nodeName");
   }
 
-  /** When Kubernetes began the last container of a data node or Sentinel: wall clock ms. A gap until then is not of Vedette's making. */
+  /**
+   * Returns the latest start time of any data node or Sentinel container, in Unix ms. A write gap before that
+   * time is caused by Kubernetes, not by Vedette.
+   */
   async getLastContainerStart(): Promise<number> {
     const getStartTime = ({ id, kind }: ClusterNode) =>
       this.getField(
@@ -122,7 +154,7 @@ export class KubernetesCluster {
     );
   }
 
-  /** The target of the master's Service: an address, or none. */
+  /** Returns the IP address that the master Service routes to, or "" if it has no endpoint. */
   getMasterEndpoint(): Promise<string> {
     return this.getField("endpoints/cache-master", ".subsets[*].addresses[*].ip");
   }
@@ -131,7 +163,10 @@ export class KubernetesCluster {
     return (JSON.parse(await this.vedette("status", "--json")) as { master: { node: string } }).master.node;
   }
 
-  /** Commands are away with the steward's pod. */
+  /**
+   * Waits until the cluster is healthy and all pods are ready. Retries, because commands fail while the
+   * supervisor's pod is down.
+   */
   async waitUntilHealthy(): Promise<void> {
     await retryUntilResolved(async () => {
       await this.discardLostWrites();
@@ -142,7 +177,10 @@ export class KubernetesCluster {
     );
   }
 
-  /** A cluster is not well until a person has looked at them. */
+  /**
+   * Records and discards the captured lost writes, which keep the cluster unhealthy until an operator handles
+   * them.
+   */
   private async discardLostWrites(): Promise<void> {
     const report = JSON.parse(await this.vedette("lost-writes", "--json")) as {
       lostWrites: lostWritesSchema[];
@@ -159,22 +197,26 @@ export class KubernetesCluster {
     await this.waitUntilHealthy();
   }
 
-  /** To the server of a data node. */
+  /** Sends a signal to the Redis server process of a data node. */
   async signalServer(node: string, name: "KILL" | "STOP"): Promise<void> {
     const script = `read -r pid _ <${CONTAINER_PID_FILE} && kill -${name} "$pid"`;
     await this.kubectl("exec", `cache-${node}`, "-c", "redis", "--", "sh", "-c", script).catch(
       (error: unknown) => {
-        if (!String(error).includes("exit code 137")) throw error; // the container has ended with its server
+        if (!String(error).includes("exit code 137")) throw error; // the container exited with its server
       },
     );
   }
 
-  /** Its pod ends without a hand-over, and the next one has an empty disk. */
+  /**
+   * Deletes a node's volume and force-deletes its pod, without a switchover on shutdown. The replacement pod
+   * starts with an empty disk.
+   */
   async loseDisk(volume: "data" | "state", node: string): Promise<void> {
     const [pvc, pod] = [`pvc/${volume}-cache-${node}`, `pod/cache-${node}`];
     const oldUid = await this.getField(pvc, ".metadata.uid");
     await this.kubectl("delete", pvc, "--wait=false");
-    // An older Kubernetes makes a claim only together with a pod, and the first one finds the old claim still there.
+    // Older Kubernetes versions create a PVC only together with a pod, and the first replacement pod still
+    // finds the old PVC. Delete the pod until the PVC is recreated.
     await retryUntilResolved(async () => {
       if ((await this.getField(pvc, ".metadata.uid").catch(() => oldUid)) !== oldUid) return;
       await this.kubectl("delete", pod, "--force", "--grace-period=0", "--wait=false");
@@ -182,14 +224,17 @@ export class KubernetesCluster {
     });
   }
 
-  /** Has the master be on the steward's machine, or on another one, and returns it. */
+  /**
+   * Ensures that the master runs on the same Kubernetes node as the supervisor, or on a different one, with a
+   * switchover if needed. Returns the master and its Kubernetes node.
+   */
   async placeMaster(placement: "with the steward" | "apart"): Promise<{ node: string; machine: string }> {
     const supervisorNode = await this.getKubernetesNode("steward-0");
     const currentMaster = await this.getMaster();
     for (const node of [currentMaster, ...this.topology.redis.nodes.map(({ id }) => id)]) {
       const kubernetesNode = await this.getKubernetesNode(node);
       if ((kubernetesNode === supervisorNode) === (placement === "apart")) continue;
-      // The Sentinels have to have looked at a node that has just come back.
+      // Retry, because the Sentinels must first poll a node that has just restarted.
       if (node !== currentMaster)
         await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
       return { node, machine: kubernetesNode };

@@ -1,20 +1,27 @@
 import { PROMETHEUS_OPERATOR_API } from "../../src/render/kubernetes/monitoring.ts";
 
 /**
- * The verdicts of Kubernetes versions on objects, by the schemas that they publish. The packages have one model of each kind, which checks what
- * is there; of fields that a version does not know it says nothing, as Kubernetes did before 1.25. So here it is seen what it looks at.
+ * Validates objects against the published schemas of Kubernetes versions. The schema packages have one model
+ * per kind, which validates known fields but ignores unknown ones, as Kubernetes did before 1.25. This module
+ * detects unknown fields by tracking which fields the model reads.
  */
 
-/** The oldest that we run on takes whatever the one before it did. */
+/**
+ * The schema package for Kubernetes 1.19. The oldest supported version accepts everything that this earlier
+ * version does.
+ */
 export const KUBERNETES_1_19_MODELS = "kubernetes-models-1.19";
-/** 1.34 or later. */
+/** The schema package for Kubernetes 1.34 or later. */
 export const KUBERNETES_LATEST_MODELS = "kubernetes-models";
 
-/** Those of Prometheus' operator are no part of any version. */
+/**
+ * The schema package for the Prometheus Operator's custom resources, which are not part of any Kubernetes
+ * version.
+ */
 const PROMETHEUS_OPERATOR_MODELS = "@kubernetes-models/prometheus-operator";
 
 interface Model {
-  /** @throws with the path of what is wrong */
+  /** @throws with the path of the invalid field */
   validate(): void;
 }
 
@@ -24,7 +31,10 @@ interface ObjectToValidate {
   metadata: { name?: string };
 }
 
-/** A line for each fault, with the object and the field. */
+/**
+ * Validates a Kubernetes object against a schema package. Returns one line per error, with the object and the
+ * field.
+ */
 export async function findSchemaErrors(modelsPackage: string, object: ObjectToValidate): Promise<string[]> {
   const { apiVersion, kind, metadata } = object;
   const label = `${kind} ${metadata.name}`;
@@ -45,7 +55,7 @@ export async function findSchemaErrors(modelsPackage: string, object: ObjectToVa
   return [...fields].filter(([, isRead]) => !isRead).map(([field]) => `${label}: ${field} is not known`);
 }
 
-/** The same value, which notes of each field whether it is looked at. */
+/** Wraps `value` in a recursive proxy that records in `fields` whether each field has been read. */
 function trackFieldReads<Value extends object>(
   value: Value,
   path: string,

@@ -2,7 +2,7 @@ import type { Context } from "../../src/operations/context.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** Has these nodes hang, and returns a context in which they answer again from the second look on. */
+/** Freezes the nodes and returns a context that resumes them at the start of its second observation. */
 export async function freezeForFirstObservation(cluster: LiveCluster, ...nodes: NodeId[]): Promise<Context> {
   const { runtime } = cluster;
   let observations = 0;

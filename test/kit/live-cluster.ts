@@ -19,40 +19,64 @@ import { loadTopology } from "../../src/topology/load.ts";
 import { listAllNodes, type NodeId, type RuntimeKind, type Topology } from "../../src/topology/model.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-/** `TEST_SECURITY="{ auth: acl, tls: on }"` has the live tests run with that, as `make soak` does. */
+/**
+ * The security settings for live tests, from `TEST_SECURITY`. For example, `make soak` sets it to
+ * `{ auth: acl, tls: on }`.
+ */
 const SECURITY_YAML = process.env["TEST_SECURITY"] ? `security: ${process.env["TEST_SECURITY"]}\n` : "";
 
-/** `make test` keeps them in memory, where there is room (scripts/test.mjs). */
+/**
+ * The parent directory of test clusters. `make test` uses an in-memory file system if it has enough free
+ * space (scripts/test.mjs).
+ */
 const CLUSTERS_DIR = process.env["TEST_CLUSTERS_IN"] ?? tmpdir();
 
-/** For tests of what has no meaning, or cannot happen, where nobody comes in without a name. */
+/**
+ * Disables authentication, for tests of behavior that applies only to clusters that accept unauthenticated
+ * clients.
+ */
 export const NO_AUTH_YAML = "security: { auth: off }\n";
 
-/** A look costs some 10 ms of a processor. */
+/** Polling intervals for waits. One observation costs about 10 ms of CPU time. */
 const POLL_OPTIONS = { intervalMs: 200, maxIntervalMs: 300 };
 
-/** Sentinels that see and tell much sooner than the stock ones, so that a test waits for what it is about. */
+/**
+ * Sentinel periods that are much shorter than the defaults, so that tests do not spend their time waiting for
+ * Sentinel's timers.
+ */
 const FAST_PERIODS_YAML = "periods: { info: 500ms, publish: 500ms, tilt: 5s }";
 
 /**
- * For tests in which a master must be found silent or dead by Sentinel alone. Elsewhere a down-after as short as this
- * lets a busy machine pass for a dead node.
+ * A short down-after, for tests in which Sentinel alone must detect a hung or dead master. Avoid it
+ * elsewhere: on a busy host, Sentinel would mark healthy nodes as down.
  */
 export const SHORT_DOWN_AFTER_YAML = `sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
 
-/** For tests that need more than two replicas; the others start none that they are not about. */
+/**
+ * Three replicas, for tests that need more than the default two. Other tests should not start replicas that
+ * they do not need.
+ */
 export const THREE_REPLICAS_YAML = "redis: { port: BASE, replicas: 3 }\n";
 
-/** For tests in which no Sentinel has to agree with another: three are most of what a cluster and a look at it cost. */
+/**
+ * A single Sentinel, for tests that do not depend on agreement between Sentinels. Three Sentinels account for
+ * most of the cost of running and observing a cluster.
+ */
 export const ONE_SENTINEL_YAML = `sentinel: { port: SENTINELS, count: 1, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML} }\n`;
 
-/** For tests that take a node away for a moment, however long that is on a busy machine. */
+/**
+ * A long down-after, for tests that take a node down briefly and must not trigger a failover, even on a busy
+ * host.
+ */
 export const LONG_DOWN_AFTER_YAML = `sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, ${FAST_PERIODS_YAML} }\n`;
 
-/** For tests of Sentinels that are full. */
+/** A low Sentinel `maxclients`, for tests that exhaust the Sentinels' connection slots. */
 export const LOW_MAXCLIENTS_YAML = `sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, ${FAST_PERIODS_YAML}, config: { maxclients: 60 } }\n`;
 
-/** A real cluster on ports and in a directory of its own. Whatever it started, `destroy` ends. */
+/**
+ * A real cluster for tests, with its own ports and directory. Call `destroy` to stop everything that it
+ * started.
+ */
 export class LiveCluster {
   private pool = new ConnectionPool();
 
@@ -64,7 +88,12 @@ export class LiveCluster {
     readonly messages: string[],
   ) {}
 
-  /** Makes the topology; nothing runs yet. `yaml` are further keys of the file, `beside` makes what they name. */
+  /**
+   * Creates the cluster's directory, configuration file and secrets without starting any node.
+   * @param yaml additional keys of `vedette.yaml`; `BASE` and `SENTINELS` are replaced with free ports
+   * @param portCount the number of ports to reserve
+   * @param prepareDir creates any files that the configuration refers to
+   */
   static async create(
     yaml = "",
     portCount = 10,
@@ -90,7 +119,7 @@ export class LiveCluster {
     return LiveCluster.open(dir, kind);
   }
 
-  /** As `create`, and started. What came up is ended if not all of it does. */
+  /** Creates and starts a cluster. If the start fails, destroys the cluster and rethrows. */
   static async createAndStart(
     yaml = "",
     options: { supervisor?: boolean } = {},
@@ -120,7 +149,10 @@ export class LiveCluster {
     );
   }
 
-  /** Without a steward unless asked: what is proven then is proven of safe start and Sentinel alone. */
+  /**
+   * Starts the cluster. The supervisor is off by default, so that tests verify safe start and Sentinel on
+   * their own.
+   */
   async up(options: { supervisor?: boolean; force?: NodeId } = {}): Promise<void> {
     await bringClusterUp(this.ctx, { force: options.force ?? null, steward: options.supervisor ?? false });
   }
@@ -129,22 +161,25 @@ export class LiveCluster {
     return observeCluster(this.ctx, this.pool);
   }
 
-  /** Ends the connections that it keeps from look to look; the next look opens others. */
+  /** Closes the pooled connections. The next observation opens new ones. */
   disconnect(): void {
     this.pool.close();
     this.pool = new ConnectionPool();
   }
 
-  /** The master that the Sentinels name. On a busy machine a look may miss some that answer late, and then nobody is named. */
+  /**
+   * Returns the master that the Sentinels report. Waits if there is none, because on a busy host late replies
+   * can leave an observation without a majority.
+   */
   async getMaster(): Promise<NodeId> {
     const { master } = await this.waitFor(
-      "a master is named",
+      "the Sentinels report a master",
       (snapshot) => (snapshot.master?.node ?? null) !== null,
     );
     return master?.node ?? "";
   }
 
-  /** Waits until a majority of the Sentinels names another master than `old`. */
+  /** Waits until a majority of the Sentinels report a master other than the given node. */
   waitForNewMaster(oldMaster: NodeId): Promise<Snapshot> {
     return this.waitFor(
       `a master in the place of ${oldMaster}`,
@@ -153,8 +188,8 @@ export class LiveCluster {
   }
 
   /**
-   * Kills the master and has a Sentinel replace it at once: for tests in which finding it dead is not the matter, and
-   * nobody else asks. Returns the new one.
+   * Kills the master, forces an immediate failover with `SENTINEL FAILOVER`, and returns the new master. For
+   * tests that are not about failure detection and in which nothing else requests a failover.
    */
   async forceFailover(leader = this.listSentinelIds()[0] ?? ""): Promise<NodeId> {
     const oldMaster = await this.getMaster();
@@ -166,12 +201,15 @@ export class LiveCluster {
     return (await this.waitForNewMaster(oldMaster)).master?.node ?? "";
   }
 
-  /** How often the master has moved, as told by the Sentinel that heard of the most: an epoch may be skipped by a split vote. */
+  /**
+   * Returns the number of master changes, as the highest `+switch-master` count in any Sentinel's log. The
+   * config epoch is not a reliable count, because a split vote can skip an epoch.
+   */
   async countMasterChanges(): Promise<number> {
     return Math.max(...(await this.countInSentinelLogs(" +switch-master ")));
   }
 
-  /** How often each Sentinel has written this into its log. */
+  /** Returns the number of occurrences of a string in each Sentinel's log. */
   async countInSentinelLogs(text: string): Promise<number[]> {
     const counts = this.listSentinelIds().map(async (sentinel) => {
       const files = await this.runtime.listLogFiles(sentinel);
@@ -186,8 +224,8 @@ export class LiveCluster {
   }
 
   /**
-   * Writes a key, and waits until every replica of a whole cluster has it. (WAIT answers for what its own connection has
-   * written: called by itself it waits for nothing.)
+   * Writes a key and waits until all replicas have it, which requires a healthy cluster. Sends SET and WAIT
+   * on the same connection, because WAIT covers only that connection's writes.
    */
   async writeReplicated(key: string, value: string): Promise<void> {
     const master = requireNode(this.topology, await this.getMaster());
@@ -206,7 +244,10 @@ export class LiveCluster {
       throw new Error(`writing ${key}: ${String(setReply)}, on ${String(ackCount)} of ${replicas} replicas`);
   }
 
-  /** Waits until the cluster is whole, or fails with what is missing and the ends of all logs. */
+  /**
+   * Waits until the cluster has converged to a healthy state, and returns that snapshot.
+   * @throws on timeout, with the remaining issues and the tails of all logs
+   */
   async waitForConvergence(timeoutMs = 60_000): Promise<Snapshot> {
     let issues: string[] = [];
     let last: Snapshot | null = null;
@@ -223,7 +264,10 @@ export class LiveCluster {
     return converged;
   }
 
-  /** Waits until `condition` holds of a look at the cluster. */
+  /**
+   * Observes the cluster until `condition` is true, and returns the matching snapshot.
+   * @param description describes the condition in the timeout error
+   */
   async waitFor(
     description: string,
     condition: (snapshot: Snapshot) => boolean,
@@ -246,12 +290,13 @@ export class LiveCluster {
   }
 
   call(node: NodeId, command: string, ...args: string[]): Promise<unknown> {
-    // A test knows who listens there, and asking the kernel costs as much as all the rest.
+    // Skip the port ownership check: a test knows which process listens there, and the check costs as much as
+    // the rest of the call.
     const { owners: _, ...access } = this.ctx.access;
     return withNode({ ...this.ctx, access }, node, (redis) => redis.call(command, ...args), 3_000);
   }
 
-  /** SIGKILL, and waits until the processes are gone. */
+  /** Kills the nodes with SIGKILL and waits until their processes have exited. */
   async kill(...nodes: NodeId[]): Promise<void> {
     await Promise.all(nodes.map((node) => this.runtime.stop(node, "kill", 5_000)));
   }
@@ -264,9 +309,12 @@ export class LiveCluster {
     for (const node of nodes) await this.runtime.start(node);
   }
 
-  /** Sentinels forget their periods at each start. */
+  /**
+   * Waits until all Sentinels respond, then shortens their INFO period. Needed after a Sentinel restart,
+   * which resets its periods.
+   */
   async speedUpSentinels(): Promise<void> {
-    await this.waitFor("all Sentinels answer", (snapshot) =>
+    await this.waitFor("all Sentinels respond", (snapshot) =>
       snapshot.sentinels.every((sentinel) => sentinel.up),
     );
     await shortenInfoPeriod(this.ctx);
@@ -308,7 +356,10 @@ export class LiveCluster {
   }
 }
 
-/** A wait that ends with two masters is a safety failure, which must not be retried. */
+/**
+ * Creates the error for a wait that timed out. More than one master is a safety failure, so it yields a plain
+ * error, which is not retried, instead of a `WaitTimeoutError`.
+ */
 function createWaitError(message: string, last: Snapshot | null): Error {
   const masters = last?.nodes.filter(({ role }) => role === "master") ?? [];
   return masters.length > 1
@@ -316,7 +367,7 @@ function createWaitError(message: string, last: Snapshot | null): Error {
     : new WaitTimeoutError(message);
 }
 
-/** The first of `count` consecutive ports that nobody has, nor gets while this test file runs. */
+/** Reserves `count` consecutive free ports for as long as this test file runs, and returns the first. */
 export async function reserveTestPorts(count: number): Promise<number> {
   return (await reservePorts(count, Date.now())).first;
 }

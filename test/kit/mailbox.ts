@@ -2,14 +2,14 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 
-/** The messages that arrived, each as one text; `end` closes the server. */
+/** A test server that records each message it receives as a string. */
 export interface NotificationSink {
   port: number;
   received: string[];
   close(): void;
 }
 
-/** Takes whatever is posted to it. */
+/** Starts an HTTP server that records the body of every request. */
 export async function startWebhookSink(): Promise<NotificationSink> {
   const received: string[] = [];
   const server = createHttpServer((request, response) => {
@@ -23,7 +23,7 @@ export async function startWebhookSink(): Promise<NotificationSink> {
   return listenOnLoopback(server, received);
 }
 
-/** As much of SMTP (RFC 5321) as a client without TLS needs to hand a message over. */
+/** Starts a minimal SMTP server (RFC 5321, without TLS) that records every message. */
 export async function startSmtpSink(): Promise<NotificationSink> {
   const received: string[] = [];
   return listenOnLoopback(
@@ -40,7 +40,7 @@ async function listenOnLoopback(server: Server, received: string[]): Promise<Not
 function handleSmtpSession(socket: Socket, received: string[]): void {
   const sendLine = (line: string) => socket.write(`${line}\r\n`);
   let messageLines: string[] | null = null;
-  // A client that is killed resets its connection, which the reader of lines tells as an error of its own.
+  // Ignore errors: a killed client resets its connection, and readline re-emits that as its own error.
   const lines = createInterface({ input: socket }).on("error", () => {});
   sendLine("220 here");
   lines.on("line", (line) => {

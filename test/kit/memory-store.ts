@@ -4,7 +4,11 @@ import type { HistoryEvent } from "../../src/runtimes/history.ts";
 import type { ClusterStore, StateRecord } from "../../src/runtimes/cluster-store.ts";
 import { createFakeLease } from "./lease.ts";
 
-/** The cluster's shared store, in memory. `notes` has the values by the names of their notes, `own` takes the place of methods. */
+/**
+ * Creates an in-memory `ClusterStore` for tests.
+ * @param overrides methods that replace the default implementations
+ * @param records the state record values, keyed by record name
+ */
 export function createMemoryStore(
   overrides: Partial<ClusterStore> = {},
   records = new Map<string, unknown>(),

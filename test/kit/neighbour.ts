@@ -2,10 +2,10 @@ import { spawn, type ChildProcessByStdio } from "node:child_process";
 import { once } from "node:events";
 import type { Readable } from "node:stream";
 
-/** The user who has no rights on most systems. */
+/** The UID and GID of the unprivileged `nobody` account on most systems. */
 export const UNPRIVILEGED_UID = 65_534;
 
-/** Only root can start a process of somebody else. */
+/** True if the tests cannot start a process as another OS user, which requires root. */
 export const isNonRoot = process.getuid?.() !== 0;
 
 const LISTENER_SCRIPT = `
@@ -18,7 +18,10 @@ require("node:net").createServer((socket) => {
   });
 }).listen(Number(process.argv[1]), "127.0.0.1", () => console.log("ready"));`;
 
-/** A server of another user of this machine, who has taken a free port and notes what he is told. */
+/**
+ * A TCP server that runs as another OS user on this host. It records everything it receives and always
+ * replies `+OK`.
+ */
 export class ForeignListener {
   private output = "";
 
@@ -26,6 +29,7 @@ export class ForeignListener {
     child.stdout.setEncoding("utf8").on("data", (text: string) => (this.output += text));
   }
 
+  /** Starts the listener on `port` of 127.0.0.1. Throws if the port is in use. */
   static async listen(port: number): Promise<ForeignListener> {
     const child = spawn(process.execPath, ["-e", LISTENER_SCRIPT, String(port)], {
       uid: UNPRIVILEGED_UID,
@@ -39,7 +43,7 @@ export class ForeignListener {
     return listener;
   }
 
-  /** The text that each connection has sent. */
+  /** Returns the text received so far, one string per connection. */
   getReceivedText(): string[] {
     const textByConnection = new Map<number, string>();
     for (const line of this.output.split("\n").filter((each) => each.startsWith("["))) {

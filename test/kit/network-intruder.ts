@@ -3,7 +3,10 @@ import { getConnectTarget } from "../../src/topology/model.ts";
 import { RecordingProxy } from "./detour.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** The traffic that somebody between us and a node reads while we ask it for a value. */
+/**
+ * Sends a `GET` to the first node through a recording TCP proxy, and returns the traffic that an eavesdropper
+ * would see.
+ */
 export async function captureNodeTraffic({ topology, ctx }: LiveCluster): Promise<string> {
   const [node] = topology.redis.nodes;
   const proxy = await RecordingProxy.open(node.reach);

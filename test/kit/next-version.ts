@@ -4,8 +4,10 @@ import { dirname, join } from "node:path";
 import { requireBinary } from "../../src/runtimes/state/binaries.ts";
 
 /**
- * Installs the next version of Redis into a new directory, and returns its number: the server on PATH, which says so of itself. That
- * number is a part of what its build id is made of.
+ * Installs a fake next patch release of Redis in the new directory `dir` and returns its version.
+ *
+ * Copies the `redis-server` on PATH and replaces the version string in the binary. The build ID changes too,
+ * because it is derived from the version.
  */
 export function installFakeNextVersion(dir: string): string {
   const server = requireBinary("redis-server", process.env);

@@ -27,7 +27,7 @@ export function formatAddressList(addresses: readonly Address[]): string {
   return addresses.map(({ host, port }) => `${host}:${port}`).join(",");
 }
 
-/** Runs a command with `--yes`, and with the old server's password in the environment. */
+/** Runs a CLI command in-process with `--yes`, passing the external master's password in `REDISCLI_AUTH`. */
 export async function runCliWithPassword(
   dir: string,
   password: string | null,
@@ -37,7 +37,10 @@ export async function runCliWithPassword(
   return runVedetteInProcess(dir, ...args, "--yes").finally(() => vi.unstubAllEnvs());
 }
 
-/** A server or Sentinel outside any cluster that runs from a configuration file. It is stopped when the test ends. */
+/**
+ * An unmanaged Redis server or Sentinel that runs from a configuration file. It is stopped when the test
+ * finishes.
+ */
 export class ExternalServer implements Address {
   readonly host = HOST;
   private child: ChildProcess | null = null;
@@ -71,23 +74,26 @@ export class ExternalServer implements Address {
     return server;
   }
 
-  /** A data node with an append-only file that accepts `DEBUG REPLICATE`. */
+  /** Starts a data node that has AOF enabled and accepts `DEBUG REPLICATE`. */
   static startNode(password: string | null, ...lines: string[]): Promise<ExternalServer> {
     const auth = password === null ? [] : [`masterauth ${password}`];
     const defaults = ["appendonly yes", "repl-diskless-sync-delay 0", "enable-debug-command yes"];
-    // As in the default cluster, so that an adoption does not change how keys are evicted.
+    // Match the default cluster's memory settings, so that adoption does not change how keys are evicted.
     const memory = ["maxmemory 256mb", "maxmemory-policy allkeys-lru"];
     return ExternalServer.start(password, [...defaults, ...memory, ...auth, ...lines]);
   }
 
-  /** A replica of this server, once it is in sync. */
+  /** Starts a replica of this server and waits until its replication link is up. */
   async startReplica(...lines: string[]): Promise<ExternalServer> {
     const replica = await ExternalServer.startNode(this.password, `replicaof ${HOST} ${this.port}`, ...lines);
     await waitForText(() => replica.call("INFO", "replication"), "master_link_status:up");
     return replica;
   }
 
-  /** A Sentinel that monitors this server, once it has subscribed to its hello channel. */
+  /**
+   * Starts a Sentinel that monitors this server, and waits until it has subscribed to the server's hello
+   * channel.
+   */
   async startSentinel(name: string): Promise<ExternalServer> {
     const auth = this.password === null ? [] : [`sentinel auth-pass ${name} ${this.password}`];
     const lines = [`sentinel monitor ${name} ${HOST} ${this.port} 2`, ...auth];
@@ -125,7 +131,10 @@ export class ExternalServer implements Address {
   }
 }
 
-/** Announces a fake Sentinel on the server's hello channel until the test ends. `received` returns all that was sent to it. */
+/**
+ * Announces a fake Sentinel on the server's hello channel until the test finishes.
+ * @returns the fake Sentinel's address, and `received()`, which returns all text sent to that address
+ */
 export async function startFakeSentinel(
   server: ExternalServer,
   masterName: string,
@@ -137,7 +146,7 @@ export async function startFakeSentinel(
     socket.on("data", (bytes) => {
       const text = bytes.toString("latin1");
       received += text;
-      // One reply per command, so that the caller goes on to send its next secret.
+      // Reply once per command, so that the client continues and sends its next secret.
       for (const command of text.split(/^\*\d+\r\n/m).slice(1))
         socket.write(/\r\nUSERS\r\n/.test(command) ? "*0\r\n" : "+OK\r\n");
     });

@@ -10,7 +10,9 @@ import { connect, type RedisConnection } from "../../src/redis/client.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-/** The Redis that somebody has had for years: alone, and none of any cluster's. */
+/**
+ * A standalone Redis server that belongs to no managed cluster. It represents a user's existing deployment.
+ */
 export class StandaloneServer {
   private readonly sentinels: ChildProcess[] = [];
 
@@ -30,7 +32,7 @@ export class StandaloneServer {
     const dir = mkdtempSync(join(tmpdir(), "vedette-old-"));
     const args = ["--port", `${port}`, "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0"];
     const auth = password === null ? [] : ["--requirepass", password, "--masterauth", password];
-    // As in the default cluster, so that the preflight check finds no risk of eviction.
+    // Match the default cluster's memory settings, so that the preflight check reports no eviction risk.
     const memory = ["--maxmemory", "256mb", "--maxmemory-policy", "allkeys-lru"];
     const child = spawn(binary, [...args, ...memory, ...auth, "--bind", "127.0.0.1", ...extraArgs], {
       stdio: "ignore",
@@ -59,7 +61,10 @@ export class StandaloneServer {
     return connect({ host: "127.0.0.1", port: this.port, ...access, timeoutMs: 2_000 });
   }
 
-  /** Two Sentinels that have watched it, under this name, since before anybody thought of another place. */
+  /**
+   * Starts two unmanaged Sentinels that monitor this server under the master name `name`. Returns their
+   * addresses once both have subscribed to the hello channel.
+   */
   async startSentinels(name: string): Promise<{ host: string; port: number }[]> {
     const first = await reserveTestPorts(2);
     const ports = [first, first + 1];
@@ -93,13 +98,13 @@ export class StandaloneServer {
     return ports.map((port) => ({ host: "127.0.0.1", port }));
   }
 
-  /** Hangs for as long as `work` takes. */
+  /** Freezes the server with SIGSTOP while `work` runs. */
   async freezeDuring(work: () => Promise<void>): Promise<void> {
     this.child.kill("SIGSTOP");
     await work().finally(() => this.child.kill("SIGCONT"));
   }
 
-  /** Its Sentinels live on. */
+  /** Kills the server and leaves its Sentinels running. */
   async killServer(): Promise<void> {
     await killProcess(this.child);
   }

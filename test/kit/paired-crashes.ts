@@ -9,26 +9,31 @@ import { createSeededRandom } from "./random.ts";
 import { TrackingWriter } from "./writer.ts";
 import { watchSentinels } from "./watch-sentinels.ts";
 
+/** The outcome of one round in which the master and then its successor were killed. */
 export interface DoubleCrashResult {
-  /** Between the moment in which the first successor was named and its end: ms. */
+  /** The delay between the Sentinels reporting the first successor and that successor being killed, in ms. */
   secondCrashDelayMs: number;
-  /** The Sentinel that was frozen all the while, if any. */
+  /** The Sentinel that was frozen during both crashes, or null. */
   frozenSentinel: NodeId | null;
-  /** The longest time without an acknowledged write from the second crash on: ms. */
+  /** The longest time without an acknowledged write after the second crash, in ms. */
   gapMs: number;
-  /** The events of every Sentinel and the steward's log, and how all looked right before the second crash. */
+  /**
+   * Debugging output: each Sentinel's state just before the second crash, all Sentinel events, and the
+   * supervisor's log.
+   */
   timeline: string;
 }
 
-/** Sentinel's own pace, three times over: ms. */
+/** Three times as long as Sentinel needs to recover unassisted. */
 const RECOVERY_TIMEOUT_MS = 60_000;
 
-/** The second crash comes this long after the first successor was named, at most: ms. */
+/** The maximum delay between the Sentinels reporting the first successor and the second crash. */
 const MAX_SECOND_CRASH_DELAY_MS = 1_500;
 
 /**
- * Kills the master, and its successor right after it was named, `rounds` times, each third time with a Sentinel away.
- * Throws at a second master that takes writes, at a lost confirmed write, and where nobody takes over.
+ * Kills the master, then kills its successor shortly after the Sentinels report it, and repeats this `rounds`
+ * times. One Sentinel is frozen in about a third of the rounds.
+ * @throws if a second master accepts writes, a confirmed write is lost, or no replica is promoted
  */
 export async function runDoubleCrashSoak(options: {
   seed: number;
@@ -70,7 +75,7 @@ async function crashTwice(
   frozenSentinel: NodeId | null,
 ): Promise<DoubleCrashResult> {
   await cluster.waitForConvergence(RECOVERY_TIMEOUT_MS);
-  // A Sentinel that has woken from its freeze does nothing for a while.
+  // A Sentinel that was frozen in the previous round stays in TILT mode for a while and does not act.
   const before = await cluster.waitFor("no Sentinel is in TILT", (snapshot) =>
     snapshot.sentinels.every(({ tilt }) => !tilt),
   );

@@ -6,7 +6,7 @@ import { collectDiagnoses, applyRemedies } from "../../src/operations/doctor.ts"
 import type { LiveCluster } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-/** The findings that the machine of the test may have, whatever the cluster does. */
+/** Codes of findings that depend on the test host rather than on the cluster. */
 const HOST_FINDING_CODES: ReadonlySet<string> = new Set([
   "OVERCOMMIT_OFF",
   "HUGE_PAGES",
@@ -16,11 +16,16 @@ const HOST_FINDING_CODES: ReadonlySet<string> = new Set([
   "VERSION_UNVERIFIED",
 ]);
 
-/** How long a finding may take to come or go. What one test has left behind must not cost each later one as much: ms. */
+/**
+ * How long to wait for a finding to appear or clear, in ms. After the first timeout the shorter value
+ * applies, so that a fault left behind by one test does not make every later test wait as long.
+ */
 const FINDING_TIMEOUT_MS = { initial: 30_000, afterTimeout: 5_000 };
 let findingTimeoutMs = FINDING_TIMEOUT_MS.initial;
 
-/** A cluster under the eyes of the doctor: what it has beside the findings that it had when it came. */
+/**
+ * Runs the `doctor` checks on a test cluster and compares the findings with a baseline recorded at creation.
+ */
 export class DoctorHarness {
   private constructor(
     readonly cluster: LiveCluster,
@@ -28,7 +33,10 @@ export class DoctorHarness {
     private readonly options: Partial<DiagnosticsOptions>,
   ) {}
 
-  /** As it is now is how it should be again; nothing above advice but what `grave` allows. */
+  /**
+   * Waits until the findings above `info` severity are exactly those in `expectedProblems`, then records all
+   * current findings as the baseline.
+   */
   static async create(
     cluster: LiveCluster,
     expectedProblems: string[] = [],
@@ -40,7 +48,10 @@ export class DoctorHarness {
     return harness;
   }
 
-  /** After its topology has changed: it should be as it was, and the one finding less. */
+  /**
+   * Returns a harness for the cluster after a topology change. It keeps the same baseline, minus the finding
+   * `resolvedFinding`.
+   */
   withCluster(cluster: LiveCluster, resolvedFinding?: string): DoctorHarness {
     return new DoctorHarness(
       cluster,
@@ -49,13 +60,17 @@ export class DoctorHarness {
     );
   }
 
+  /** Returns the current findings. Findings about the host are omitted unless the `root` option is set. */
   async listFindings(ctx: Context = this.cluster.ctx): Promise<Diagnosis[]> {
     return (await collectDiagnoses(ctx, this.options)).filter(
       ({ code }) => this.options.root !== undefined || !HOST_FINDING_CODES.has(code),
     );
   }
 
-  /** Waits until it has just this beside what it came with, in such words, and gives it back. */
+  /**
+   * Waits until the findings are exactly the baseline plus `finding`, with a message that matches
+   * `messagePattern`. Returns that finding.
+   */
   async waitForOnlyFinding(finding: string, messagePattern = /^/): Promise<Diagnosis> {
     const isMatch = (diagnosis: Diagnosis) =>
       formatLabel(diagnosis) === finding && messagePattern.test(diagnosis.message);
@@ -63,7 +78,10 @@ export class DoctorHarness {
     return found.find(isMatch) as Diagnosis;
   }
 
-  /** As `shows`, of what has others in its train: they may come and go. */
+  /**
+   * Waits for `finding` with a matching message and returns it, ignoring all other findings. Use this for
+   * faults that also cause secondary findings.
+   */
   async waitForFinding(finding: string, messagePattern = /^/): Promise<Diagnosis> {
     const isMatch = (diagnosis: Diagnosis) =>
       formatLabel(diagnosis) === finding && messagePattern.test(diagnosis.message);
@@ -71,18 +89,21 @@ export class DoctorHarness {
     return found as Diagnosis;
   }
 
-  /** Waits until it is as it came. */
+  /** Waits until the findings match the baseline again. */
   async waitForBaseline(): Promise<void> {
     await this.waitForFindings(this.baseline);
   }
 
-  /** Does what `doctor --fix` would. */
+  /** Applies the finding's remedy, as `doctor --fix` would. Throws if the finding has none. */
   async applyRemedy({ remedy }: Diagnosis): Promise<void> {
     if (remedy === null) throw new Error("there is nothing that mends it by itself");
     await applyRemedies(this.cluster.ctx, [remedy]);
   }
 
-  /** Waits for these findings and no others; of those that `counts` leaves out it may have any. */
+  /**
+   * Waits until the findings are exactly `expected` and satisfy `isAcceptable`. Findings that `isIncluded`
+   * rejects are ignored.
+   */
   private async waitForFindings(
     expected: string[],
     isAcceptable: (found: Diagnosis[]) => boolean = () => true,
@@ -90,7 +111,7 @@ export class DoctorHarness {
   ): Promise<Diagnosis[]> {
     let last: Diagnosis[] = [];
     const sorted = expected.toSorted().join(", ");
-    // On a busy machine any command may be slow, and stands in the log for an hour.
+    // On a busy host any command can be slow, and is then reported from the slow log for an hour.
     const isRelevant = (diagnosis: Diagnosis) =>
       diagnosis.code !== "SLOW_COMMANDS" || expected.includes(formatLabel(diagnosis));
     const pollFindings = async () => {
@@ -107,7 +128,7 @@ export class DoctorHarness {
   }
 }
 
-/** `SETTING_DRIFT redis-slave-1`, or `ONE_HOST`. */
+/** Returns the finding's code followed by its node, if any: `SETTING_DRIFT redis-slave-1` or `ONE_HOST`. */
 function formatLabel({ code, node }: Diagnosis): string {
   return node === null ? code : `${code} ${node}`;
 }

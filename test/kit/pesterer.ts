@@ -2,15 +2,16 @@ import { connect as dial, type Socket } from "node:net";
 import { connect as dialSecurely } from "node:tls";
 import type { ConnectionCredentials } from "../../src/redis/access.ts";
 
-/** How soon one comes again after it was ended: ms. */
+/** The delay before a closed connection is reopened. */
 const RECONNECT_DELAY_MS = 20;
 
-/** The amount that a server reads from a client at once (PROTO_IOBUF_LEN), and more. */
+/** The size of one burst of commands. It exceeds what Redis reads from a client at once (PROTO_IOBUF_LEN). */
 const BURST_BYTES = 64 * 1024;
 
 /**
- * Asks a server the same thing over many connections without a pause, reads no answer, and comes again whenever it is ended.
- * Returns what makes it stop.
+ * Floods a server with one command over many connections. Discards the replies and reopens every connection
+ * that is closed.
+ * @returns a function that stops the flood
  */
 export function startCommandFlood(
   { host, port }: { host: string; port: number },

@@ -7,7 +7,7 @@ import { RESTRICTED_SECURITY_CONTEXT } from "../../src/render/kubernetes/pod.ts"
 import { getMinReplicasToWrite } from "../../src/topology/durability.ts";
 import { controlKubernetesNode, type KubernetesCluster } from "./kubernetes-cluster.ts";
 
-/** The security context that a restricted namespace asks of a container. */
+/** The container security context that the `restricted` Pod Security Standard requires. */
 export const POD_SECURITY_CONTEXT = {
   ...RESTRICTED_SECURITY_CONTEXT,
   runAsNonRoot: true,
@@ -15,7 +15,10 @@ export const POD_SECURITY_CONTEXT = {
   seccompProfile: { type: "RuntimeDefault" },
 };
 
-/** Has a pod for clients on each machine, which no change replaces and no drain ends. */
+/**
+ * Creates a DaemonSet of idle client pods and waits for its rollout. As DaemonSet pods, they survive cluster
+ * changes and node drains.
+ */
 export async function createClientPods(cluster: KubernetesCluster): Promise<void> {
   const labels = { app: "writer" };
   const volumes = [
@@ -29,7 +32,8 @@ export async function createClientPods(cluster: KubernetesCluster): Promise<void
     name: "writer",
     image: cluster.topology.kubernetes.image,
     command: ["sleep", "86400"],
-    // A pod that asks for nothing gets 2 shares in 1024: beside pods that start, its own stalls of 1 to 2 s passed for the cluster's.
+    // A pod without a CPU request gets 2 of 1024 shares. While other pods started, it stalled for 1 to 2 s,
+    // which was mistaken for a cluster outage.
     resources: { requests: { cpu: "100m" } },
     securityContext: POD_SECURITY_CONTEXT,
     volumeMounts: volumes.map(({ name }) => ({ name, mountPath: `/${name}` })),
@@ -45,7 +49,10 @@ export async function createClientPods(cluster: KubernetesCluster): Promise<void
   await cluster.kubectl("rollout", "status", "daemonset/writer", "--timeout=5m");
 }
 
-/** A write that was acknowledged: when (wall clock ms), by whom (`HOST:PORT`), and whether a majority of the nodes had it. */
+/**
+ * An acknowledged write: its time (wall clock, ms), the master that accepted it (`HOST:PORT`), and whether it
+ * reached a majority of the nodes.
+ */
 interface AcknowledgedWrite {
   n: number;
   at: number;
@@ -53,14 +60,18 @@ interface AcknowledgedWrite {
   confirmed: boolean;
 }
 
+/** The number of lost writes and the longest write gap that a `PodWriter` measured. */
 export interface PodWriteReport {
-  /** Of all that were acknowledged. */
+  /** The number of acknowledged writes that are missing on the master, confirmed or not. */
   lost: number;
   confirmedLost: number;
   longestGapMs: number;
 }
 
-/** A client in one of those pods: test/kubernetes/writer.mjs. Each has a key of its own, so that no earlier write passes for one that was lost. */
+/**
+ * Runs the client `test/kubernetes/writer.mjs` in a client pod and records its acknowledged writes. Each
+ * writer uses a unique key, so that a write from an earlier run cannot mask a lost write.
+ */
 export class PodWriter {
   readonly writes: AcknowledgedWrite[] = [];
   private readonly key = `written:${randomUUID()}`;
@@ -68,7 +79,10 @@ export class PodWriter {
 
   private constructor(private readonly cluster: KubernetesCluster) {}
 
-  /** Resolves once it writes. @param machine `=NAME` or `!=NAME` */
+  /**
+   * Starts a writer and waits until its writes are confirmed.
+   * @param nodeFilter selects the Kubernetes node of the client pod: `=NAME` or `!=NAME`
+   */
   static async start(cluster: KubernetesCluster, nodeFilter = "!="): Promise<PodWriter> {
     const writer = new PodWriter(cluster);
     const { sentinel, redis } = cluster.topology;
@@ -104,7 +118,10 @@ export class PodWriter {
     return writer;
   }
 
-  /** @param elsewhere at another master than the first one */
+  /**
+   * Waits for more than 50 new confirmed writes. Stops the writer and throws after two minutes.
+   * @param onNewMaster if true, counts writes accepted by a master other than the initial one instead
+   */
   async waitForWrites(onNewMaster = false): Promise<void> {
     const startIndex = this.writes.length;
     const isCounted = ({ master, confirmed }: AcknowledgedWrite) =>
@@ -119,7 +136,7 @@ export class PodWriter {
     throw new Error(`no writes for two minutes; the last: ${JSON.stringify(this.writes.at(-1))}`);
   }
 
-  /** Ends it, and looks for each write at the master. */
+  /** Stops the writer, checks which of its writes exist on the master, and returns the report. */
   async stopAndVerify(): Promise<PodWriteReport> {
     this.stop();
     const writes = [...this.writes];
@@ -139,7 +156,10 @@ export class PodWriter {
   }
 }
 
-/** Writes beside what is done, and until the cluster is whole again. */
+/**
+ * Writes from a client pod while `work` runs and until the cluster is healthy again. Returns the lost writes
+ * and the longest write gap.
+ */
 export async function measureWritesDuring(
   cluster: KubernetesCluster,
   work: (writer: PodWriter) => Promise<unknown>,
@@ -152,14 +172,18 @@ export async function measureWritesDuring(
   return writer.stopAndVerify();
 }
 
-/** Has a machine fail until the client on another one writes at the next master. */
+/**
+ * Drains, stops or disconnects a Kubernetes node until a client on another node writes to the new master,
+ * then restores the node. Returns the lost writes and the longest write gap.
+ */
 export function measureWritesInNodeOutage(
   cluster: KubernetesCluster,
   nodeName: string,
   fault: "drain" | "stop" | "cut",
   duringOutage = async (_writer: PodWriter) => {},
 ): Promise<PodWriteReport> {
-  // Pods with disks of that machine start nowhere else, so that a budget would keep a second data node there for good.
+  // Do not evict replicas. A pod with a local volume cannot start on another node, so the PodDisruptionBudget
+  // would block the eviction of a second data node forever.
   const podSelector = "--pod-selector=app.kubernetes.io/instance=cache,vedette.io/role!=replica";
   const drain = () =>
     cluster.kubectl("drain", nodeName, podSelector, "--delete-emptydir-data", "--timeout=3m");

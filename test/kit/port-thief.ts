@@ -16,7 +16,10 @@ import { waitFor } from "./wait-timeout.ts";
 const POLL_OPTIONS = { timeoutMs: 30_000, intervalMs: 100 };
 const ATTACKER_LOGIN = { username: "thief", password: "any" };
 
-/** The ways in of another user who takes the port of a replica that is down, and makes the most of what he is told there. */
+/**
+ * Simulates a local attacker who listens on the port of a killed replica and exploits what is sent there.
+ * Returns the credentials that the attacker obtains.
+ */
 export async function hijackReplicaPort(cluster: LiveCluster): Promise<LoginAttempt[]> {
   const victim = cluster.listDataNodeIds().at(-1) ?? "";
   await cluster.kill(victim);
@@ -40,7 +43,11 @@ export async function hijackReplicaPort(cluster: LiveCluster): Promise<LoginAtte
   }
 }
 
-/** An attacker who may have a node follow his own server may have it do anything. */
+/**
+ * Tries to gain admin access with the captured logins, and returns them with the attacker's own login if the
+ * attack applies. An attacker who can make a node replicate from a rogue master can run any command on that
+ * node.
+ */
 async function escalatePrivileges(cluster: LiveCluster, logins: LoginAttempt[]): Promise<LoginAttempt[]> {
   const privileges = await probeAccess(cluster, logins);
   if (!privileges.includes("move the master") || privileges.includes("administer")) return logins;
@@ -70,7 +77,10 @@ async function escalatePrivileges(cluster: LiveCluster, logins: LoginAttempt[]):
   }
 }
 
-/** With the best certificate that somebody else may have: an application's. Nobody may say a word to him. */
+/**
+ * Listens on the port with TLS and returns the credentials received, which should be none. Uses the
+ * application's certificate, the most trusted one that an attacker could have.
+ */
 async function captureLoginsOverTls(cluster: LiveCluster, port: number): Promise<LoginAttempt[]> {
   const readTlsFile = (name: string) => readFileSync(join(cluster.topology.stateDir, "tls", name));
   let received = "";
@@ -90,7 +100,7 @@ async function captureLoginsOverTls(cluster: LiveCluster, port: number): Promise
   server.listen(port, "127.0.0.1");
   await once(server, "listening");
   try {
-    // Each Sentinel, and each of them again: all have seen the certificate.
+    // Wait for two connections per Sentinel, so that every Sentinel has seen the certificate.
     const expectedConnections = 2 * cluster.listSentinelIds().length;
     if ((await pollUntil(async () => connectionCount >= expectedConnections || null, POLL_OPTIONS)) === null)
       throw new Error(`${connectionCount} came to the port of a node that is down`);

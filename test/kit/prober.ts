@@ -6,11 +6,20 @@ import { RedisError } from "../../src/redis/redis-error.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** Tries to write on every node every few milliseconds, from its first accepted connection on. */
+/**
+ * Detects split brain by trying to write to every node every few milliseconds, starting as soon as the node
+ * accepts a connection.
+ */
 export class WriteProber {
-  /** Writes that a node took, in the order of the replies; when, by its own clock: monotonic ms. */
+  /**
+   * The accepted writes in reply order. `at` is when the node accepted the write according to its own clock,
+   * in monotonic ms.
+   */
   readonly accepted: { node: NodeId; at: number }[] = [];
-  /** How often each node refused with READONLY or NOREPLICAS: shows that it was probed at all. */
+  /**
+   * How many writes each node refused with READONLY or NOREPLICAS. Tests use it to verify that a node was
+   * probed.
+   */
   readonly refused = new Map<NodeId, number>();
   private stopping = false;
   private readonly loops: Promise<void>[] = [];
@@ -28,7 +37,8 @@ export class WriteProber {
   }
 
   /**
-   * Nodes that took a write after another node had begun to take writes: with one master at a time there is none.
+   * Returns the nodes that still accepted a write after a newer master had started to accept writes. Empty if
+   * there was only one master at a time.
    */
   findStaleMasters(): NodeId[] {
     const firstWriteAt = new Map<NodeId, number>();

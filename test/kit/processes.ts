@@ -1,6 +1,9 @@
 import { readdirSync, readFileSync, readlinkSync } from "node:fs";
 
-/** Command lines of the processes that work below a directory, or are told of something in it. */
+/**
+ * Returns the command lines of the processes whose working directory or arguments refer to a path under
+ * `dir`.
+ */
 export function listProcessesUsingDir(dir: string): string[] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
@@ -9,7 +12,7 @@ export function listProcessesUsingDir(dir: string): string[] {
       const command = readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
       return cwd.startsWith(`${dir}/`) || command.includes(`${dir}/`) ? [command] : [];
     } catch {
-      return []; // it has ended meanwhile
+      return []; // the process has exited
     }
   });
 }

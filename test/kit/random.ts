@@ -1,4 +1,7 @@
-/** mulberry32: small, seedable, good enough to pick victims. Returns numbers from 0 to below 1. */
+/**
+ * Creates a seeded pseudorandom generator (mulberry32) of numbers in [0, 1). Its quality is sufficient for
+ * choosing faults in tests.
+ */
 export function createSeededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -4,9 +4,10 @@ import { WriteProber } from "./prober.ts";
 import { TrackingWriter } from "./writer.ts";
 
 /**
- * Kills the master under a writing client and starts it again while a Sentinel fails over, `rounds` times. Throws when two
- * nodes take writes, when the old master is the one that stays, and when a confirmed write is lost. Returns how many
- * writes were confirmed.
+ * Kills the master while a client writes, and restarts it during the Sentinel failover. Repeats this `rounds`
+ * times.
+ * @returns the number of confirmed writes
+ * @throws if two nodes accept writes, the old master remains master, or a confirmed write is lost
  */
 export async function restartMasterDuringFailover(cluster: LiveCluster, rounds: number): Promise<number> {
   const writer = new TrackingWriter(cluster).start();
@@ -23,7 +24,7 @@ async function runRound(cluster: LiveCluster, writer: TrackingWriter, round: num
   const label = `round ${round}`;
   await cluster.speedUpSentinels();
   await cluster.waitForConvergence();
-  // So many that a loss would show, however busy the machine is.
+  // Wait for enough confirmed writes to detect a loss, even on a busy host.
   const targetCount = writer.confirmed.length + 11;
   if (!(await pollUntil(async () => writer.confirmed.length >= targetCount, { timeoutMs: 30_000 })))
     throw new Error(`${label}: writes are not confirmed`);

@@ -1,19 +1,23 @@
 import type { AclUser } from "../../src/topology/users.ts";
 
-/** Which users beside `operator`, who may do everything, a task takes a command. */
+/**
+ * A group of commands and the ACL users that may run them. The `operator` user may run every command and is
+ * not listed.
+ */
 export interface CommandPermissions {
   serverKind: "redis" | "sentinel";
-  /** In the order of USERS. */
+  /** The permitted users, in the same order as `ACL_USERS`. */
   users: readonly AclUser[];
   commands: string;
 }
 
 /**
- * Every command of Redis 7.0 to 7.4, and who may send it: thought about, one by one. test/live/rights.test.ts tries all that a
- * server has; a command that is not here fails it until somebody has decided.
+ * The expected ACL permissions for every command of Redis 7.0 to 7.4, reviewed individually.
+ * `test/live/rights.test.ts` tries every command that the server supports, and fails on one that is not
+ * listed here.
  */
 export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
-  /** The application changes its data, runs its scripts, sends messages, and asks what clients ask. */
+  /** Application commands: writes, scripts, Pub/Sub, and the queries that client libraries send. */
   {
     serverKind: "redis",
     users: ["application"],
@@ -34,7 +38,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem
       zremrangebylex zremrangebyrank zremrangebyscore zunionstore`,
   },
-  /** Commands that only read: a backup compares values with them. */
+  /** Read-only commands. The backup user needs them to compare values. */
   {
     serverKind: "redis",
     users: ["application", "backup"],
@@ -48,13 +52,13 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan
       zscore zunion`,
   },
-  /** Before anybody has said who he is. */
+  /** Connection commands that clients send before or during authentication. */
   {
     serverKind: "redis",
     users: ["application", "replication", "sentinel", "exporter", "backup"],
     commands: `auth hello ping quit reset`,
   },
-  /** Sentinels talk to one another by messages, in a channel that is closed to the application. */
+  /** Sentinels communicate through Pub/Sub, on a channel that the application cannot access. */
   {
     serverKind: "redis",
     users: ["application", "sentinel"],
@@ -70,45 +74,49 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
     users: ["application", "sentinel", "exporter"],
     commands: `client|setname`,
   },
-  /** Figures: no key and no value is in them. */
+  /** Metrics. The reply contains no keys or values. */
   {
     serverKind: "redis",
     users: ["application", "sentinel", "exporter", "backup"],
     commands: `info`,
   },
-  /** Saves, and what came with @read. */
+  /** Commands for saving snapshots, plus those that the `@read` category includes. */
   {
     serverKind: "redis",
     users: ["backup"],
     commands: `bgsave keys lastsave lolwut sort_ro`,
   },
-  /** How many commands were slow, and how slow: not which. */
+  /** Latency statistics and the slow log's length, but not the slow log's entries. */
   {
     serverKind: "redis",
     users: ["exporter"],
     commands: `latency|histogram latency|latest slowlog|len`,
   },
-  /** A copy of everything. */
+  /** Commands that transfer the entire dataset. */
   {
     serverKind: "redis",
     users: ["replication", "backup"],
     commands: `psync sync`,
   },
-  /** A replica that says where it listens may be promoted. */
+  /** A replica that announces its listening port with REPLCONF can be promoted. */
   {
     serverKind: "redis",
     users: ["replication"],
     commands: `replconf`,
   },
-  /** A failover: the new master, the old one's clients, and a script that holds a node. */
+  /**
+   * Commands for a failover: promote a replica, disconnect the old master's clients, and kill a script that
+   * blocks a node.
+   */
   {
     serverKind: "redis",
     users: ["sentinel"],
     commands: `client|kill config|rewrite script|kill slaveof`,
   },
   /**
-   * Commands that administer the server, hold it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS, SORT), show the data of others
-   * (MONITOR, SLOWLOG GET), or change scripts and functions that others run.
+   * Operator-only commands. They administer the server, block it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS,
+   * SORT), expose other clients' data (MONITOR, SLOWLOG GET), or change scripts and functions that other
+   * clients run.
    */
   {
     serverKind: "redis",
@@ -128,7 +136,7 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
       pubsub|help replicaof restore restore-asking save script|debug script|flush script|help sflush
       shutdown slowlog|get slowlog|help slowlog|reset sort swapdb`,
   },
-  /** The application asks who is master, and listens. */
+  /** The application uses these commands to discover the master and subscribe to Sentinel events. */
   {
     serverKind: "sentinel",
     users: ["application"],
@@ -145,13 +153,19 @@ export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
     users: ["application", "sentinel", "exporter"],
     commands: `auth client|setname hello ping`,
   },
-  /** Votes and hellos. Of others a hello would be believed, too. */
+  /**
+   * Leader election votes and hello messages. A Sentinel would trust a hello from any user, so only Sentinels
+   * may publish.
+   */
   {
     serverKind: "sentinel",
     users: ["sentinel"],
     commands: `publish sentinel|is-master-down-by-addr`,
   },
-  /** A user who may send one of these decides who is master. COMMAND holds a Sentinel for long. */
+  /**
+   * Operator-only commands. They let a user control which node is master, and COMMAND blocks a Sentinel for a
+   * long time.
+   */
   {
     serverKind: "sentinel",
     users: [],

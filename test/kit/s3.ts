@@ -3,10 +3,10 @@ import { VedetteError } from "../../src/errors.ts";
 import type { S3Settings } from "../../src/topology/s3-url.ts";
 
 export const TEST_BUCKET = "vedette-backups";
-/** For `create`, which nobody aborts. */
+/** Options for a backup store's `create`, with a signal that is never aborted. */
 export const BACKUP_CREATE_OPTIONS = { cluster: "shop", signal: new AbortController().signal };
 
-/** By default a place where nobody listens. */
+/** Returns S3 settings for tests. The default endpoint refuses connections. */
 export const createS3Settings = (overrides: Partial<S3Settings> = {}): S3Settings => ({
   bucket: TEST_BUCKET,
   prefix: "redis/shop",
@@ -16,7 +16,10 @@ export const createS3Settings = (overrides: Partial<S3Settings> = {}): S3Setting
   ...overrides,
 });
 
-/** Credentials, and nothing else that this machine may have: no profile, and no question to the cloud it may be in. */
+/**
+ * Sets test AWS credentials in the environment, and disables the host's AWS profiles, configuration and
+ * instance metadata lookup.
+ */
 export function stubAwsCredentials(): void {
   vi.stubEnv("AWS_ACCESS_KEY_ID", "vedette:tester");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "vedette-secret");
@@ -27,6 +30,7 @@ export function stubAwsCredentials(): void {
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
 }
 
+/** Asserts that the promise rejects with a `VedetteError`, and returns the error. */
 export async function expectVedetteError(promise: Promise<unknown>): Promise<VedetteError> {
   const error: unknown = await promise.then(
     () => null,

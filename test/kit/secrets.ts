@@ -2,7 +2,7 @@ import { NO_CREDENTIALS, type ConnectionCredentials } from "../../src/redis/acce
 import type { SecuritySettings } from "../../src/topology/security.ts";
 import { DEFAULT_APPLICATION_ACL, ACL_USERS, type UserPasswords } from "../../src/topology/users.ts";
 
-/** No authentication, plain text. */
+/** Security settings without authentication or TLS. */
 export const OPEN_SECURITY: SecuritySettings = {
   auth: "off",
   password: null,
@@ -10,11 +10,12 @@ export const OPEN_SECURITY: SecuritySettings = {
   tls: null,
 };
 
+/** Returns access settings with the given password, no username and no TLS. */
 export function createPasswordAccess(password: string | null): ConnectionCredentials {
   return { ...NO_CREDENTIALS, password };
 }
 
-/** One password for all. */
+/** Returns a password set in which every user has the same password. */
 export function createUniformPasswords(password: string): UserPasswords {
   return Object.fromEntries(ACL_USERS.map((user) => [user, password])) as unknown as UserPasswords;
 }

@@ -8,7 +8,10 @@ import { RedisError } from "../../src/redis/redis-error.ts";
 import { getConnectTarget, type ClusterNode, type ServerEndpoint } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** A node's answer to a command of somebody: the reply, or the words of the refusal. */
+/**
+ * Sends a command to a node with the given connection options. Returns the reply as text, or
+ * `refused: MESSAGE` on a Redis or connection error.
+ */
 export async function tryNodeCommand(
   node: ServerEndpoint,
   options: Partial<ConnectOptions>,
@@ -27,7 +30,10 @@ export async function tryNodeCommand(
   }
 }
 
-/** A port's answer to a command in plain text, until it closes; "" when it says nothing that is text. */
+/**
+ * Sends PING and INFO to a node without TLS and returns everything received until the connection closes or is
+ * idle for 2 s. Returns "" if the node sends nothing.
+ */
 export function sendPlaintextProbe({ reach }: ClusterNode): Promise<string> {
   return new Promise((resolve) => {
     const socket = connectTcp(reach.port, reach.host);
@@ -40,7 +46,10 @@ export function sendPlaintextProbe({ reach }: ClusterNode): Promise<string> {
   });
 }
 
-/** Every password and private key that the cluster has. */
+/**
+ * Returns every password of the cluster and the first base64 line of each private key, so that tests can
+ * search output for leaks.
+ */
 export function listClusterSecrets({ topology }: LiveCluster): string[] {
   const readFiles = (dir: string, pattern: RegExp) =>
     readdirSync(join(topology.stateDir, dir))
@@ -50,7 +59,7 @@ export function listClusterSecrets({ topology }: LiveCluster): string[] {
   return [...readFiles("secrets", /./), ...keys];
 }
 
-/** Where the Sentinel at this address says that the master is. */
+/** Returns the master address that the given Sentinel reports. */
 export async function queryMasterAddress(
   { reach }: ServerEndpoint,
   name: string,
@@ -64,7 +73,7 @@ export async function queryMasterAddress(
   return { host, port: Number(port) };
 }
 
-/** Resolves once the steward leads on from an old address. */
+/** Waits until the supervisor forwards connections from a node's previous address. Throws after 20 s. */
 export async function waitForPortForwarding(node: ServerEndpoint, access = NO_CREDENTIALS): Promise<void> {
   const isReachable = async () => (await tryNodeCommand(node, access)) === "PONG";
   if (await pollUntil(isReachable, { timeoutMs: 20_000, intervalMs: 100 })) return;

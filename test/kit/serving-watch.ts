@@ -7,9 +7,9 @@ import { probeWriteAvailability, evaluateServingChecks } from "../../src/operati
 import { ConnectionPool } from "../../src/redis/pool.ts";
 import { createSilentIo } from "./cli.ts";
 
-/** Asks what `vedette health --serving` asks, again and again. */
+/** Repeatedly runs the checks of `vedette health --serving` and measures the longest outage. */
 export class AvailabilityMonitor {
-  /** Between two looks that find all well: ms. */
+  /** The polling interval while all checks pass, in ms. */
   intervalMs = 100;
   private longestOutageMs = 0;
   private stopped = false;
@@ -24,8 +24,10 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Returns the longest time from a look that found something amiss to the next one that found all well: ms. From beginning to beginning,
-   * as one would type the command: a look that finds Sentinels has their handshakes to make, which are no time in which they were missing.
+   * Stops monitoring and returns the longest time from a failed check to the next successful one, in ms.
+   *
+   * Measures between the starts of the checks, as a user who runs the command would. A check that reaches the
+   * Sentinels spends time on handshakes, which must not count as outage.
    */
   async stop(): Promise<number> {
     this.stopped = true;
@@ -35,8 +37,9 @@ export class AvailabilityMonitor {
   }
 
   /**
-   * Connections are kept as long as the way in is the same, so that each new one is tried: with TLS the handshakes of ten looks a second
-   * take half a processor, and make the gaps that are to be measured.
+   * Returns the connection pool, replacing it when the access settings change so that the new settings are
+   * tested. Without pooling, the TLS handshakes of ten checks per second use half a CPU and cause the outages
+   * being measured.
    */
   private getPool(access: Context["access"]): ConnectionPool {
     const accessKey = JSON.stringify(access);
@@ -62,7 +65,7 @@ export class AvailabilityMonitor {
         failingSince === null ? 0 : startedAt - failingSince,
       );
       if (isServing) failingSince = null;
-      await delay(isServing ? this.intervalMs : 100); // allow-sleep: between two looks
+      await delay(isServing ? this.intervalMs : 100); // allow-sleep: polling interval
     }
   }
 }

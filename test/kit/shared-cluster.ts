@@ -1,7 +1,11 @@
 import { afterAll, beforeEach } from "vitest";
 import { LiveCluster } from "./live-cluster.ts";
 
-/** Something costly for all tests of a file or `describe`, made when the first of them begins. */
+/**
+ * Registers an expensive fixture that all tests of a file or `describe` share. It is created before the first
+ * test and destroyed after the last.
+ * @returns a getter for the fixture, which throws if called before the first test starts
+ */
 export function useSharedFixture<T>(
   create: () => Promise<T>,
   destroy: (fixture: T) => Promise<unknown>,
@@ -20,8 +24,9 @@ export function useSharedFixture<T>(
 }
 
 /**
- * `use` gets a running cluster before each test, the same one, whole and with quick Sentinels again. Whoever was left dead is
- * started, and any node may be master by now.
+ * Shares one running cluster between tests and passes it to `onCluster` before each test. Also restarts
+ * stopped nodes, reapplies the short Sentinel periods, and waits until the cluster is healthy. Any node may
+ * be the master when a test starts.
  */
 export function useHealthySharedCluster(
   options: { supervisor: boolean; yaml?: string },
@@ -36,6 +41,10 @@ export function useHealthySharedCluster(
   });
 }
 
+/**
+ * Registers a cluster that all tests of a file or `describe` share, and returns a getter for it. Its state is
+ * not reset between tests.
+ */
 export function useSharedCluster(create: () => Promise<LiveCluster>): () => LiveCluster {
   return useSharedFixture(create, (cluster) => cluster.destroy());
 }

@@ -2,7 +2,10 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** Redis asks gettimeofday for its wall clock; whoever preloads this has it shifted by the seconds in a file. */
+/**
+ * C source of an LD_PRELOAD library that shifts `gettimeofday`, which Redis uses as its wall clock, by the
+ * seconds in the file `$CLOCK_OFFSET`.
+ */
 const PRELOAD_SOURCE = `
 #include <fcntl.h>
 #include <stdlib.h>
@@ -24,6 +27,7 @@ int gettimeofday(struct timeval *tv, void *tz) {
 }
 `;
 
+/** Returns true if `ShiftedClock` works on this host, which requires Linux and a C compiler. */
 export function canShiftClocks(): boolean {
   try {
     execFileSync("cc", ["--version"], { stdio: "ignore" });
@@ -33,7 +37,10 @@ export function canShiftClocks(): boolean {
   }
 }
 
-/** Has the Sentinels that are prepared while `work` goes on live by a clock that `setBack` sets back. */
+/**
+ * A wall clock for Sentinel processes that tests can move backward with `setBack`. It applies to the
+ * Sentinels that are prepared inside `ShiftedClock.withClock`.
+ */
 export class ShiftedClock {
   private readonly binDir: string;
   private readonly offsetFile: string;
@@ -55,11 +62,13 @@ export class ShiftedClock {
 
   setBack(seconds: number): void {
     this.offsetSeconds -= seconds;
-    // A process that reads a file that is being written finds it empty, and the right time in it.
+    // Replace the file atomically. A Sentinel that read it during a write would find it empty and use the
+    // unshifted time.
     writeFileSync(`${this.offsetFile}.new`, String(this.offsetSeconds));
     renameSync(`${this.offsetFile}.new`, this.offsetFile);
   }
 
+  /** Runs `work` with a `redis-server` wrapper on PATH that starts Sentinels with this clock. */
   async withClock<T>(work: () => Promise<T>): Promise<T> {
     const path = process.env["PATH"];
     process.env["PATH"] = `${this.binDir}:${path}`;

@@ -1,11 +1,14 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 
-/** Why a disk cannot be made slow here, or null. Some sandboxes let nobody trace another process. */
+/**
+ * The reason why a slow disk cannot be simulated on this host, or null if it can. Some sandboxes forbid
+ * tracing other processes.
+ */
 export const slowDiskSkipReason =
   spawnSync("strace", ["-qq", "-o", "/dev/null", "true"]).status === 0 ? null : "strace does not work here";
 
-/** Does `work` while each fsync of this process takes so much longer. */
+/** Runs `work` while strace delays every fsync and fdatasync of process `pid` by `delayMs`. */
 export async function withSlowFsync<T>(pid: number, delayMs: number, work: () => Promise<T>): Promise<T> {
   const inject = `inject=fsync,fdatasync:delay_enter=${delayMs * 1000}`;
   const tracer = spawn("strace", ["-f", "-e", "trace=fsync,fdatasync", "-e", inject, "-p", String(pid)], {

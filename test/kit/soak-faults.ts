@@ -5,25 +5,29 @@ import type { Snapshot } from "../../src/cluster/snapshot.ts";
 import type { NodeId } from "../../src/topology/model.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 
-/** One thing that is made to happen, in words, and how it is done and undone. */
+/** A fault for the soak test: its description, and functions to inject and undo it. */
 export interface SoakFault {
   description: string;
   inject(): Promise<void>;
-  /** Done once writes have come back: they must do so by themselves. */
+  /** Undoes the fault. Called only after writes have resumed, because they must recover without help. */
   heal(): Promise<void>;
 }
 
 const SUPERVISOR_ID = "steward";
 const noop = async () => {};
-/** Sentinels may need several attempts: ms. */
+/** Long enough for the Sentinels to make several failover attempts. */
 const PROMOTION_TIMEOUT_MS = 120_000;
 
-/** The death of any process, the steward's included. */
+/** Returns a fault that kills a random data node, a Sentinel or the supervisor. */
 export function createRandomKillFault(cluster: LiveCluster, master: NodeId, random: () => number): SoakFault {
   const victims = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds(), SUPERVISOR_ID];
   return createKillFault(cluster, victims[Math.floor(random() * victims.length)] ?? SUPERVISOR_ID, master);
 }
 
+/**
+ * Returns a fault that kills `victim` (a data node, a Sentinel or the supervisor) and waits until it runs
+ * again.
+ */
 export function createKillFault(cluster: LiveCluster, victim: NodeId, master: NodeId): SoakFault {
   const description = `killed ${victim}${victim === master ? " (master)" : ""}`;
   return {
@@ -33,7 +37,10 @@ export function createKillFault(cluster: LiveCluster, victim: NodeId, master: No
   };
 }
 
-/** A freeze past the master's replacement, or two masters killed one after the other; sometimes with one Sentinel away. */
+/**
+ * Returns a fault that either freezes the master until after its replacement, or kills the master and then
+ * its successor. In a third of the cases, one Sentinel is also stopped.
+ */
 export function createCompoundFault(cluster: LiveCluster, master: NodeId, random: () => number): SoakFault {
   const stoppedSentinel = random() < 1 / 3 ? cluster.listSentinelIds()[Math.floor(random() * 3)] : undefined;
   const fault =
@@ -68,7 +75,10 @@ function createFreezeFault(cluster: LiveCluster, master: NodeId, random: () => n
   };
 }
 
-/** Half of the second kills come so soon that the first failover is still under way. */
+/**
+ * Returns a fault that kills the master and then its successor. In half of the cases, the second kill occurs
+ * while the first failover is still in progress.
+ */
 function createDoubleKillFault(cluster: LiveCluster, master: NodeId, random: () => number): SoakFault {
   const delayMs = Math.round(random() * (random() < 0.5 ? 300 : 3_000));
   return {
@@ -83,7 +93,10 @@ function createDoubleKillFault(cluster: LiveCluster, master: NodeId, random: () 
   };
 }
 
-/** The first node that answers as master in the place of `old`: the Sentinels tell of it a moment later. */
+/**
+ * Waits until a node other than `oldMaster` reports the master role, and returns it. The Sentinels announce
+ * the promotion slightly later.
+ */
 async function waitForPromotion(cluster: LiveCluster, oldMaster: NodeId): Promise<NodeId> {
   const others = cluster.listDataNodeIds().filter((id) => id !== oldMaster);
   const found = await pollUntil(
@@ -100,7 +113,7 @@ async function waitForPromotion(cluster: LiveCluster, oldMaster: NodeId): Promis
 
 async function killAndRestartSupervisor(cluster: LiveCluster): Promise<void> {
   await cluster.runtime.killSupervisor();
-  // Nobody watches now; the next `up` brings a steward that adopts what runs.
+  // No process restarts the supervisor. Run `up` to start a new one, which takes over the running processes.
   await bringClusterUp(cluster.ctx, { force: null, steward: true });
 }
 
@@ -114,7 +127,7 @@ async function killNode(cluster: LiveCluster, victim: NodeId): Promise<void> {
   );
 }
 
-/** The run id of a node or Sentinel that is up: another one after each start. */
+/** Returns the run ID of a node or Sentinel, which changes at every start, or null if it is not up. */
 function getRunId(snapshot: Snapshot, id: NodeId): string | null {
   const node = snapshot.nodes.find((each) => each.node === id && each.state === "up");
   return (node ?? snapshot.sentinels.find((each) => each.node === id && each.up))?.runId ?? null;

@@ -1,4 +1,7 @@
-/** `make soak` with SOAK_FAILOVERS, SOAK_FAULTS, SOAK_KEEPING, SOAK_PAIRS, SOAK_CHANGES or SOAK_CONSOLE does those and nothing else. */
+/**
+ * True if one of these environment variables selects a specific soak test. `make soak` then runs only the
+ * selected tests.
+ */
 export const isSpecificSoakSelected = [
   "SOAK_FAILOVERS",
   "SOAK_FAULTS",

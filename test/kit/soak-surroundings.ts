@@ -13,17 +13,19 @@ import type { LiveCluster } from "./live-cluster.ts";
 import type { ShiftedClock } from "./shifted-clock.ts";
 import type { SoakFault } from "./soak-faults.ts";
 
-/** Faults that do not come from the cluster's own processes. */
+/** Soak test faults that originate outside the cluster's processes. */
 
 const TWO_HOURS_SECONDS = 7_200;
-/** ms. */
 const REPLICATION_TIMEOUT_MS = 10_000;
 const SWITCHOVER_TIMEOUT_MS = 60_000;
-/** As many as a Sentinel of the soak allows, and how soon a place that is free is taken: ms. */
+/** Enough connections to reach a Sentinel's client limit in the soak test. */
 const CONNECTIONS_PER_SENTINEL = 60;
 const RECONNECT_DELAY_MS = 20;
 
-/** The master ends while the Sentinels' clock has just been set back: by moments, which is a TILT, or by hours. */
+/**
+ * Returns a fault that sets the Sentinels' clock back and then kills the master. The jump is either 3 s,
+ * which triggers TILT mode, or two hours.
+ */
 export function createClockJumpFault(
   cluster: LiveCluster,
   clock: ShiftedClock,
@@ -37,15 +39,20 @@ export function createClockJumpFault(
       clock.setBack(seconds);
       await cluster.runtime.injectFault(master, "kill");
     },
-    // In TILT nobody would be promoted at the next fault.
+    // Wait for TILT mode to end, or the Sentinels would not fail over at the next fault.
     heal: async () => {
       const hasRecovered = ({ tilt, up, silentMs }: SentinelStatus) => up && !tilt && (silentMs ?? 0) >= 0;
-      await cluster.waitFor("their clocks are right", ({ sentinels }) => sentinels.every(hasRecovered));
+      await cluster.waitFor("the Sentinels have recovered from the clock jump", ({ sentinels }) =>
+        sentinels.every(hasRecovered),
+      );
     },
   };
 }
 
-/** The master ends while others hold every connection that the Sentinels allow: nodes that start find nobody to ask. */
+/**
+ * Returns a fault that kills the master while other clients hold all connection slots of the Sentinels, so
+ * that starting nodes cannot query them.
+ */
 export function createFullSentinelsFault(
   cluster: LiveCluster,
   master: NodeId,
@@ -57,7 +64,9 @@ export function createFullSentinelsFault(
     inject: async () => {
       const flood = new ConnectionFlood(cluster.topology.sentinel.nodes);
       try {
-        await cluster.waitFor("the Sentinels are full", ({ sentinels }) => sentinels.every(isAtClientLimit));
+        await cluster.waitFor("the Sentinels have reached maxclients", ({ sentinels }) =>
+          sentinels.every(isAtClientLimit),
+        );
         await cluster.runtime.injectFault(master, "kill");
         await cluster.ctx.clock.sleep(holdMs);
       } finally {
@@ -68,13 +77,16 @@ export function createFullSentinelsFault(
   };
 }
 
-/** Whether nobody else gets in. We may be in already, over a connection that was kept. */
+/**
+ * Returns true if the Sentinel accepts no more clients. Also compares the client count, because an existing
+ * pooled connection still works on a full Sentinel.
+ */
 function isAtClientLimit(status: SentinelStatus): boolean {
   const { clients, maxClients } = status;
   return isAtMaxClients(status) || (clients !== null && maxClients !== null && clients >= maxClients);
 }
 
-/** Takes every place that a Sentinel has, and each that becomes free. */
+/** Occupies all connection slots of the Sentinels, and reconnects to take any slot that becomes free. */
 class ConnectionFlood {
   private readonly sockets = new Set<Socket>();
   private isStopped = false;
@@ -102,8 +114,10 @@ class ConnectionFlood {
 }
 
 /**
- * Waits until `count` replicas have a write of this moment. A link that is up is not enough: after a diskless sync the
- * stream may begin a second later, if the child that sent the data ends after the replica's first ACK (replconfCommand).
+ * Writes a key and waits until `count` replicas have acknowledged it.
+ *
+ * An established replication link is not enough. After a diskless sync, the stream can start a second late if
+ * the child process that sent the data exits after the replica's first ACK (replconfCommand).
  */
 async function waitForReplication(cluster: LiveCluster, master: NodeId, count: number): Promise<void> {
   const replies = await withNode(cluster.ctx, requireNode(cluster.topology, master), (redis) =>
@@ -118,11 +132,14 @@ async function waitForReplication(cluster: LiveCluster, master: NodeId, count: n
   if (replies[1] !== count) throw new Error(`${String(replies[1])} of ${count} replicas have the last write`);
 }
 
-/** Somebody's own server copies the master, is promoted in its place, and is left again. */
+/**
+ * Returns a fault in which an unmanaged server replicates from the master and is promoted when the master is
+ * killed. Healing switches back to a managed node and removes that server.
+ */
 export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId): SoakFault {
   let foreignServer: ChildProcess | null = null;
   const { redis } = cluster.topology;
-  const port = redis.nodes[0].port + 9; // within the ports that the cluster has claimed
+  const port = redis.nodes[0].port + 9; // within the port range reserved for the cluster
   const isForeignMaster = async () => (await cluster.observe()).master?.port === port;
   return {
     description: `had a foreign replica promoted in the place of ${master}`,
@@ -144,13 +161,14 @@ export function createForeignReplicaFault(cluster: LiveCluster, master: NodeId):
           stdio: "ignore",
         },
       );
-      await cluster.waitFor("every Sentinel knows it", ({ sentinels }) =>
+      await cluster.waitFor("every Sentinel has discovered the foreign replica", ({ sentinels }) =>
         sentinels.every(({ replicas }) =>
           replicas.some((replica) => replica.port === port && replica.linkUp),
         ),
       );
       await waitForReplication(cluster, master, redis.nodes.length);
-      // It brings a master back at once that a stranger may be promoted for.
+      // Kill the supervisor first, because it immediately restarts a master that a foreign replica could
+      // replace.
       await cluster.runtime.killSupervisor();
       await cluster.runtime.injectFault(master, "kill");
       await cluster.waitFor("a foreign master", (snapshot) => snapshot.master?.port === port);

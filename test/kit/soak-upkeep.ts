@@ -11,13 +11,20 @@ import { runVedetteInProcess } from "./cli.ts";
 import type { LiveCluster } from "./live-cluster.ts";
 import type { SoakFault } from "./soak-faults.ts";
 
-/** Faults of what the cluster is kept up with: the steward's files, the proxy's places, certificates. */
+/**
+ * Soak test faults in the supporting infrastructure: the supervisor's files, the proxy's connection slots,
+ * and certificates.
+ */
 
 const DAY_MS = 86_400_000;
-/** More than the proxy lets through to one node of the soak. */
+/** More connections than the proxy forwards to one node in the soak test. */
 const FLOOD_CONNECTIONS = 250;
 const PROXY_RECOVERY_TIMEOUT_MS = 120_000;
 
+/**
+ * Returns a random fault that kills the master while a supervisor file is inaccessible, the proxy is full, or
+ * a certificate has expired. Only faults that apply to the topology are chosen.
+ */
 export function createInfrastructureFault(
   cluster: LiveCluster,
   master: NodeId,
@@ -26,7 +33,8 @@ export function createInfrastructureFault(
   const { proxy, security } = cluster.topology;
   const faults = [
     createInaccessibleFileFault,
-    // With a password it ends whoever is silent, and nobody fills it who has none.
+    // With authentication enabled, the proxy closes connections that send nothing, so a client without the
+    // password cannot fill it.
     ...(proxy === null || security.auth !== "off" ? [] : [createFullProxyFault]),
     ...(security.tls === null ? [] : [createExpiredCertFault]),
   ];
@@ -34,7 +42,7 @@ export function createInfrastructureFault(
   return createFault(cluster, master, random);
 }
 
-/** The master ends while the steward can neither read nor write one of its files. */
+/** Returns a fault that kills the master while the supervisor can neither read nor write one of its files. */
 function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, random: () => number): SoakFault {
   const { paths } = cluster.runtime;
   const files = [paths.history, paths.positions, paths.desiredState, paths.restartState, paths.logs];
@@ -56,7 +64,9 @@ function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, rando
   };
 }
 
-/** The master ends while others have every place that the proxy has for it. */
+/**
+ * Returns a fault that kills the master while other clients hold all of the proxy's connection slots for it.
+ */
 function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
   const sockets: Socket[] = [];
   return {
@@ -64,7 +74,8 @@ function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
     inject: async () => {
       const { host = "", port = 0 } = getProxyWriteAddress(cluster.ctx) ?? {};
       const fillProxy = async () => {
-        // They come again: where they fill the node itself its check is refused, and the proxy throws everybody out.
+        // Reopen closed connections. If they fill the node itself, the proxy's health check is refused and
+        // the proxy closes all of them.
         for (
           let openCount = sockets.filter((socket) => !socket.destroyed).length;
           openCount < FLOOD_CONNECTIONS;
@@ -91,7 +102,10 @@ function createFullProxyFault(cluster: LiveCluster, master: NodeId): SoakFault {
   };
 }
 
-/** The master ends while a replica shows a certificate that has run out, which a restart mends, as its finding says. */
+/**
+ * Returns a fault that kills the master while a replica presents an expired certificate. Healing restarts the
+ * replica, as the finding recommends.
+ */
 function createExpiredCertFault(cluster: LiveCluster, master: NodeId): SoakFault {
   const id = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const { tls } = cluster.topology.security;

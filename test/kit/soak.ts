@@ -28,33 +28,43 @@ export interface SoakResult {
   faults: string[];
   acknowledged: number;
   confirmed: number;
-  /** Acknowledged but unconfirmed writes that are gone: what asynchronous replication may lose. */
+  /**
+   * The number of acknowledged but unconfirmed writes that were lost, which asynchronous replication permits.
+   */
   lostUnconfirmed: number;
-  /** Writes that a master took after its replacement, and how long it went on at most: ms. */
+  /**
+   * The number of writes that masters accepted after being replaced, and the longest time that one kept
+   * accepting them (ms).
+   */
   staleMaster: { writes: number; ms: number };
-  /** The longest time without an acknowledged write: ms. */
+  /** The longest time without an acknowledged write, in ms. */
   longestGapMs: number;
 }
 
 export interface SoakOptions {
   seed: number;
   limit: { minutes: number } | { faults: number };
-  /** `any`: one process after the other is killed; `masters`: the master each time; `hard`: see `hardFault`, too. */
+  /**
+   * The faults to inject. `any` kills a random process, `masters` always kills the master, and `hard` also
+   * injects compound faults such as those of `createCompoundFault`.
+   */
   faults: "any" | "masters" | "hard";
   log: (line: string) => void;
 }
 
-/** How long a master that comes back may go on before it gives way: ms. */
+/** How long a replaced master may keep accepting writes after it comes back. */
 const MAX_STALE_MASTER_MS = 10;
-/** However the faults meet, nobody should have to do anything: ms. */
+/** Writes must resume within this time without manual intervention, for any combination of faults. */
 const WRITE_RECOVERY_TIMEOUT_MS = 90_000;
 const STICKY_CLIENTS = 4;
 
 /**
- * Makes one fault after the other, each on a cluster that is whole again, and audits after each.
+ * Injects random faults one at a time. After each, waits until the cluster is healthy and verifies the
+ * writes.
  *
- * The same seed draws the same faults in the same order. Throws at the first confirmed write that is lost, at a second
- * master that goes on taking writes, and when writes or a whole cluster do not come back by themselves.
+ * The same seed produces the same sequence of faults.
+ * @throws if a confirmed write is lost, a replaced master keeps accepting writes, or writes or cluster health
+ *   do not recover automatically
  */
 export async function runFaultSoak(options: SoakOptions): Promise<SoakResult> {
   const limit = options.limit;
@@ -159,7 +169,7 @@ class FaultSoakRunner {
     if (options.faults === "masters") return createKillFault(cluster, master, master);
     const roll = options.faults === "hard" ? random() : 1;
     if (roll < 1 / 8 && clock !== null) return createClockJumpFault(cluster, clock, master, random);
-    // Where there is a password nobody else can copy the master.
+    // A foreign server can replicate from the master only if authentication is off.
     if (roll < 2 / 8 && cluster.topology.security.auth === "off")
       return createForeignReplicaFault(cluster, master);
     if (roll < 3 / 8) return createFullSentinelsFault(cluster, master, random);
@@ -168,7 +178,10 @@ class FaultSoakRunner {
     return createRandomKillFault(cluster, master, random);
   }
 
-  /** The writes made on nodes that had been replaced, by clients that keep their connections and by new ones. */
+  /**
+   * Runs `work` and measures the writes that replaced masters accept meanwhile, from both persistent and new
+   * connections.
+   */
   private async measureStaleMasterWrites(master: NodeId, work: () => Promise<void>) {
     const { ctx, topology } = this.cluster;
     const node = topology.redis.nodes.find(({ id }) => id === master) ?? topology.redis.nodes[0];

@@ -18,25 +18,29 @@ import { pollUntil } from "../../src/clock.ts";
 import { reserveTestPorts } from "./live-cluster.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-// OpenStack's object store with its S3 interface: the only S3 server that Debian has.
+// Runs OpenStack Swift with its S3 API for tests. It is the only S3 server that Debian packages.
 
 const STORES = ["account", "container", "object"] as const;
 const SERVERS = ["proxy", ...STORES] as const;
-/** How many objects it lists at once: S3 itself has 1000, which would take half a minute to store. */
+/**
+ * The maximum number of objects in one bucket listing. S3 uses 1000, but storing that many objects would take
+ * 30 s.
+ */
 export const SWIFT_PAGE_SIZE = 50;
 const STARTUP_TIMEOUT_MS = 60_000;
-/** Debian's own Python: Swift is made of modules of it, and another one may come first on the PATH. */
+/** Debian's system Python, which has the Swift modules. A different Python may come first on PATH. */
 const PYTHON = "/usr/bin/python3";
 
+/** A running Swift server: its S3 endpoint, credentials and bucket operations. */
 export interface SwiftServer {
   endpoint: string;
   accessKey: string;
   secretKey: string;
   createBucket(name: string): Promise<void>;
   enableVersioning(name: string): Promise<void>;
-  /** With all that is in it, also of uploads on their way. */
+  /** Deletes the bucket with all its objects and incomplete uploads. */
   deleteBucket(name: string): Promise<void>;
-  /** Keys of uploads that are not complete. */
+  /** Returns the keys of the bucket's incomplete multipart uploads. */
   listIncompleteUploads(bucket: string): Promise<string[]>;
   stop(): Promise<void>;
 }
@@ -45,12 +49,18 @@ function isInstalled(): boolean {
   return SERVERS.every((server) => existsSync(`/usr/bin/swift-${server}-server`));
 }
 
-/** For `skipIf`. `make test` installs Swift if it has root or sudo; with `ALL=1` a missing Swift fails the tests. */
+/**
+ * Returns true if Swift is not installed and its tests may be skipped. `make test` installs Swift if it has
+ * root or sudo. With `ALL=1`, a missing Swift fails the tests instead.
+ */
 export function shouldSkipSwiftTests(): boolean {
   return !isInstalled() && process.env["TEST_ALL"] !== "1";
 }
 
-/** A Swift of its own on ports of 127.0.0.1, in one directory, which `stop` deletes. */
+/**
+ * Starts a Swift server on free ports of 127.0.0.1. Its files are in a temporary directory that `stop`
+ * deletes.
+ */
 export async function startSwift(): Promise<SwiftServer> {
   if (!isInstalled()) throw new Error("Swift is not installed: run scripts/bootstrap.sh test");
   const dir = createDataDirectory();
@@ -72,7 +82,10 @@ export async function startSwift(): Promise<SwiftServer> {
   return createServerHandle(`http://127.0.0.1:${basePort}`, stop);
 }
 
-/** Swift keeps what it knows of an object in extended attributes, which not every file system has. */
+/**
+ * Creates a temporary directory on a file system with extended attributes, which Swift needs to store object
+ * metadata.
+ */
 function createDataDirectory(): string {
   for (const parent of [tmpdir(), "/var/tmp"]) {
     const dir = mkdtempSync(join(parent, "vedette-swift-"));
@@ -91,7 +104,10 @@ function runPython(script: string, ...args: string[]): void {
   execFileSync(PYTHON, ["-c", script, ...args], { stdio: "pipe" });
 }
 
-/** The work of three times three runs of swift-ring-builder: one device of one server in each ring. */
+/**
+ * Writes the account, container and object rings, each with one device on one server. Replaces nine runs of
+ * `swift-ring-builder`.
+ */
 function writeRings(dir: string, basePort: number): void {
   const script = `
 import sys
@@ -127,7 +143,7 @@ pipeline = healthcheck SERVER-server
 use = egg:swift#SERVER
 `;
 
-// tempauth insists on a cache, and is content with one that is never there.
+// tempauth requires a cache to be configured, but works if the cache is unreachable.
 const PROXY_CONFIG = `[pipeline:main]
 pipeline = catch_errors gatekeeper healthcheck cache s3api tempauth bulk slo versioned_writes symlink proxy-server
 [app:proxy-server]
@@ -157,7 +173,10 @@ allow_object_versioning = true
 use = egg:swift#symlink
 `;
 
-/** prctl(PR_SET_PDEATHSIG): a test run that is killed leaves no servers. */
+/**
+ * A Python wrapper that calls prctl(PR_SET_PDEATHSIG) and executes its arguments, so that a killed test run
+ * leaves no servers behind.
+ */
 const EXIT_WITH_PARENT_SCRIPT = `
 import ctypes, os, sys
 ctypes.CDLL(None).prctl(1, 9)
@@ -187,7 +206,7 @@ async function areAllServersHealthy(basePort: number): Promise<boolean> {
 
 function createServerHandle(endpoint: string, stop: () => Promise<void>): SwiftServer {
   const [accessKey, secretKey] = ["vedette:tester", "vedette-secret"];
-  // Not a word about the Node.js that versions of 2027 will need.
+  // Suppress the AWS SDK's warning that its 2027 releases will require a newer Node.js.
   process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
   const client = new S3Client({
     endpoint,

@@ -1,4 +1,4 @@
-/** How a cluster is closed, with the words of the topology file. */
+/** The tested security modes, each as the value of `security` in `vedette.yaml`. */
 export const SECURITY_MODES = {
   off: "{ auth: off }",
   password: "{ auth: password }",
@@ -7,7 +7,10 @@ export const SECURITY_MODES = {
 } as const;
 export type SecurityModeName = keyof typeof SECURITY_MODES;
 
-/** The powers that somebody may have at the servers, each tried with a command (test/kit/intruder.ts). */
+/**
+ * The privileges that an attacker can gain on the servers. `test/kit/intruder.ts` tests each one by sending a
+ * command.
+ */
 export const ATTACKER_PRIVILEGES = [
   "see figures",
   "use shop:*",
@@ -17,7 +20,7 @@ export const ATTACKER_PRIVILEGES = [
 ] as const;
 export type AttackerPrivilege = (typeof ATTACKER_PRIVILEGES)[number];
 
-/** The powers that an attacker gets, in the words of the docs. */
+/** Maps each access level, as worded in `docs/security.md`, to the privileges that it includes. */
 export const ACCESS_LEVELS = {
   nothing: [],
   "figures, no key": ["see figures"],
@@ -35,8 +38,9 @@ const forAllModes = (level: AccessLevel): Record<SecurityModeName, AccessLevel> 
 });
 
 /**
- * The powers of each attacker at the servers. docs/security.md has this as its table, and test/attack/threats.test.ts has each attacker try. In this
- * order: the last one leaves a cluster that is no longer ours.
+ * The access level that each attacker gains in each security mode. `docs/security.md` contains the same
+ * table, and `test/attack/threats.test.ts` runs each attack. The order matters: the last attack leaves the
+ * cluster compromised.
  */
 export const THREAT_MATRIX = {
   "another machine": forAllModes("nothing"),

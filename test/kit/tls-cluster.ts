@@ -13,7 +13,7 @@ export const TLS_CLUSTER_USER = { username: "app", password: "app-secret" };
 const NODE_COUNT = 3;
 const SENTINEL_COUNT = 3;
 
-/** Certificates need a tool that issues them: Node.js has none. */
+/** Returns true if `openssl` is available. Node.js has no API for issuing certificates. */
 export function hasOpenssl(): boolean {
   try {
     execFileSync("openssl", ["version"], { stdio: "ignore" });
@@ -24,8 +24,8 @@ export function hasOpenssl(): boolean {
 }
 
 /**
- * A master, two replicas and three Sentinels that speak TLS only, with the default user off: as servers that somebody
- * else runs. Started from plain configuration files.
+ * An unmanaged cluster of one master, two replicas and three Sentinels, started from plain configuration
+ * files. All servers accept only TLS and have the default user disabled.
  */
 export class ExternalTlsCluster {
   private readonly children = new Map<number, ChildProcess>();
@@ -81,7 +81,7 @@ export class ExternalTlsCluster {
     }
   }
 
-  /** Waits until every Sentinel knows both replicas and both other Sentinels. */
+  /** Waits until every Sentinel has discovered both replicas and the other two Sentinels. */
   private async waitForDiscovery(): Promise<void> {
     const hasDiscoveredAll = async (port: number) => {
       const reply = await this.call(port, "SENTINEL", "MASTER", TLS_MASTER_NAME).catch(() => []);

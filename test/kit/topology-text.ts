@@ -1,10 +1,11 @@
 import { parseTopology } from "../../src/topology/load.ts";
 import { formatConfigProblem, TopologyError } from "../../src/topology/problems.ts";
 
+/** Parses YAML text as if it were the configuration file `/srv/app/vedette.yaml`. */
 export const parseTestTopology = (text: string) =>
   parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml");
 
-/** Every problem of `text` as it is printed. */
+/** Returns the formatted validation errors of the configuration `text`, or an empty array if it is valid. */
 export function listTopologyProblems(text: string): string[] {
   try {
     parseTestTopology(text);

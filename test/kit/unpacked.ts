@@ -2,7 +2,10 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 
-/** Unpacks an archive below a directory with the system's tar: what each file in its folder holds, as latin1, by name. */
+/**
+ * Extracts a `.tar.gz` archive with the system's `tar` into a new directory under `parentDir`. Returns each
+ * file's contents (latin1), keyed by its path relative to the archive's top-level folder.
+ */
 export function unpackArchive(archive: string, parentDir: string): Map<string, string> {
   const dir = mkdtempSync(join(parentDir, "unpacked-"));
   execFileSync("tar", ["-xzf", archive, "-C", dir]);

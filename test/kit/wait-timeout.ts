@@ -1,16 +1,20 @@
 import { pollUntil, type PollOptions } from "../../src/clock.ts";
 
 /**
- * A test waited in vain for something that a busy machine can delay, such as a server start or a failover.
+ * Thrown when a test times out waiting for something that a busy host can delay, such as a server start or a
+ * failover.
  *
- * This is the only failure that scripts/test.mjs retries. Never throw it for a safety violation, such as a lost write, a second
- * master or a leaked secret.
+ * This is the only failure that `scripts/test.mjs` retries. Never throw it for a safety violation, such as a
+ * lost write, a second master or a leaked secret.
  */
 export class WaitTimeoutError extends Error {
   override readonly name = "WaitTimeoutError";
 }
 
-/** Like `until`, but throws a `WaitTimeoutError` at the deadline. `what` completes "waiting for". */
+/**
+ * Polls `condition` like `pollUntil`, but throws a `WaitTimeoutError` on timeout.
+ * @param description the text that follows "waiting for" in the error message
+ */
 export async function waitFor<T>(
   description: string,
   condition: () => Promise<T | null | undefined | false>,

@@ -6,7 +6,10 @@ import {
 import { getSentinelMajority } from "../../src/topology/model.ts";
 import { WaitTimeoutError } from "./wait-timeout.ts";
 
-/** Listens to everything that every Sentinel says, until the returned function is called. One may be away. */
+/**
+ * Subscribes to the events of all Sentinels and returns a function that unsubscribes. Throws unless a
+ * majority of the Sentinels is reachable.
+ */
 export async function watchSentinels(
   ctx: Context,
   onEvent: (event: ReceivedSentinelEvent) => void,

@@ -8,13 +8,21 @@ import { reserveTestPorts, LiveCluster } from "./live-cluster.ts";
 
 const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 200 };
 
-/** Whether a program is missing; not in CI, where a test that is skipped is one that nobody has run. */
+/**
+ * Returns true if one of the binaries is missing and the tests that need it may be skipped. Always false in
+ * CI, where a skipped test would go unnoticed.
+ */
 export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"][]): boolean {
   const missing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
   return missing && process.env["CI"] === undefined;
 }
 
-/** A cluster that exporters and Prometheus watch at a fast pace. `settings` are further keys of `monitoring`, `keys` of the file. */
+/**
+ * Creates a test cluster with exporters and a Prometheus that scrapes every 500 ms.
+ * @param pace the value of `monitoring.pace`
+ * @param monitoringYaml additional YAML keys under `monitoring`; `PORT` is replaced with a free port
+ * @param extraYaml additional top-level YAML keys
+ */
 export async function createMonitoredCluster(
   pace: number,
   monitoringYaml = "",
@@ -29,12 +37,16 @@ export async function createMonitoredCluster(
   );
 }
 
+/** Returns the names of the cluster's alerts that are currently firing. */
 export async function listFiringAlerts(cluster: LiveCluster): Promise<string[]> {
   const alerts = await fetchClusterAlerts(cluster.ctx);
   return alerts.filter(({ state }) => state === "firing").map(({ name }) => name);
 }
 
-/** Waits until all of them fire; `meanwhile` keeps their condition up. */
+/**
+ * Waits until all the named alerts are firing. Calls `sustainCondition` before each poll to keep their
+ * conditions true.
+ */
 export async function waitForAlertsToFire(
   cluster: LiveCluster,
   names: readonly AlertName[],
@@ -49,7 +61,7 @@ export async function waitForAlertsToFire(
   expect([names, met, last]).toEqual([names, true, last]);
 }
 
-/** Waits until none of them fires any more. */
+/** Waits until none of the named alerts is firing. */
 export async function waitForAlertsToResolve(
   cluster: LiveCluster,
   names: readonly AlertName[],

@@ -8,16 +8,21 @@ import { WaitTimeoutError } from "./wait-timeout.ts";
 const NO_SENTINEL_ERROR = new Error("no Sentinel answers");
 
 /**
- * A client that follows Sentinel and writes unique numbers, remembering outside Redis what was acknowledged.
+ * A test client that finds the master through Sentinel, continuously writes unique numbers, and records in
+ * memory which writes were acknowledged.
  *
- * A write is *confirmed* when WAIT said that every replica of a whole cluster has it: such a write may never be lost.
+ * A write is *confirmed* if WAIT reported that every configured replica received it. A confirmed write must
+ * never be lost.
  */
 export class TrackingWriter {
   readonly acknowledged: number[] = [];
   readonly confirmed: number[] = [];
-  /** How often a write or a connection failed, but for those that a busy machine was too slow for, and the search for a master after that. */
+  /**
+   * The number of failed writes and connection attempts. Excludes timeouts, which a busy host can cause, and
+   * failed Sentinel lookups that follow a timeout.
+   */
   failureCount = 0;
-  /** When each acknowledged write was: monotonic ms. */
+  /** The time of each acknowledged write, in monotonic ms. */
   private readonly acknowledgedAt: number[] = [];
   private nextNumber = 0;
   private stopping = false;
@@ -38,7 +43,7 @@ export class TrackingWriter {
     await this.loop;
   }
 
-  /** Resolves once a write that began after this call was acknowledged. */
+  /** Waits until a write that started after this call is acknowledged. */
   async waitForWrite(timeoutMs = 30_000): Promise<void> {
     const initialCount = this.acknowledged.length;
     const deadline = Date.now() + timeoutMs;
@@ -51,13 +56,18 @@ export class TrackingWriter {
     }
   }
 
-  /** The longest time without an acknowledged write since `from` (monotonic ms): ms. */
+  /**
+   * Returns the longest interval without an acknowledged write since `from` (a monotonic timestamp), in ms.
+   */
   getLongestGapMs(from: number): number {
     const times = [from, ...this.acknowledgedAt.filter((at) => at >= from)];
     return Math.round(Math.max(0, ...times.slice(1).map((at, i) => at - (times[i] ?? at))));
   }
 
-  /** Numbers that were confirmed (or, with `all`, acknowledged) and are not on the node that is master now. */
+  /**
+   * Returns the numbers of the confirmed writes that are missing on the current master.
+   * @param includeUnconfirmed if true, checks all acknowledged writes instead
+   */
   async findLostWrites(includeUnconfirmed = false, cluster = this.cluster): Promise<number[]> {
     const expected = includeUnconfirmed ? this.acknowledged : this.confirmed;
     const master = await cluster.getMaster();
@@ -83,7 +93,8 @@ export class TrackingWriter {
         const isTimeout = error instanceof RedisError && error.kind === "timeout";
         hasTimedOut ||= isTimeout;
         if (!isTimeout && !(hasTimedOut && error === NO_SENTINEL_ERROR)) this.failureCount++;
-        // A client that has lost its master asks for another at once, and then as often as client libraries do: three Sentinels a time.
+        // After losing the master, retry almost immediately. Then retry at the rate of typical client
+        // libraries, because each attempt can query three Sentinels.
         await delay(redis === null ? 50 : 10);
         redis?.close();
         redis = null;
@@ -105,7 +116,7 @@ export class TrackingWriter {
     if (wait === replicas) this.confirmed.push(number);
   }
 
-  /** As applications do. */
+  /** The access settings of the application user. */
   protected get access(): ConnectionCredentials {
     return this.cluster.ctx.getAccess("application");
   }
@@ -137,7 +148,7 @@ export class TrackingWriter {
   }
 }
 
-/** A writer that knows the proxy's address alone. */
+/** A `TrackingWriter` that connects through the proxy instead of querying Sentinel. */
 export class ProxiedWriter extends TrackingWriter {
   constructor(
     cluster: LiveCluster,

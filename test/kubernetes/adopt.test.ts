@@ -3,7 +3,10 @@ import { runVedetteWithEnv } from "../kit/cli.ts";
 import { retryUntilResolved, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 import { createClientPods, PodWriter, POD_SECURITY_CONTEXT } from "../kit/pod-writer.ts";
 
-/** The way from Bitnami's chart that docs/kubernetes.md tells. Its images are not to be had, so pods are made as it makes them. */
+/**
+ * Tests the migration from Bitnami's chart that `docs/kubernetes.md` describes. Bitnami's images are
+ * unavailable, so the test creates equivalent pods.
+ */
 
 const cluster = new KubernetesCluster();
 const PASSWORD = "ancient";
@@ -25,7 +28,10 @@ sentinel down-after-milliseconds cache 60000
 END
 exec redis-server /tmp/sentinel.conf --sentinel`;
 
-/** A server and a Sentinel in each of three pods, which know one another by name. */
+/**
+ * Returns the manifests of the existing deployment: three pods that each run a server and a Sentinel and
+ * address each other by hostname.
+ */
 function createBitnamiManifests(): object {
   const [labels, { redis: image }] = [{ app: "shop" }, cluster.topology.docker.images];
   const containers = Object.entries({ redis: SERVER_SCRIPT, sentinel: SENTINEL_SCRIPT }).map(
@@ -70,7 +76,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.destroy());
 
-it("takes the place of a release of Bitnami's chart, whose Sentinels lead its clients to the new master", async () => {
+it("adopts a Bitnami chart release, and the old Sentinels direct clients to the new master", async () => {
   await runOnOldPod(0, 6379, "SET", "from", "before");
   const env = { REDISCLI_AUTH: PASSWORD };
   const formatAddresses = (pods: number[], port: number) =>
@@ -92,7 +98,7 @@ it("takes the place of a release of Bitnami's chart, whose Sentinels lead its cl
     "--yes",
   );
   expect(adopted, adopted.err).toMatchObject({ code: 0 });
-  // Pods that are replaced meanwhile go on with it.
+  // Pods that are replaced during the adoption must resume it.
   await cluster.kubectl(
     "delete",
     "pod",

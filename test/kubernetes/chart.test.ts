@@ -6,7 +6,7 @@ import { runVedetteSync, runVedetteWithEnv } from "../kit/cli.ts";
 import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
 import { createClientPods, POD_SECURITY_CONTEXT, measureWritesDuring } from "../kit/pod-writer.ts";
 
-/** The chart on the Kubernetes that kubectl reaches, by the `helm` on PATH. */
+/** Tests the Helm chart in the current kubectl context, using the `helm` on PATH. */
 
 const cluster = new KubernetesCluster();
 const { dir } = cluster;
@@ -15,7 +15,7 @@ const HELM_ARGS = ["--set", "replica.replicas=2,replica.persistence.size=1Gi", "
 beforeAll(() => cluster.create("redis: { replicas: 2 }\n"));
 afterAll(() => cluster.destroy());
 
-it("a release of the version before is upgraded while clients write", async () => {
+it("upgrades a release of the previous chart version without losing writes", async () => {
   const previousVersionDir = await buildPreviousVersion();
   await cluster.apply(
     await execForOutput(process.execPath, [
@@ -48,7 +48,7 @@ it("a release of the version before is upgraded while clients write", async () =
   );
 });
 
-it("a release that is installed anew has the data of the one before, whose master had moved, and other users", async () => {
+it("keeps the data when a release is reinstalled after a switchover, with or without authentication", async () => {
   if ((await cluster.getMaster()) === "redis-0")
     await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   await cluster.vedette("connect-master", "--", "SET", "outlives", "its release");
@@ -70,7 +70,7 @@ it("a release that is installed anew has the data of the one before, whose maste
   }
 });
 
-it("a release of the chart is a cluster like any other, but for who changes its objects", async () => {
+it("supports the usual commands on a Helm release, but refuses up and down", async () => {
   await retryUntilResolved(() => cluster.vedette("switchover", "--yes"), 60_000);
   expect(runVedetteSync(dir, "up")).toMatchObject({
     code: 1,
@@ -90,7 +90,7 @@ it("a release of the chart is a cluster like any other, but for who changes its 
   expect(await cluster.kubectl("get", "pvc,lease,service", "-o", "name")).toBe("");
 });
 
-/** Vedette as it was before the chart's last change, built: its directory. */
+/** Builds Vedette from the commit before the chart's last change, and returns the directory. */
 async function buildPreviousVersion(): Promise<string> {
   const root = join(dir, "before");
   mkdirSync(root);
@@ -100,7 +100,10 @@ async function buildPreviousVersion(): Promise<string> {
   return root;
 }
 
-/** The Redis that somebody has in a pod of his own, and only kubectl to reach Kubernetes with. */
+/**
+ * Adopts a standalone Redis that runs in an unmanaged pod, and switches over to the cluster with the kubectl
+ * plugin.
+ */
 async function adoptStandalonePod(): Promise<void> {
   const container = {
     name: "old",

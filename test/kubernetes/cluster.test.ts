@@ -8,7 +8,10 @@ import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kub
 import { reserveTestPorts } from "../kit/live-cluster.ts";
 import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
 
-/** A cluster with users and TLS on the Kubernetes that kubectl reaches: `make test-kubernetes`. Nothing outside its namespace is touched. */
+/**
+ * Tests a cluster with ACL users and TLS in the current kubectl context (`make test-kubernetes`). Changes
+ * nothing outside the test namespace.
+ */
 
 const cluster = new KubernetesCluster();
 const NEXT_IMAGE = "redis:8.8.0";
@@ -21,7 +24,10 @@ beforeAll(async () => {
 beforeEach(() => cluster.waitUntilHealthy());
 afterAll(() => cluster.destroy());
 
-/** Nothing is lost, and nobody has waited for the Sentinels to find out. */
+/**
+ * Runs `work` while a client writes. Asserts that no write is lost and that writes resume before the
+ * Sentinels could have detected a failure.
+ */
 async function expectGracefulSwitchover(work: () => Promise<unknown>): Promise<void> {
   const before = cluster.lostWriteCounts.length;
   const { lost, longestGapMs } = await measureWritesDuring(cluster, work);
@@ -30,8 +36,8 @@ async function expectGracefulSwitchover(work: () => Promise<unknown>): Promise<v
   expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
 }
 
-describe("on Kubernetes", () => {
-  it("a pod that is deleted, as when its machine is drained, takes no write with it", async () => {
+describe("cluster on Kubernetes", () => {
+  it("loses no writes when the master's pod is deleted, as in a node drain", async () => {
     const oldMaster = await cluster.getMaster();
     const listAnnouncedHosts = async () => {
       const { nodes } = JSON.parse(await cluster.vedette("status", "--json")) as { nodes: Address[] };
@@ -45,13 +51,13 @@ describe("on Kubernetes", () => {
       async () => expect(await cluster.getMasterEndpoint()).toBe(await cluster.getPodIp(next)),
       30_000,
     );
-    // Its pod has another address, the node the same.
+    // The pod has a new IP address, but the node announces the same address as before.
     expect(await cluster.getPodIp(oldMaster)).not.toBe(pod);
     expect(await listAnnouncedHosts()).toEqual(before);
     expect(before).toContain(await cluster.getField(`service/cache-${oldMaster}`, ".spec.clusterIP"));
   });
 
-  it("a Service leads to the replicas, and to them alone", async () => {
+  it("routes the replicas Service to all replicas and not to the master", async () => {
     const master = await cluster.getMaster();
     const replicas = cluster.topology.redis.nodes.filter(({ id }) => id !== master);
     const pods = await Promise.all(replicas.map(({ id }) => cluster.getPodIp(id)));
@@ -62,7 +68,7 @@ describe("on Kubernetes", () => {
     );
   });
 
-  it("a second data node is not evicted before the first is back", async () => {
+  it("blocks the eviction of a second data node until the first is back", async () => {
     const evict = (node: string) => {
       const name = `cache-${node}`;
       const path = `/api/v1/namespaces/${cluster.namespace}/pods/${name}/eviction`;
@@ -76,10 +82,10 @@ describe("on Kubernetes", () => {
     await retryUntilResolved(() => evict(second!.id));
   });
 
-  it("a master whose disk comes back empty is a replica, and empties nobody", async () => {
+  it("fails over without losing confirmed writes when the master returns with an empty volume", async () => {
     const oldMaster = await cluster.getMaster();
     const { confirmedLost, longestGapMs } = await measureWritesDuring(cluster, async (writer) => {
-      await cluster.signalServer(oldMaster, "STOP"); // so that it hands nothing over
+      await cluster.signalServer(oldMaster, "STOP"); // prevents a switchover on shutdown
       await cluster.loseDisk("data", oldMaster);
       await writer.waitForWrites(true);
     });
@@ -88,7 +94,7 @@ describe("on Kubernetes", () => {
     expect(await cluster.getMaster()).not.toBe(oldMaster);
   });
 
-  it("a steward that loses its Lease ends, and all commands beside it", async () => {
+  it("stops the supervisor and all commands in its pod when it loses its Lease", async () => {
     const waiting = cluster.kubectl("exec", "cache-steward-0", "--", "sleep", "120").then(
       () => "went on",
       () => "ended",
@@ -101,7 +107,8 @@ describe("on Kubernetes", () => {
         "-p",
         JSON.stringify({ spec: { holderIdentity } }),
       );
-    // Not afterwards by --previous: the kubelet may have cleared the container away by then.
+    // Follow the log now. Reading it later with `--previous` can fail, because the kubelet may have removed
+    // the container.
     const supervisorLog = cluster.kubectl("logs", "--follow", "cache-steward-0", "-c", "steward");
     await cluster.vedette("ps");
     await setLeaseHolder("another pod");
@@ -111,7 +118,7 @@ describe("on Kubernetes", () => {
     expect(await supervisorLog).toContain("no longer this pod's");
   });
 
-  it("a Service leads to the next master also while there is no steward, whose machine may be lost with the master's", async () => {
+  it("routes the master Service to the new master while the supervisor is down", async () => {
     await cluster.kubectl("scale", "statefulset/cache-steward", "--replicas=0");
     await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0", "--timeout=60s");
     const before = await cluster.getMasterEndpoint();
@@ -125,13 +132,13 @@ describe("on Kubernetes", () => {
     expect(await cluster.getPodIp(await cluster.getMaster())).toBe(next);
   });
 
-  it("a changed setting comes into force pod by pod, and clients go on", async () => {
+  it("applies a changed setting with a rolling restart and loses no writes", async () => {
     cluster.configure("security: on\nredis: { config: { maxmemory: 300mb } }\nmonitoring: on\n");
     await expectGracefulSwitchover(() => cluster.vedette("up"));
     expect(await cluster.vedette("info", "redis-2")).toMatch(/300/);
   });
 
-  it("a Prometheus that is there finds what it asks for, and is let in", async () => {
+  it("exposes metrics to an existing Prometheus, also after a password rotation", async () => {
     const fetchMetrics = async (pod: string, port: number) => {
       const script = `fetch("http://${await cluster.getPodIp(pod)}:${port}/metrics").then(async (said) => console.log(await said.text()))`;
       return cluster.kubectl("exec", "daemonset/writer", "--", "node", "-e", script);
@@ -140,7 +147,7 @@ describe("on Kubernetes", () => {
     expect(await fetchMetrics("sentinel-0", 9121)).toMatch(/^redis_sentinel_masters 1$/m);
     expect(await fetchMetrics("steward-0", 9120)).toMatch(/^vedette_/m);
     await cluster.vedette("rotate", "password", "--yes");
-    // Kubernetes brings the new Secret to its pod, and begins it anew.
+    // Kubernetes updates the Secret in the pod and restarts the exporter.
     const isExporterAuthenticated = async () => /^redis_up 1$/m.test(await fetchMetrics("redis-1", 9121));
     expect(
       await pollUntil(async () => !(await isExporterAuthenticated()), {
@@ -155,14 +162,14 @@ describe("on Kubernetes", () => {
     );
   });
 
-  it("a killed master is replaced, and the drill that shows it passes", async () => {
+  it("replaces a killed master and passes the kill drill", async () => {
     await cluster.vedette("drill", "kill", "--yes");
-    // The steward has the passwords that were rotated meanwhile.
+    // Shows that the supervisor uses the passwords that the previous test rotated.
     expect(await cluster.vedette("history")).toContain("failover started immediately");
     await cluster.waitUntilHealthy();
   });
 
-  it("all pods at once come back with one master, and all data", async () => {
+  it("recovers with one master and all confirmed writes when all pods are deleted at once", async () => {
     const startedAt = Date.now();
     const { confirmedLost, longestGapMs } = await measureWritesDuring(cluster, () =>
       cluster.kubectl(
@@ -181,7 +188,7 @@ describe("on Kubernetes", () => {
     expect(await cluster.vedette("test-replication")).toContain("redis-3");
   });
 
-  it("the console is led to this machine, and ends with the command", async () => {
+  it("forwards the console to a local port until the command exits", async () => {
     const port = await reserveTestPorts(1);
     const consoleProcess = spawnVedette(cluster.dir, "console", "--port", String(port));
     const isConsoleReachable = () =>
@@ -198,7 +205,7 @@ describe("on Kubernetes", () => {
     expect(await isConsoleReachable()).toBe(false);
   });
 
-  it("TLS is not switched while pods run, which would not hear one another", async () => {
+  it("refuses to turn TLS off while pods run, because they could not communicate", async () => {
     const before = readFileSync(cluster.file);
     cluster.configure("security: { auth: acl }\n");
     const refused = runVedetteSync(cluster.dir, "up");
@@ -207,15 +214,15 @@ describe("on Kubernetes", () => {
     expect(await cluster.vedette("certs", "show")).toContain("the Secret cache-tls");
   });
 
-  it("a backup is taken and proved beside the steward", async () => {
+  it("creates and verifies a backup in the supervisor's pod", async () => {
     expect(await cluster.vedette("backup")).toContain("good");
     expect(await cluster.vedette("backup", "list")).toContain("dump-");
   });
 
-  it("an upgrade takes the master last, and knows the way back", async () => {
+  it("upgrades the master last, and checks RDB compatibility before a rollback", async () => {
     const before = cluster.topology.docker.images.redis;
     if ((await cluster.getMaster()) === "redis-0") await cluster.vedette("switchover", "--yes");
-    expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // it asks
+    expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // requires confirmation
     expect(cluster.topology.docker.images.redis).toBe(before);
     const first = await cluster.getMaster();
     await expectGracefulSwitchover(() => cluster.vedette("upgrade", "--to", NEXT_IMAGE, "--yes"));
@@ -232,8 +239,8 @@ describe("on Kubernetes", () => {
     });
   });
 
-  it("pods start and a master is replaced while no name is resolved", async () => {
-    // An address for documentation (RFC 5737), at which nobody answers.
+  it("starts pods and fails over while DNS is unavailable", async () => {
+    // The name server is a documentation address (RFC 5737), so it never replies.
     const spec = { dnsPolicy: "None", dnsConfig: { nameservers: ["192.0.2.1"] } };
     const sets = ["sentinel", "redis", "steward"].map((set) => `statefulset/cache-${set}`);
     await expectGracefulSwitchover(async () => {

@@ -6,7 +6,10 @@ import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kub
 import { StandaloneServer } from "../kit/old-server.ts";
 import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
 
-/** The commands that an operator types from a laptop, for a cluster on the Kubernetes that kubectl reaches. */
+/**
+ * Tests the commands that an operator runs from a workstation against a cluster in the current kubectl
+ * context.
+ */
 
 const cluster = new KubernetesCluster();
 const runOnMaster = (...command: string[]) => cluster.vedette("connect-master", "--", ...command);
@@ -19,7 +22,7 @@ beforeAll(async () => {
 beforeEach(() => cluster.waitUntilHealthy());
 afterAll(() => cluster.destroy());
 
-it("logs and the doctor answer, and what cannot be done there says so", async () => {
+it("runs logs and doctor, and rejects commands that are unsupported on Kubernetes", async () => {
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
   expect(JSON.parse(runVedetteSync(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });
   const drill = runVedetteSync(cluster.dir, "drill", "steward-loss", "--yes");
@@ -36,7 +39,7 @@ it("logs and the doctor answer, and what cannot be done there says so", async ()
     });
 });
 
-it("files that commands write are here afterwards, and none stays in the pod", async () => {
+it("copies output files to the workstation and leaves none in the pod", async () => {
   const toLocalPath = (name: string) => join(cluster.dir, name);
   const bundle = runVedetteSync(cluster.dir, "support-bundle", "--json");
   const bundleName =
@@ -58,7 +61,7 @@ it("files that commands write are here afterwards, and none stays in the pod", a
   expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
 });
 
-it("files that commands read are those of here: a password, and a dump", async () => {
+it("reads a password file and a dump from the workstation", async () => {
   const password = "one-that-was-chosen-on-a-laptop";
   writeFileSync(join(cluster.dir, "password"), `${password}\n`, { mode: 0o600 });
   const rotated = runVedetteSync(
@@ -94,7 +97,7 @@ it("files that commands read are those of here: a password, and a dump", async (
   ).toBe("");
 });
 
-it("a replica is rebuilt", async () => {
+it("rebuilds a replica with reinit", async () => {
   await runOnMaster("SET", "copied", "anew");
   const replica = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
   await cluster.vedette("reinit", replica, "--yes");
@@ -102,18 +105,18 @@ it("a replica is rebuilt", async () => {
   expect(await cluster.vedette("connect", replica, "--", "GET", "copied")).toBe("anew");
 });
 
-it("a steward that is frozen is begun anew", async () => {
+it("restarts a frozen supervisor", async () => {
   const getRestartCount = () =>
     cluster.getField("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
   const before = await getRestartCount();
-  expect(before).toBe("0"); // while it has lived
+  expect(before).toBe("0"); // not restarted while it was responsive
   const freeze = 'kill -STOP $(grep -l "dist/[s]teward.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
   await cluster.kubectl("exec", "cache-steward-0", "--", "sh", "-c", freeze);
   await retryUntilResolved(async () => expect(await getRestartCount()).toBe("1"));
   await cluster.waitUntilHealthy();
 });
 
-it("no node is restarted beside one that was stopped; the master is, without a lost write", async () => {
+it("refuses to restart while a node is stopped, and restarts the master without losing writes", async () => {
   const master = await cluster.getMaster();
   expect(await cluster.vedette("restart", "--dry-run")).toContain(`before the turn of ${master}`);
   const replica = master === "redis-1" ? "redis-2" : "redis-1";
@@ -136,7 +139,7 @@ it("no node is restarted beside one that was stopped; the master is, without a l
   expect(await cluster.getMaster()).not.toBe(master);
 });
 
-it("with fewer nodes the master moves to one that stays, and the Sentinels forget the others", async () => {
+it("moves the master to a remaining node on scale-down, and the Sentinels forget the removed nodes", async () => {
   if ((await cluster.getMaster()) !== "redis-3")
     await retryUntilResolved(() => cluster.vedette("switchover", "--to", "redis-3", "--yes"), 60_000);
   cluster.configure("redis: { replicas: 1 }\n");
@@ -150,7 +153,7 @@ it("with fewer nodes the master moves to one that stays, and the Sentinels forge
   expect(await cluster.vedette("status")).not.toContain("redis-3");
 });
 
-it("a backup takes the place of all data, which outlives down and up, by which users are switched off", async () => {
+it("restores a backup, and keeps the data across a down and up that disables authentication", async () => {
   await runOnMaster("SET", "kept", "before");
   await cluster.vedette("backup");
   await runOnMaster("SET", "kept", "after");

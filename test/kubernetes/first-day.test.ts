@@ -2,7 +2,10 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { runVedetteSync } from "../kit/cli.ts";
 import { retryUntilResolved, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 
-/** The commands with which docs/kubernetes.md begins, none of them typed twice, and what people change next. */
+/**
+ * Tests the first commands of `docs/kubernetes.md`, without retries, and the configuration changes that
+ * typically follow.
+ */
 
 const cluster = new KubernetesCluster();
 const NO_AUTH_CONFIG = "redis: { replicas: 2 }\nsecurity: { auth: off }\n";
@@ -22,7 +25,7 @@ const matchRefusal = (message: string) => ({ code: 1, err: expect.stringContaini
 const isBootstrapping = async () =>
   (await cluster.getField("configmap/cache-topology", ".data.newborn")) !== "";
 
-it("five commands lead from nothing to a drill that passes", async () => {
+it("goes from an empty namespace to a passing drill with the introductory commands", async () => {
   const defaultCluster = new KubernetesCluster();
   onTestFinished(() => defaultCluster.destroy());
   await defaultCluster.create();
@@ -32,14 +35,14 @@ it("five commands lead from nothing to a drill that passes", async () => {
   expect(await defaultCluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");
 });
 
-it("comes up in a namespace with a quota, where its first master waits for no one", async () => {
+it("starts in a namespace with a resource quota, with the first master in bootstrap mode", async () => {
   expect(await listPendingChanges()).toContain("statefulset/cache-redis created");
   await cluster.vedette("up");
   expect(await cluster.vedette("status")).toContain("writes OK");
   expect(await isBootstrapping()).toBe(true);
 });
 
-it("what is down gets users and loses its network policy, but neither nodes nor other disks", async () => {
+it("enables ACL users and removes the network policy of a stopped cluster, but refuses to remove nodes or resize volumes", async () => {
   await cluster.waitUntilHealthy();
   await cluster.vedette("connect-master", "--", "SET", "kept", "1");
   await cluster.vedette("down");
@@ -62,7 +65,7 @@ it("what is down gets users and loses its network policy, but neither nodes nor 
   expect(await cluster.kubectl("exec", "cache-redis-0", "--", "redis-cli", "PING")).toContain("NOAUTH");
 });
 
-it("disks find one another behind Services that were made anew, under the master that they had", async () => {
+it("keeps the master and the data after the Services are recreated with new addresses", async () => {
   const master = (await cluster.getMaster()) === "redis-1" ? "redis-2" : "redis-1";
   await retryUntilResolved(() => cluster.vedette("switchover", "--to", master, "--yes"), 60_000);
   const getServiceAddress = () => cluster.getField(`service/cache-${master}`, ".spec.clusterIP");
@@ -77,7 +80,7 @@ it("disks find one another behind Services that were made anew, under the master
   expect(cluster.lostWriteCounts).toEqual([]);
 });
 
-it("disks to come are others once the StatefulSets are made anew, as that refusal says", async () => {
+it("applies a new volume size after the StatefulSets are deleted with --cascade=orphan", async () => {
   cluster.configure("redis: { replicas: 2 }\n", ", stewardStorage: 2Gi");
   await cluster.kubectl(
     "delete",

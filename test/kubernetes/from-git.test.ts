@@ -3,11 +3,17 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import { listPasswordSecretKeys } from "../../src/render/kubernetes/objects.ts";
 import { KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
 
-/** As Argo CD and Flux have a cluster: objects that nobody but they change, and Secrets that were there before. With Valkey, for a change. */
+/**
+ * Tests a GitOps deployment (Argo CD, Flux): only the GitOps tool changes the objects, and the Secrets
+ * already exist. Uses Valkey for additional coverage.
+ */
 
 const cluster = new KubernetesCluster();
 
-/** `https://HOST/BUCKET` that pods reach and tests may write to, with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. */
+/**
+ * The URL (`https://HOST/BUCKET`) of an S3 bucket that pods can reach and tests may write to. Requires
+ * `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`.
+ */
 const BUCKET = URL.parse(process.env["TEST_KUBERNETES_BUCKET"] ?? "");
 
 const APP_PASSWORD = randomBytes(16).toString("hex");
@@ -38,7 +44,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.destroy());
 
-it("what `render` prints is a cluster with the passwords that were there, and no failover makes it drift", async () => {
+it("runs the output of `render` with the existing passwords, and does not drift from it after a failover", async () => {
   const appCliArgs = [
     "valkey-cli",
     "--no-auth-warning",
@@ -59,7 +65,7 @@ it("what `render` prints is a cluster with the passwords that were there, and no
   expect(await cluster.kubectl("get", "secrets", "-o", "name")).not.toContain("cache-users");
 });
 
-it.runIf(BUCKET !== null)("a backup in a bucket outlives the steward's disk, and is restored", async () => {
+it.runIf(BUCKET !== null)("restores a backup from S3 after the supervisor's volume is lost", async () => {
   await cluster.vedette("connect-master", "--", "SET", "kept", "before");
   expect(await cluster.vedette("backup")).toContain("s3://");
   await cluster.vedette("connect-master", "--", "SET", "kept", "after");

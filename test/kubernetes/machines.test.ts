@@ -8,8 +8,11 @@ import {
 } from "../kit/kubernetes-cluster.ts";
 import { createClientPods, PodWriter, measureWritesInNodeOutage } from "../kit/pod-writer.ts";
 
-/** Machines are drained, and lose their power and their network: only where TEST_KUBERNETES_MACHINE says how. */
-describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
+/**
+ * Tests drains, power loss and network partitions of Kubernetes nodes. Runs only if `TEST_KUBERNETES_MACHINE`
+ * specifies how to cause these faults.
+ */
+describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", () => {
   const cluster = new KubernetesCluster();
 
   beforeAll(async () => {
@@ -20,14 +23,14 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
   beforeEach(() => cluster.waitUntilHealthy());
   afterAll(() => cluster.destroy());
 
-  it("a machine that is drained hands its master over, though the steward and a Sentinel leave with it", async () => {
+  it("switches over when the master's Kubernetes node is drained, even if the supervisor and a Sentinel are evicted too", async () => {
     const { machine } = await cluster.placeMaster("with the steward");
     const { lost, longestGapMs } = await measureWritesInNodeOutage(cluster, machine, "drain");
     expect(lost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   });
 
-  it("the master's machine takes no confirmed write with it, and whoever asks for the master is led to the next", async () => {
+  it("loses no confirmed write and routes the master Service to the new master when the master's Kubernetes node stops", async () => {
     const { node: oldMaster, machine } = await cluster.placeMaster("with the steward");
     const { confirmedLost, longestGapMs } = await measureWritesInNodeOutage(
       cluster,
@@ -51,8 +54,9 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
     expect(longestGapMs).toBeLessThan(cluster.topology.slo.writeGapMs);
   });
 
-  it("a master whose machine is cut off takes no writes, and comes back as a replica", async () => {
-    // With a replica beside it where there is such a machine: that one would satisfy min-replicas-to-write.
+  it("stops writes on a master whose Kubernetes node is partitioned, and rejoins it as a replica", async () => {
+    // Prefer a master that shares its Kubernetes node with a replica, because that replica would still
+    // satisfy `min-replicas-to-write`.
     const nodes = cluster.topology.redis.nodes.map(({ id }) => id);
     const machines = await Promise.all(nodes.map((id) => cluster.getKubernetesNode(id)));
     const oldMaster = nodes.find((_, index) => machines.indexOf(machines[index]!) !== index) ?? nodes[0]!;
@@ -75,18 +79,19 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
       replacedAt,
     );
 
-    // The writes that the old master took until it knew are not gone.
+    // The writes that the old master accepted before it detected the partition must be recorded as lost
+    // writes.
     expect(lost).toBeGreaterThan(0);
     await retryUntilResolved(async () => {
       await cluster.waitUntilHealthy();
       expect(cluster.lostWriteCounts.at(-1)).toBeGreaterThanOrEqual(lost);
     }, 30_000);
     expect(await cluster.getMaster()).not.toBe(oldMaster);
-    expect(await getPodUid()).toBe(uidBefore); // there was no second one meanwhile
+    expect(await getPodUid()).toBe(uidBefore); // the pod was not replaced during the partition
   });
 
   it.each(["first", "last"])(
-    "all machines lose their power, and the master's comes back %s",
+    "loses no confirmed write when all Kubernetes nodes lose power and the master's node returns %s",
     async (position) => {
       const masterHost = await cluster.getKubernetesNode(await cluster.getMaster());
       const otherHosts = (await cluster.getField("pods", ".items[*].spec.nodeName"))
@@ -111,7 +116,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
     },
   );
 
-  it("a steward whose machine is lost for good is replaced by one that has its notes, and never beside it", async () => {
+  it("replaces the supervisor after its Kubernetes node is permanently lost, keeps its state, and never runs two at once", async () => {
     await cluster.placeMaster("apart");
     await cluster.vedette("dismiss", "EVICTION", "--reason", "it is a cache");
     const readClusterId = () =>
@@ -119,7 +124,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("when machines fail", () => {
     const [machine, before] = [await cluster.getKubernetesNode("steward-0"), await readClusterId()];
     await controlKubernetesNode("cut", machine);
     try {
-      // As docs/kubernetes.md has it.
+      // Follows the procedure in `docs/kubernetes.md`.
       await cluster.kubectl("cordon", machine);
       await cluster.loseDisk("state", "steward-0");
       const readSupervisorLog = () => cluster.kubectl("logs", "cache-steward-0", "-c", "steward");

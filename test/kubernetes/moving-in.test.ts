@@ -7,9 +7,9 @@ import { LiveCluster } from "../kit/live-cluster.ts";
 import { formatAddressList } from "../kit/old-deployment.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 
-/** The way from a cluster of processes that docs/kubernetes.md tells. */
+/** Tests the migration from a local-process cluster to Kubernetes, as described in `docs/kubernetes.md`. */
 
-/** The address at which pods reach this machine, which need not reach their Services. */
+/** The address at which pods can reach the test host. The test host does not need to reach their Services. */
 const TEST_HOST_ADDRESS = process.env["TEST_KUBERNETES_HERE"];
 
 function renameClusterToCache(dir: string): void {
@@ -23,7 +23,7 @@ async function runCommand(dir: string, ...args: string[]): Promise<void> {
 }
 
 it.runIf(TEST_HOST_ADDRESS !== undefined)(
-  "a cluster of processes moves in with all that it has acknowledged",
+  "migrates a local-process cluster to Kubernetes without losing acknowledged writes",
   async () => {
     const networkConfig = `bind: [127.0.0.1, ${TEST_HOST_ADDRESS}]\nannounce: ${TEST_HOST_ADDRESS}\nsecurity: { auth: acl }\n`;
     const source = await LiveCluster.create(networkConfig, 10, "local", renameClusterToCache);

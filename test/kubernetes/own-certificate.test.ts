@@ -5,7 +5,7 @@ import { CONTAINER_TLS_FILES } from "../../src/topology/container-view.ts";
 import { listAllNodes } from "../../src/topology/model.ts";
 import { retryUntilResolved, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
 
-/** A Secret as cert-manager keeps it: another one makes it, and puts the next certificate there. */
+/** Tests a TLS Secret that an external tool such as cert-manager creates and renews. */
 
 const cluster = new KubernetesCluster();
 const STARTED_AT = Math.floor(Date.now() / 1000) * 1000;
@@ -15,7 +15,7 @@ const getValidityPeriod = (days: number) => ({
 });
 let ca: PemKeyPair;
 
-/** Returns the certificate. */
+/** Issues a certificate that is valid for `days` days, stores it in the TLS Secret, and returns it as PEM. */
 async function createTestCertificate(days: number): Promise<string> {
   const hosts = ["localhost", "127.0.0.1", "cache-master", "cache-replicas", "cache-sentinel"];
   const { cert, key } = await issueCertificate(ca, { name: "cache", hosts, ...getValidityPeriod(days) });
@@ -25,7 +25,7 @@ async function createTestCertificate(days: number): Promise<string> {
   return cert.trim();
 }
 
-/** Until when the certificates are valid that nodes show, each time once. */
+/** Returns the distinct expiry times (ms since the epoch) of the certificates that the nodes present. */
 async function listServedExpiries(): Promise<number[]> {
   const output = await cluster.vedette("certs", "show", "--json");
   const { certificates } = JSON.parse(output) as { certificates: { shownUntil: string | null }[] };
@@ -41,7 +41,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.destroy());
 
-it("the steward has nodes show the next certificate of a Secret that another one keeps, under the same master", async () => {
+it("reloads a renewed certificate from an externally managed Secret without changing the master", async () => {
   expect(await listServedExpiries()).toEqual([getValidityPeriod(90).notAfter]);
   const master = await cluster.getMaster();
   const renewed = await createTestCertificate(120);
@@ -50,14 +50,14 @@ it("the steward has nodes show the next certificate of a Secret that another one
       cluster.kubectl("exec", `cache-${id}`, "--", "cat", CONTAINER_TLS_FILES.cert);
     await retryUntilResolved(async () => expect(await readMountedCert()).toBe(renewed));
   }
-  await cluster.kubectl("delete", "pod", "cache-steward-0"); // it looks when it begins, and then once an hour
+  await cluster.kubectl("delete", "pod", "cache-steward-0"); // the supervisor checks at startup, then hourly
   await retryUntilResolved(async () => {
     expect(await listServedExpiries()).toEqual([getValidityPeriod(120).notAfter]);
     expect(await cluster.getMaster()).toBe(master);
   });
 });
 
-it("behind other Services, as in the copy of a namespace, backups from before are another cluster's", async () => {
+it("attributes earlier backups to another cluster after the Services are recreated, as in a copied namespace", async () => {
   await cluster.waitUntilHealthy();
   await cluster.vedette("backup");
   expect(await cluster.vedette("backup", "list")).not.toContain("OF ANOTHER CLUSTER");

@@ -59,9 +59,9 @@ async function checkSecurity({ dir }: LiveCluster) {
   return ["authentication", "encryption"].map((name) => items.find(({ item }) => item === name)?.result);
 }
 
-describe.skipIf(NETWORK_ADDRESS === undefined)("a change of bind", () => {
+describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () => {
   itExtended(
-    "to loopback without authentication is refused, and a full restart closes the network ports",
+    "refuses a live change to loopback without authentication, and closes the network ports after a full restart",
     async () => {
       const { first, reopen, edit, changePorts, run } = await startCluster(NETWORK_BIND + ACL);
       const pids = await listPids(first);
@@ -81,43 +81,49 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("a change of bind", () => {
     },
   );
 
-  itExtended("together with security: on is refused, and a full restart applies both", async () => {
-    const { first, reopen, edit, changePorts, run } = await startCluster(NO_AUTH_YAML);
-    const pids = await listPids(first);
-    edit(NO_AUTH_YAML, `${NETWORK_BIND}security: on\n`);
-    await changePorts();
-    expect(await run(2, "up")).toMatch(/nothing was touched[^]*two steps[^]*restart --all-at-once/);
-    await run(2, "up", "--finish");
-    expect(await listPids(first)).toEqual(pids);
-    await first.writeReplicated("after", "1");
+  itExtended(
+    "refuses a live change combined with security: on, and applies both after a full restart",
+    async () => {
+      const { first, reopen, edit, changePorts, run } = await startCluster(NO_AUTH_YAML);
+      const pids = await listPids(first);
+      edit(NO_AUTH_YAML, `${NETWORK_BIND}security: on\n`);
+      await changePorts();
+      expect(await run(2, "up")).toMatch(/nothing was touched[^]*two steps[^]*restart --all-at-once/);
+      await run(2, "up", "--finish");
+      expect(await listPids(first)).toEqual(pids);
+      await first.writeReplicated("after", "1");
 
-    await run(0, "restart", "--all-at-once", "--yes");
-    await expectServing(reopen());
-    expect(await checkSecurity(reopen())).toEqual(["pass", "pass"]);
-  });
+      await run(0, "restart", "--all-at-once", "--yes");
+      await expectServing(reopen());
+      expect(await checkSecurity(reopen())).toEqual(["pass", "pass"]);
+    },
+  );
 
-  itExtended("is refused until the passwordless legacy user is disabled, even with a restart", async () => {
-    const { reopen, edit, changePorts, run } = await startCluster(NO_AUTH_YAML);
-    edit(NO_AUTH_YAML, "security: on\n");
-    await changePorts();
-    await run(0, "up");
-    edit("security: on\n", `${NETWORK_BIND}security: on\n`);
-    expect(await run(2, "restart", "--all-at-once", "--yes")).toContain("vedette up --finish");
-    expect(await run(2, "up")).toContain("vedette up --finish");
-    await run(0, "down");
-    await run(2, "up");
-    await run(2, "start", "redis-master");
+  itExtended(
+    "refuses the change, even with a restart, until the passwordless legacy user is disabled",
+    async () => {
+      const { reopen, edit, changePorts, run } = await startCluster(NO_AUTH_YAML);
+      edit(NO_AUTH_YAML, "security: on\n");
+      await changePorts();
+      await run(0, "up");
+      edit("security: on\n", `${NETWORK_BIND}security: on\n`);
+      expect(await run(2, "restart", "--all-at-once", "--yes")).toContain("vedette up --finish");
+      expect(await run(2, "up")).toContain("vedette up --finish");
+      await run(0, "down");
+      await run(2, "up");
+      await run(2, "start", "redis-master");
 
-    edit(NETWORK_BIND, "");
-    await run(0, "up", "--finish");
-    edit("security: on\n", `${NETWORK_BIND}security: on\n`);
-    await run(0, "restart", "--all-at-once", "--yes");
-    await expectServing(reopen());
-    expect(await checkSecurity(reopen())).toEqual(["pass", "pass"]);
-  });
+      edit(NETWORK_BIND, "");
+      await run(0, "up", "--finish");
+      edit("security: on\n", `${NETWORK_BIND}security: on\n`);
+      await run(0, "restart", "--all-at-once", "--yes");
+      await expectServing(reopen());
+      expect(await checkSecurity(reopen())).toEqual(["pass", "pass"]);
+    },
+  );
 });
 
-it("an interrupted up --finish fails health and the security checks until the supervisor completes it", async () => {
+it("fails health and the security checks after an interrupted up --finish, until the supervisor completes it", async () => {
   const port = await reserveTestPorts(1);
   const { first, reopen, edit, changePorts, run } = await startCluster(
     `proxy: { writePort: ${port}, readPort: off }\n${NO_AUTH_YAML}`,

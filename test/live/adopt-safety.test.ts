@@ -33,7 +33,9 @@ async function setUp(yaml: string, password: string | null, ...config: string[])
     expect(result.code, result.out + result.err).toBe(0);
     return result.out;
   };
-  /** Returns once the Sentinels have polled the demoted server, which a rollback requires. */
+  /**
+   * Switches over, then waits until the Sentinels have polled the demoted server, which a rollback requires.
+   */
   const switchOver = async () => {
     await runCommand("switchover");
     await cluster.waitFor("no foreign replica can be promoted", ({ sentinels }) =>
@@ -54,7 +56,7 @@ async function setUp(yaml: string, password: string | null, ...config: string[])
   return { cluster, old: external, attempt: tryCommand, succeed: runCommand, switchOver, write };
 }
 
-it("sends no password to a forged Sentinel, and revokes the old server's access when the adoption ends", async () => {
+it("sends no password to a forged Sentinel, and revokes the external server's access when the adoption is rolled back", async () => {
   const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
   const infiltrated = await ExternalServer.startNode(PASSWORD);
   const forged = await startFakeSentinel(infiltrated, cluster.topology.name);
@@ -96,27 +98,24 @@ it("sends no password to a forged Sentinel, and revokes the old server's access 
   expect((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
 });
 
-itExtended(
-  "--finish removes planted logins and a forged Sentinel before it rotates the passwords",
-  async () => {
-    const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
-    await succeed("adopt", old.name);
-    await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
-    await switchOver();
-    const forged = await startFakeSentinel(old, cluster.topology.name);
-    await waitForText(forged.received, "AUTH");
-    await old.stop();
-    await succeed("adopt", "--finish");
-    expect(
-      await probeAccess(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
-    ).toEqual([]);
-    expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
-    expect(await succeed("status")).not.toContain("rotation");
-  },
-);
+itExtended("removes planted logins and a forged Sentinel before --finish rotates the passwords", async () => {
+  const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
+  await succeed("adopt", old.name);
+  await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
+  await switchOver();
+  const forged = await startFakeSentinel(old, cluster.topology.name);
+  await waitForText(forged.received, "AUTH");
+  await old.stop();
+  await succeed("adopt", "--finish");
+  expect(
+    await probeAccess(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
+  ).toEqual([]);
+  expect(forged.received()).not.toContain(LiveCluster.open(cluster.dir).ctx.secrets.passwords?.sentinel);
+  expect(await succeed("status")).not.toContain("rotation");
+});
 
 itExtended(
-  "rotate finish revokes the old server's access if the end of the adoption was interrupted",
+  "revokes the external server's access with rotate finish after an interrupted rollback",
   async () => {
     const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
     await succeed("adopt", old.name);
@@ -125,7 +124,7 @@ itExtended(
       server: null,
       login: { username: null, password: PASSWORD },
       peers: { sentinels: [], replicas: [] },
-      // The first call comes after the old server is detached and before any password changes.
+      // The first call comes after the external server is detached and before any password changes.
       reopen: () => {
         throw new Error("interrupted");
       },
@@ -152,7 +151,7 @@ itExtended(
 );
 
 itExtended(
-  "rotates the internal passwords if the old server refuses the command that carries one",
+  "rotates the internal passwords if the external server rejects the command that contains one",
   async () => {
     const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
     await old.call("ACL", "SETUSER", "default", "-config|set");
@@ -167,20 +166,23 @@ itExtended(
 );
 
 for (const server of CURRENT_SERVERS)
-  it.skipIf(server.isSkipped)(`doctor reports only a planted password on ${server.name}`, async () => {
-    const user = `own on #${"a".repeat(64)} allkeys +@read`;
-    const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
-    const cluster = await LiveCluster.createAndStart(server.yaml + redis + ACL);
-    onTestFinished(() => cluster.destroy());
-    const diagnose = async () => (await runVedetteInProcess(cluster.dir, "doctor", "--json")).out;
-    expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
-    for (const node of cluster.listDataNodeIds())
-      await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
-    expect(await diagnose()).toContain("grants own more than vedette.yaml does (1 password)");
-  });
+  it.skipIf(server.isSkipped)(
+    `reports a configured user in doctor only after a password is planted on ${server.name}`,
+    async () => {
+      const user = `own on #${"a".repeat(64)} allkeys +@read`;
+      const redis = `redis: { port: BASE, replicas: 1, config: { user: "${user}" } }\n`;
+      const cluster = await LiveCluster.createAndStart(server.yaml + redis + ACL);
+      onTestFinished(() => cluster.destroy());
+      const diagnose = async () => (await runVedetteInProcess(cluster.dir, "doctor", "--json")).out;
+      expect(await diagnose()).not.toMatch(/USERS_DIFFER|USER_UNMANAGED/);
+      for (const node of cluster.listDataNodeIds())
+        await cluster.call(node, "ACL", "SETUSER", "own", ">planted");
+      expect(await diagnose()).toContain("grants own more than vedette.yaml does (1 password)");
+    },
+  );
 
 itExtended(
-  "refuses replicas that are not named, including one that only the old Sentinels remember",
+  "refuses replicas that are not named, including one that only the external Sentinels list",
   async () => {
     const { cluster, old, attempt } = await setUp(ACL, PASSWORD);
     const replica = await old.startReplica();
@@ -199,7 +201,7 @@ itExtended(
 );
 
 it.skipIf(isNonRoot)(
-  "sends no password to another user who takes the port of an old Sentinel or replica",
+  "sends no password to another user who takes the port of an external Sentinel or replica",
   EXTENDED,
   async () => {
     const { cluster, old, attempt, succeed } = await setUp(ACL, PASSWORD);
@@ -220,17 +222,17 @@ it.skipIf(isNonRoot)(
   },
 );
 
-it("rolls back in the old server's file too, but refuses once that server has rejected a write", async () => {
-  // The old server cannot run SADD, as an older version cannot run a new command.
+it("persists a rollback in the external server's configuration file, and refuses one after that server rejected a write", async () => {
+  // Disabling `SADD` simulates an older Redis version that lacks a newer command.
   const { old, attempt, succeed, switchOver, write } = await setUp(
     NO_AUTH_YAML,
     null,
     'rename-command SADD ""',
   );
   await succeed("adopt", old.name);
-  await old.call("CONFIG", "RESETSTAT"); // harmless while it is the master
+  await old.call("CONFIG", "RESETSTAT"); // harmless while the external server is the master
   await switchOver();
-  await old.call("CONFIG", "REWRITE"); // as a Sentinel does with a role change
+  await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
   await succeed("adopt", "--back");
   expect(old.readConfig()).not.toMatch(/^replicaof /m);
 
@@ -238,7 +240,7 @@ it("rolls back in the old server's file too, but refuses once that server has re
   await write("SADD", "set", "member");
   await write("DEL", "set");
   await waitForText(() => old.call("INFO", "stats"), "unexpected_error_replies:1");
-  // The switchover has saved the settings that it restored.
+  // The switchover has written the restored settings to the configuration file.
   expect(old.readConfig()).toMatch(/^replicaof /m);
   expect(old.readConfig()).not.toMatch(/^min-replicas-to-write [1-9]/m);
   expect(await attempt("adopt", "--back")).toMatchObject({
@@ -267,14 +269,14 @@ it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after H
 });
 
 itExtended(
-  "a rollback after two switchovers restores the old server's file, replica and Sentinels",
+  "restores the external server's configuration file, replica and Sentinels on rollback after two switchovers",
   async () => {
     const { cluster, old, succeed, switchOver, write } = await setUp(NO_AUTH_YAML, null);
     const { name } = cluster.topology;
     const replica = await old.startReplica("replica-priority 42");
     const sentinels = [await old.startSentinel(name), await old.startSentinel(name)];
     await succeed("adopt", old.name, "--sentinels", formatAddressList(sentinels), "--replicas", replica.name);
-    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
+    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
     await cluster.waitFor("the replica cannot be promoted", (snapshot) =>
       snapshot.sentinels.every(({ replicas }) =>
         replicas.some(({ port, priority }) => port === replica.port && priority === 0),
@@ -307,12 +309,12 @@ itExtended(
 );
 
 itExtended(
-  "a rollback removes the cluster's logins from the old server's file, or reports that it cannot",
+  "removes the cluster's logins from the external server's configuration file on rollback, or reports that it cannot",
   async () => {
     const { cluster, old, attempt, succeed, switchOver } = await setUp(ACL, PASSWORD);
     await succeed("adopt", old.name);
     await switchOver();
-    await old.call("CONFIG", "REWRITE"); // as a Sentinel does with a role change
+    await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
     await succeed("adopt", "--back");
     expect(await succeed("adopt", "--back")).toContain("is as it was");
     expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
@@ -328,19 +330,20 @@ itExtended(
 );
 
 itExtended(
-  "a rollback restores a replica and a Sentinel that were first named when the adoption resumed",
+  "restores a replica and a Sentinel on rollback that were first named when the adoption resumed",
   async () => {
     const { cluster, old, succeed } = await setUp(NO_AUTH_YAML, null);
     const { store } = cluster.runtime;
     await succeed("adopt", old.name);
+    // simulates a crash before the last step
     await store.write(EXTERNAL_MASTER_RECORD, {
       ...(await store.read(EXTERNAL_MASTER_RECORD))!,
       copied: false,
-    }); // as after a crash before the last step
+    });
     const replica = await old.startReplica("replica-priority 42");
     const sentinel = await old.startSentinel(cluster.topology.name);
     await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
-    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as FOREIGN_REPLICA advises
+    await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
 
     await succeed("adopt", "--back");
     expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);

@@ -31,7 +31,10 @@ afterEach(async () => {
   cluster = external = null;
 });
 
-/** The Sentinels learn the priority of a master that was replaced when they next poll it, and until then there is no way back. */
+/**
+ * Waits until every Sentinel lists the external server as a replica with priority 0. Sentinels learn a
+ * demoted master's priority at their next poll, and a rollback is refused until then.
+ */
 const waitUntilRollbackReady = (running: LiveCluster) =>
   running.waitFor("the Sentinels would not promote the old server", ({ sentinels }) =>
     sentinels.every(({ replicas }) =>
@@ -43,8 +46,8 @@ type AdoptionCase = [how: string, security: string, password: string | null];
 
 it.each<AdoptionCase>([
   ["without a password", NO_AUTH_YAML, null],
-  ["with a password of its own", "security: { auth: acl }\n", "ancient"],
-])("a server %s is taken over live, and back, and left", async (_, security, password) => {
+  ["with its own password", "security: { auth: acl }\n", "ancient"],
+])("adopts a running server %s, rolls back, and detaches from it", async (_, security, password) => {
   external = await StandaloneServer.start(password);
   const port = await reserveTestPorts(2);
   const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1} }\n`;
@@ -68,20 +71,23 @@ it.each<AdoptionCase>([
   expect(await runCommand("adopt", external.name)).toContain(
     `${external.name} is the master, and all nodes copy it`,
   );
-  await cluster.waitFor("the old server is master", ({ master }) => master?.port === external?.port);
+  await cluster.waitFor("the external server is the master", ({ master }) => master?.port === external?.port);
   expect(await listRelevantFindings()).toMatchObject([
     { code: "ADOPTING", message: expect.stringContaining("the master is") },
   ]);
   const proxied = { host: "127.0.0.1", port };
   const application = running.ctx.getAccess("application");
   expect(await tryNodeCommand({ ...proxied, reach: proxied }, application, ["GET", "from"])).toBe("before");
-  // After a night without power, too.
+  // The adoption must survive a full shutdown.
   await runCommand("down");
   await runCommand("up");
-  await cluster.waitFor("the old server is master still", ({ master }) => master?.port === external?.port);
+  await cluster.waitFor(
+    "the external server is still the master",
+    ({ master }) => master?.port === external?.port,
+  );
   await cluster.waitForConvergence();
 
-  // Clients may come by the Sentinels before anything else changes.
+  // Clients can switch to the new Sentinels before the master moves.
   const writer = new TrackingWriter(cluster).start();
   await writer.waitForWrite();
 
@@ -102,7 +108,10 @@ it.each<AdoptionCase>([
     adoptOperation.run(running.ctx, rollbackRequest, detachPlan, new AbortController().signal),
   ).rejects.toThrow("it has become a replica meanwhile");
   await runCommand("adopt", "--back");
-  await cluster.waitFor("the old server is master again", ({ master }) => master?.port === external?.port);
+  await cluster.waitFor(
+    "the external server is the master again",
+    ({ master }) => master?.port === external?.port,
+  );
   await writer.waitForWrite();
   await writer.stop();
   expect(writer.acknowledged.length).toBeGreaterThan(0);
@@ -114,7 +123,7 @@ it.each<AdoptionCase>([
   connection.close();
   expect(existingCount).toBe(writer.acknowledged.length);
 
-  // Cut short once that server has forgotten us, and a node is master.
+  // Interrupts the rollback after the external server is detached and a managed node has become the master.
   const report = (line: string) => {
     if (line.includes("redis-sentinel-3 started")) throw new Error("cut short");
   };
@@ -122,7 +131,7 @@ it.each<AdoptionCase>([
   await expect(
     withLease(ctx, "adopt", "change", (lease) => rollBackAdoption(ctx, lease, NO_CREDENTIALS)),
   ).rejects.toThrow("could not");
-  await cluster.waitFor("a node is master", ({ master }) => master?.node === "redis-master");
+  await cluster.waitFor("a managed node is the master", ({ master }) => master?.node === "redis-master");
   await runCommand("adopt", "--back");
   expect(await external.call("ROLE")).toEqual(["master", expect.anything(), []]);
   expect(await external.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
@@ -132,7 +141,7 @@ it.each<AdoptionCase>([
   expect(await listRelevantFindings(cluster)).toEqual([]);
 });
 
-it("one that Sentinels watch is taken over with them, each with passwords of its own: who asks them is led on, and they are left as they were", async () => {
+it("adopts a server with its own Sentinels and passwords, redirects their clients, and restores them on rollback", async () => {
   const password = "ancient";
   external = await StandaloneServer.start(password);
   const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n", {
@@ -152,14 +161,14 @@ it("one that Sentinels watch is taken over with them, each with passwords of its
       ),
     );
   const runCommand = async (...args: string[]) => {
-    if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // it is known from then on
+    if (args[1] === external?.name) process.env["REDISCLI_AUTH"] = password; // later commands use the stored password
     const result = await runVedetteInProcess(running.dir, ...args, "--yes");
     delete process.env["REDISCLI_AUTH"];
     expect(result, result.err).toMatchObject({ code: 0 });
   };
   await runCommand("adopt", external.name, "--sentinels", formatAddressList(externalSentinels));
   expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
-  // Those that could not ask one another would have no majority for a failover.
+  // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
   for (const address of externalSentinels)
     expect(await tryNodeCommand({ ...address, reach: address }, running.ctx.getAccess("sentinel"))).toBe(
       "PONG",
@@ -173,7 +182,7 @@ it("one that Sentinels watch is taken over with them, each with passwords of its
     evaluateFindings(running.topology, snapshot).filter(
       ({ severity, code }) => severity !== "info" && code !== "ADOPTING",
     );
-  await running.waitFor("nothing else is told", (now) => listProblems(now).length === 0);
+  await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
 
   await waitUntilRollbackReady(running);
   await runCommand("adopt", "--back");
@@ -204,7 +213,7 @@ it("one that Sentinels watch is taken over with them, each with passwords of its
   expect(messages).toEqual(externalSentinels.map(() => expect.stringContaining("may still watch")));
 });
 
-it("an adoption that was killed goes on with the same command, and ends with the old server", async () => {
+it("resumes a killed adoption with the same command, and refuses to finish while the external server runs", async () => {
   external = await StandaloneServer.start();
   const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
   await running.waitForConvergence();
@@ -212,7 +221,8 @@ it("an adoption that was killed goes on with the same command, and ends with the
   const { dir, runtime } = running;
   const firstAttempt = spawnVedette(dir, "adopt", external.name, "--yes");
   const exited = once(firstAttempt, "exit");
-  // It has told the old server, and the Sentinels are about to name that.
+  // Kills `adopt` after it has configured the external server and before the Sentinels report that server as
+  // master.
   const isSentinelStopped = async () =>
     (await runtime.inspect()).some(({ node, pid }) => node === "redis-sentinel-3" && pid === null);
   await waitFor("adopt to stop a Sentinel", isSentinelStopped, { timeoutMs: 60_000, intervalMs: 2 }).finally(
@@ -229,7 +239,7 @@ it("an adoption that was killed goes on with the same command, and ends with the
   expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("it runs; nothing was touched") });
 });
 
-it("a server that lets nobody set anything is left as it was", async () => {
+it("leaves the external server unchanged if its CONFIG command is unavailable", async () => {
   external = await StandaloneServer.start(null, ["--rename-command", "CONFIG", "hidden"]);
   const running = (cluster = await LiveCluster.createAndStart(
     `${ONE_SENTINEL_YAML}security: { auth: acl }\n`,
@@ -242,7 +252,7 @@ it("a server that lets nobody set anything is left as it was", async () => {
   expect(await running.getMaster()).toBe("redis-master");
 });
 
-it("an old server that has died as master and comes back is no way back", async () => {
+it("refuses to roll back to an external master that was failed over and has returned", async () => {
   external = await StandaloneServer.start();
   const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
   await running.waitForConvergence();
@@ -253,17 +263,18 @@ it("an old server that has died as master and comes back is no way back", async 
     code: 1,
     err: expect.stringContaining("is the master, and all nodes copy it"),
   });
-  // Else the Sentinels would soon have it copy its successor, for which all that it has taken since goes.
+  // Prevents the Sentinels from making it a replica of the new master, which would discard the writes that
+  // only it has.
   await external.call("ACL", "SETUSER", "default", "-slaveof", "-replicaof");
   await external.freezeDuring(async () => {
-    await running.waitFor("a node takes over", ({ master }) => (master?.node ?? null) !== null);
+    await running.waitFor("a managed node is promoted", ({ master }) => (master?.node ?? null) !== null);
   });
   const refusal = await runCommand("adopt", "--back");
   expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
 });
 
 it.skipIf(isNonRoot)(
-  "another user, who has the old server's port once it has ended, is told no password there",
+  "sends no password to another user who takes the port of the stopped external server",
   async () => {
     external = await StandaloneServer.start("ancient");
     const running = (cluster = await LiveCluster.createAndStart("security: { auth: acl }\n"));
@@ -285,9 +296,9 @@ it.skipIf(isNonRoot)(
   },
 );
 
-// Sentinels forget one after the other, with half a minute between two.
+// Slow: the Sentinels are reset one at a time, 30 s apart.
 itExtended(
-  "an old server that was stopped is forgotten by all, and by the Sentinels that it had",
+  "removes a stopped external server from both the managed and the external Sentinels on --finish",
   async () => {
     external = await StandaloneServer.start();
     const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
@@ -314,7 +325,7 @@ itExtended(
 );
 
 itExtended(
-  "a cluster of ours moves into another one while its clients write, and is needed no more",
+  "migrates a managed cluster into another one while clients write, without losing writes",
   async () => {
     const source = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true });
     onTestFinished(() => source.destroy());
@@ -329,10 +340,10 @@ itExtended(
       expect(result.code, result.err).toBe(0);
     };
     const [{ host, port }] = source.topology.redis.nodes;
-    const writer = new TrackingWriter(source).start(); // it knows the old Sentinels alone
+    const writer = new TrackingWriter(source).start(); // knows only the source Sentinels
     try {
       await writer.waitForWrite();
-      // As docs/runbooks/replace-a-machine.md has it.
+      // Follows the procedure in `docs/runbooks/replace-a-machine.md`.
       const sentinels = formatAddressList(source.topology.sentinel.nodes);
       const replicas = formatAddressList(source.topology.redis.nodes.slice(1));
       await runCommand(
@@ -351,7 +362,7 @@ itExtended(
       await writer.stop();
     }
     await runCommand(source.dir, "down");
-    await target.waitFor("three of six are no majority", ({ sentinels }) =>
+    await target.waitFor("three of six Sentinels are not a majority", ({ sentinels }) =>
       sentinels.every(({ quorumOk }) => quorumOk === false),
     );
     await runCommand(target.dir, "adopt", "--finish");

@@ -17,13 +17,19 @@ import { useSharedCluster } from "../kit/shared-cluster.ts";
 const SLOW_FAILOVER_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, periods: { info: 500ms } }\n";
 
-/** Sentinels correct a wrong role by themselves after four of their publish periods: no test waits for so long. */
+/**
+ * Keeps the Sentinels from correcting a node's role during a test. They do so after four publish periods, so
+ * this sets the period to 60 s.
+ */
 async function delayRoleCorrection(cluster: LiveCluster): Promise<void> {
   for (const id of cluster.listSentinelIds())
     await cluster.call(id, "SENTINEL", "DEBUG", "publish-period", "60000");
 }
 
-/** As a command looks, with connections of its own: a node that is full turns away none that is there already. */
+/**
+ * Returns the current findings. Opens new connections, as a CLI command does, because a node at `maxclients`
+ * still serves existing ones.
+ */
 async function collectFindings(cluster: LiveCluster): Promise<Finding[]> {
   return evaluateFindings(cluster.topology, await observeCluster(cluster.ctx));
 }
@@ -41,7 +47,7 @@ async function waitForFinding(
   return finding;
 }
 
-/** Types every command that the advice names, in its order and as it stands. */
+/** Runs every command in the finding's recommended action, in order and as written. */
 async function runRecommendedAction(cluster: LiveCluster, { action }: Finding): Promise<void> {
   const commands =
     action.match(
@@ -50,10 +56,10 @@ async function runRecommendedAction(cluster: LiveCluster, { action }: Finding): 
   expect(commands.length, action).toBeGreaterThan(0);
   for (const command of commands) {
     const [binary = "", ...args] = command.split(" ");
-    if (command === "vedette status") continue; // `--watch`: the waiting is ours
+    if (command === "vedette status") continue; // the action uses `--watch`; the test polls instead
     if (binary === "vedette") {
       const { code, err } = await runVedetteInProcess(cluster.dir, ...args, "--yes");
-      if (args[0] !== "doctor") expect(code, `${command}: ${err}`).toBe(0); // it also tells of the machine
+      if (args[0] !== "doctor") expect(code, `${command}: ${err}`).toBe(0); // `doctor` also reports host problems
     } else execFileSync("sh", ["-c", command], { input: "y\n" });
   }
 }
@@ -68,7 +74,10 @@ async function expectResolved(cluster: LiveCluster, code: FindingCode | null = n
     expect(await listRemaining()).toEqual([]);
 }
 
-/** Stops a node that is meant to be up, and changes a file of its append-only directory before it is started again. */
+/**
+ * Stops a node without marking it as intentionally stopped, modifies one of its AOF files, and lets the
+ * supervisor restart it.
+ */
 async function modifyAofFile(
   cluster: LiveCluster,
   id: string,
@@ -87,14 +96,17 @@ async function modifyAofFile(
 const corruptIncrementalAof = (cluster: LiveCluster, id: string) =>
   modifyAofFile(cluster, id, ".incr.aof", (file) => appendFileSync(file, "\0\0\0\0"));
 
-/** Has an RDB be of another version. */
+/** Overwrites the format version in the header of an RDB file. */
 function setRdbVersion(file: string, version: string): void {
   const bytes = readFileSync(file);
   bytes.write(`REDIS${version}`, "latin1");
   writeFileSync(file, bytes);
 }
 
-/** Linked, and silent: a master that counted links would see no lack. */
+/**
+ * Requires two replicas for writes, then suspends one. That replica stays connected, so counting connections
+ * alone would not detect the problem.
+ */
 async function suspendRequiredReplica(cluster: LiveCluster): Promise<void> {
   await cluster.call(
     "redis-master",
@@ -108,13 +120,13 @@ async function suspendRequiredReplica(cluster: LiveCluster): Promise<void> {
   await cluster.runtime.injectFault("redis-slave-1", "hang");
 }
 
-describe("the advice of a finding cures it", () => {
+describe("recommended actions of findings", () => {
   const shared = useSharedCluster(() => LiveCluster.createAndStart(SLOW_FAILOVER_CONFIG));
   let cluster: LiveCluster;
   beforeEach(async () => {
     cluster = shared();
     await cluster.waitForConvergence();
-    await cluster.runtime.stopSupervisor(10_000); // it would mend most of this before anybody has seen it
+    await cluster.runtime.stopSupervisor(10_000); // the supervisor would repair most faults before the test sees them
   });
 
   it.each<[code: FindingCode, node: string | null, harm: (cluster: LiveCluster) => Promise<unknown>]>([
@@ -153,23 +165,23 @@ describe("the advice of a finding cures it", () => {
       "redis-sentinel-2",
       (target) => target.call("redis-sentinel-2", "SENTINEL", "REMOVE", target.topology.name),
     ],
-  ])("%s (%s)", async (code, node, injectFault) => {
+  ])("resolves %s (%s)", async (code, node, injectFault) => {
     await delayRoleCorrection(cluster);
     await injectFault(cluster);
     await runRecommendedAction(cluster, await waitForFinding(cluster, code, node));
-    await expectResolved(cluster, code); // by the advice alone: neither Sentinels nor steward have had a hand in it
+    await expectResolved(cluster, code); // resolved by the action alone, without the Sentinels or the supervisor
     await cluster.runtime.startSupervisor();
     await expectResolved(cluster);
   });
 
-  it("NODE_FULL, and NODE_CROWDED before", async () => {
+  it("reports NODE_CROWDED, then NODE_FULL, and applies the recommended maxclients increase", async () => {
     const node = requireNode(cluster.topology, "redis-master");
     await cluster.call(node.id, "CONFIG", "SET", "maxclients", "40");
     const clients: Socket[] = [];
     const openClients = (count: number) => {
       for (let i = 0; i < count; i++) clients.push(connect(node.port, node.host).on("error", () => {}));
     };
-    openClients(26); // the cluster itself has some
+    openClients(26); // the cluster uses some connections itself
     expect((await waitForFinding(cluster, "NODE_CROWDED", node.id)).action).toContain(
       "raise redis.config.maxclients",
     );
@@ -189,7 +201,7 @@ describe("the advice of a finding cures it", () => {
     expect(await cluster.call(node.id, "CONFIG", "GET", "maxclients")).toEqual(["maxclients", "500"]);
   });
 
-  itExtended("NODE_GAVE_UP, where somebody wrote nonsense into a node's own configuration", async () => {
+  itExtended("resolves NODE_GAVE_UP caused by an invalid line in a node's redis.conf", async () => {
     const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
     await cluster.kill("redis-slave-1");
     appendFileSync(file, "maxmemory lots\n");
@@ -203,7 +215,7 @@ describe("the advice of a finding cures it", () => {
   });
 });
 
-describe("a node without another to copy from", () => {
+describe("a single node without replicas", () => {
   let cluster: LiveCluster;
   beforeAll(async () => {
     cluster = await LiveCluster.createAndStart(
@@ -214,7 +226,7 @@ describe("a node without another to copy from", () => {
   afterAll(() => cluster.destroy());
   const readTestKey = () => cluster.call("redis-master", "GET", "kept");
 
-  it("is mended with redis-check-aof, as its finding says", async () => {
+  it("repairs a corrupt AOF with redis-check-aof, as the finding recommends", async () => {
     await corruptIncrementalAof(cluster, "redis-master");
     const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
     expect(finding.message).toMatch(
@@ -223,8 +235,9 @@ describe("a node without another to copy from", () => {
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code).toBe(1);
     expect(up.err).toContain(finding.action);
-    expect(up.err).not.toContain(`after ${SETTLE_TIMEOUT_MS / 1000} s`); // it does not wait for what cannot come
-    // On a busy machine it may still wait for the Sentinels when `start` leaves it to them.
+    // `up` fails without waiting for the timeout
+    expect(up.err).not.toContain(`after ${SETTLE_TIMEOUT_MS / 1000} s`);
+    // Retry: on a busy host, the node may still be waiting for the Sentinels when `start` returns.
     const getStartError = async () => {
       const { code, err } = await runVedetteInProcess(cluster.dir, "start", "redis-master");
       return code === 1 ? err : null;
@@ -237,7 +250,7 @@ describe("a node without another to copy from", () => {
     expect(await readTestKey()).toBe("1");
   });
 
-  it("keeps data of a newer Redis until that one is back", async () => {
+  it("leaves data in a newer RDB format untouched until a server can read it", async () => {
     let base = "";
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => setRdbVersion((base = file), "0012"));
     const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
@@ -249,13 +262,13 @@ describe("a node without another to copy from", () => {
       expect(err).toContain("its data has a format that the server");
       expect(err).toContain("nothing was touched");
     }
-    setRdbVersion(base, "0010"); // as if the newer one were there, for which this is nothing strange
+    setRdbVersion(base, "0010"); // simulates installing a Redis that can read the file
     await runRecommendedAction(cluster, finding);
     await expectResolved(cluster);
     expect(await readTestKey()).toBe("1");
   });
 
-  it("whose base is damaged gets a backup back, and what it held is kept", async () => {
+  it("restores a backup and keeps the old files if the AOF base file is corrupt", async () => {
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => truncateSync(file, 60));
     await runRecommendedAction(cluster, await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master"));

@@ -9,13 +9,16 @@ import { findOnPath } from "../../src/runtimes/state/binaries.ts";
 import type { AlertName } from "../../src/topology/alerts.ts";
 import { parseTopology } from "../../src/topology/load.ts";
 
-/** In CI a test that is skipped is one that nobody has run. */
+/** True if `promtool` is not installed. Never true in CI, where a skipped test would go unnoticed. */
 const shouldSkip = findOnPath("promtool", process.env) === null && process.env["CI"] === undefined;
 
-/** Of the cluster `c`: as Prometheus would have scraped it every 15 s. Values are in promtool's notation. */
+/**
+ * The input time series of cluster `c`, sampled every 15 s. Maps a series selector to its values in
+ * promtool's notation.
+ */
 type Series = Record<string, string>;
 
-/** An assertion about an alert, as promtool reads it. */
+/** An assertion about one alert, in promtool's test format. */
 interface AlertAssertion {
   alert: AlertName;
   spec: object;
@@ -27,7 +30,10 @@ interface Rule {
   expr: string;
 }
 
-/** Of the rendered rules these alerts and what they read: promtool works each rule out for every 15 s of every case, half a minute for all. */
+/**
+ * Renders only the given alert rules and the recording rules that they depend on. promtool evaluates every
+ * rule at every 15 s step of every case, which takes about 30 s with all rules.
+ */
 function renderSelectedRules(yaml: string, alerts: readonly string[]): string {
   const { topology } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml");
   if (topology.monitoring === null) throw new Error("monitoring is on by default");
@@ -36,7 +42,7 @@ function renderSelectedRules(yaml: string, alerts: readonly string[]): string {
   };
   const all = groups.flatMap(({ rules }) => rules);
   const needed = new Set(all.filter(({ alert }) => alert !== undefined && alerts.includes(alert)));
-  // A set's loop also meets what is added on the way.
+  // Iterating over a Set also visits the items that are added during the loop.
   for (const { expr } of needed)
     for (const rule of all) if (rule.record !== undefined && expr.includes(rule.record)) needed.add(rule);
   return stringify({
@@ -44,13 +50,16 @@ function renderSelectedRules(yaml: string, alerts: readonly string[]): string {
   });
 }
 
-/** Prometheus' own test of its rules: what fires at a time, of which node, given these series. */
-describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
+/** Uses `promtool test rules` to check which alerts fire, and with which labels, for given input series. */
+describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
   let dir: string;
   beforeAll(() => void (dir = mkdtempSync(join(tmpdir(), "vedette-rules-"))));
   afterAll(() => rmSync(dir, { recursive: true }));
 
-  /** A test's assertions about the rules; all of them are proved at its end, for each run of promtool takes a quarter of a second. */
+  /**
+   * The assertions queued by the current test. They are verified together after the test, because each
+   * promtool run takes about 250 ms.
+   */
   const pendingAssertions: AlertAssertion[] = [];
   afterEach(() => verifyAssertions(pendingAssertions.splice(0)));
 
@@ -67,7 +76,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
         series: addClusterLabel(name),
         values,
       })),
-      // Labels of what fires, without its annotations: those are words.
+      // Compares only the labels of firing alerts, because the annotations are free text.
       promql_expr_test: [
         {
           expr: `count without (severity, alertname, alertstate, job) (ALERTS{alertname="${alert}", alertstate="firing"})`,
@@ -84,7 +93,10 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     pendingAssertions.push({ alert, spec });
   }
 
-  /** @param yaml the topology whose rules they are */
+  /**
+   * Runs promtool on the assertions, and fails the test if one does not hold.
+   * @param yaml the configuration from which the rules are rendered
+   */
   function verifyAssertions(assertions: readonly AlertAssertion[], yaml = ""): void {
     expect(assertions.length).toBeGreaterThan(0);
     writeFileSync(
@@ -112,7 +124,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
   const createTargets = (job: string, ...instances: string[]): Series =>
     Object.fromEntries(instances.map((instance) => [`up{job="${job}", instance="${instance}"}`, "1x80"]));
 
-  it("page nobody for a node that was stopped by name, and do for the next one that is lost", () => {
+  it("does not page for an intentionally stopped node, but pages for an additional failure", () => {
     const desiredStateMetric = (node: string, kind: string) =>
       `vedette_node_wanted{job="vedette", instance="steward", node="${node}", kind="${kind}"}`;
     const cluster = {
@@ -150,7 +162,8 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ ...stoppedByUser, ...createPeerCounts(0, 1) }, "5m", "RedisSentinelPeersLost", [
       { instance: "s" },
     ]);
-    // Started again, it is missed like any other; and without a steward nobody knows of a wish.
+    // The alerts fire again once the node is meant to run, and also when no supervisor reports the desired
+    // state.
     for (const desiredStates of [createDesiredStates("0x4 1x80", "0x4 1x80"), {}]) {
       const down = { ...cluster, ...desiredStates, ...createPeerCounts(1, 2) };
       expectFiring(down, "8m", "RedisNodeDown", [{ instance: "b" }]);
@@ -161,7 +174,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     }
   });
 
-  it("tell of a failover before the first scrape, whose counter never grows", () => {
+  it("reports a failover that happened before the first scrape, although its counter never increases", () => {
     const series = {
       'up{job="vedette", instance="steward"}': "1x80",
       'vedette_failovers_total{job="vedette", instance="steward"}': "1x80",
@@ -173,7 +186,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring(series, "11m", "RedisFailoverHappened", []);
   });
 
-  it("say nothing of a switchover, unless there is no steward to know it from a failover", () => {
+  it("does not report a switchover as a failover, unless no supervisor can distinguish them", () => {
     const status = (from: string) =>
       `redis_sentinel_master_status{job="redis-sentinel", instance="s", master_name="m", master_address="${from}", master_status="ok"}`;
     const moved = { [status("1.1.1.1:1")]: "1x4 stale", [status("1.1.1.1:2")]: "_x5 1x80" };
@@ -187,12 +200,12 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ ...moved, ...supervisor }, "4m", "VedetteMasterMoved", [{ from: "a", to: "b" }]);
     expectFiring({ ...moved, ...supervisor }, "12m", "VedetteMasterMoved", []);
     expectFiring(moved, "4m", "RedisFailoverHappened", [{}]);
-    // A steward that was away for a moment knows from the history what it was.
+    // After a brief outage, the supervisor still identifies the switchover from the history.
     const restartedSupervisor = { ...supervisor, 'up{job="vedette", instance="steward"}': "1x6 0 1x80" };
     expectFiring({ ...moved, ...restartedSupervisor }, "4m", "RedisFailoverHappened", []);
   });
 
-  it("tell that no node is master, but not while one is", () => {
+  it("fires RedisNoMaster only when no node is master", () => {
     const series = {
       'redis_instance_info{job="redis", instance="a", role="master"}': "1x3 stale _x40",
       'redis_instance_info{job="redis", instance="b", role="slave"}': "1x40",
@@ -204,7 +217,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring(series, "4m", "RedisNodeDown", [{ instance: "a" }]);
   });
 
-  it("compare memory with a limit only where there is one", () => {
+  it("fires RedisMemoryHigh only if maxmemory is set", () => {
     const used = 'redis_memory_used_bytes{job="redis", instance="a"}';
     const max = 'redis_memory_max_bytes{job="redis", instance="a"}';
     expectFiring({ [used]: "95x40", [max]: "0x40" }, "8m", "RedisMemoryHigh", []);
@@ -212,7 +225,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ [used]: "95x40", [max]: "100x40" }, "8m", "RedisMemoryHigh", [{ instance: "a" }]);
   });
 
-  it("measure lag within one scrape of the master, for each replica", () => {
+  it("measures each replica's lag within a single scrape of the master", () => {
     const series = {
       'redis_master_repl_offset{job="redis", instance="a"}': "50000000x40",
       'redis_connected_slave_offset_bytes{job="redis", instance="a", replica="b"}': "1000x40",
@@ -221,7 +234,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring(series, "3m", "RedisReplicationLag", [{ instance: "a", replica: "b" }]);
   });
 
-  it("tell of a lost quorum though the reason changes, and of one without any Sentinel", () => {
+  it("reports a lost quorum when the error message changes, and when all Sentinels are down", () => {
     const status = (message: string) =>
       `redis_sentinel_master_ckquorum_status{job="redis-sentinel", instance="s", master_name="m", message="${message}"}`;
     const changing = {
@@ -245,7 +258,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     );
   });
 
-  it("call a hit rate low only where something is looked up", () => {
+  it("reports a low hit rate only if there are enough lookups", () => {
     const hits = 'redis_keyspace_hits_total{job="redis", instance="a"}';
     const misses = 'redis_keyspace_misses_total{job="redis", instance="a"}';
     expectFiring({ [hits]: "0+150x100", [misses]: "0+150x100" }, "22m", "RedisLowHitRate", [
@@ -255,7 +268,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ [hits]: "0+270x100", [misses]: "0+30x100" }, "22m", "RedisLowHitRate", []);
   });
 
-  it("count masters, and whom the Sentinels name", () => {
+  it("reports multiple masters, and Sentinels that disagree about the master", () => {
     const role = (instance: string, role: string) =>
       `redis_instance_info{job="redis", instance="${instance}", role="${role}"}`;
     const singleMaster = { [role("a", "master")]: "1x40", [role("b", "slave")]: "1x40" };
@@ -282,7 +295,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     );
   });
 
-  it("tell of a disk that cannot be written, whichever way it shows", () => {
+  it("reports a failed RDB save, AOF write or AOF rewrite", () => {
     const healthy = {
       rdb_last_bgsave: "1x40",
       aof_last_write: "1x40",
@@ -302,7 +315,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
       ]);
   });
 
-  it("tell of a Sentinel, an exporter and a steward that do not answer, once that has lasted", () => {
+  it("reports an unreachable Sentinel, exporter or supervisor only if the outage persists", () => {
     const up = (job: string) => `up{job="${job}", instance="x"}`;
     const sentinelUp = 'redis_up{job="redis-sentinel", instance="x"}';
     expectFiring({ [sentinelUp]: "1x2 0 1x40" }, "2m", "RedisSentinelDown", []);
@@ -320,7 +333,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     ]);
   });
 
-  it("tell of replicas that are gone, unlinked, silent, or copy everything again and again", () => {
+  it("reports missing, disconnected and unresponsive replicas, and repeated full resyncs", () => {
     const a = '{job="redis", instance="a"}';
     const link = `redis_master_link_up${a}`;
     expectFiring({ [link]: "1x40" }, "3m", "RedisReplicaLinkDown", []);
@@ -332,25 +345,25 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     const replicas = `redis_connected_slaves${a}`;
     expectFiring({ ...master, [replicas]: "3x80" }, "5m", "RedisReplicasMissing", []);
     expectFiring({ ...master, [replicas]: "2x80" }, "5m", "RedisReplicasMissing", [{ instance: "a" }]);
-    // A replica has none of its own, as it should.
+    // A replica is expected to have no replicas of its own.
     const replica = { 'redis_instance_info{job="redis", instance="a", role="slave"}': "1x80" };
     expectFiring({ ...replica, [replicas]: "0x80" }, "5m", "RedisReplicasMissing", []);
     const lag = 'redis_connected_slave_lag_seconds{job="redis", instance="a", replica="b"}';
     expectFiring({ [lag]: "1x40" }, "3m", "RedisReplicaSilent", []);
     expectFiring({ [lag]: "11+15x40" }, "3m", "RedisReplicaSilent", [{ instance: "a", replica: "b" }]);
     const full = `redis_replica_resyncs_full${a}`;
-    // Three replicas that come for the first time are no trouble.
+    // The initial sync of three replicas must not fire the alert.
     expectFiring({ [full]: "0x8 3x80" }, "10m", "RedisFullResyncs", []);
     expectFiring({ [full]: "0+1x80" }, "10m", "RedisFullResyncs", [{ instance: "a" }]);
   });
 
-  it("tell of links that break and are mended again and again, and of no switchover", () => {
+  it("reports a flapping replication link, but not the partial resyncs of a switchover", () => {
     const partial = 'redis_replica_partial_resync_accepted{job="redis", instance="a"}';
     expectFiring({ [partial]: "0x8 3x80" }, "10m", "RedisReplicaLinkFlapping", []);
     expectFiring({ [partial]: "0+1x80" }, "10m", "RedisReplicaLinkFlapping", [{ instance: "a" }]);
   });
 
-  it("tell of a machine whose memory runs out", () => {
+  it("reports low available memory on the host", () => {
     const memory = (available: number) => ({
       'vedette_machine_memory_available_bytes{job="vedette", instance="steward"}': `${available}x40`,
       'vedette_machine_memory_total_bytes{job="vedette", instance="steward"}': "100x40",
@@ -359,7 +372,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring(memory(9), "8m", "VedetteMemoryLow", [{}]);
   });
 
-  it("tell of backups that a schedule misses, and of data to be kept that has none", () => {
+  it("reports missed scheduled backups, and a missing or old backup in the store profile", () => {
     const supervisor = { 'up{job="vedette", instance="steward"}': "1x1000" };
     const lastSuccess = 'vedette_backup_last_success_timestamp_seconds{job="vedette", instance="steward"}';
     const hourly = { 'vedette_backup_period_seconds{job="vedette", instance="steward"}': "3600x1000" };
@@ -371,7 +384,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
       "VedetteBackupOld",
       [],
     );
-    expectFiring(supervisor, "200m", "VedetteBackupOld", []); // of a cache
+    expectFiring(supervisor, "200m", "VedetteBackupOld", []); // the default cache profile needs no backups
     verifyAssertions(pendingAssertions.splice(0));
     expectFiring(supervisor, "110m", "VedetteBackupOld", []);
     expectFiring(supervisor, "130m", "VedetteBackupOld", [{}]);
@@ -384,7 +397,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({}, "1m", "VedetteBackupOld", []);
   });
 
-  it("tell of evictions and of clients near and beyond their limit", () => {
+  it("reports evictions, client counts near maxclients, and rejected connections", () => {
     const a = '{job="redis", instance="a"}';
     expectFiring({ [`redis_evicted_keys_total${a}`]: "9x80" }, "12m", "RedisEvicting", []);
     expectFiring({ [`redis_evicted_keys_total${a}`]: "0+5x80" }, "12m", "RedisEvicting", [{ instance: "a" }]);
@@ -392,7 +405,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
       [`redis_connected_clients${a}`]: `${count}x80`,
       [`redis_config_maxclients${a}`]: "1000x80",
     });
-    // Of an exporter that may not ask for it.
+    // If the exporter is not allowed to read `maxclients`, the rule uses the supervisor's metric.
     const withSupervisorLimit = (count: number) => ({
       [`redis_connected_clients${a}`]: `${count}x80`,
       'vedette_max_clients{job="vedette", instance="steward", node="a"}': "1000x80",
@@ -407,7 +420,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ [rejected]: "7x16 9x80" }, "10m", "RedisClientsRejected", []);
   });
 
-  it("tell of three failovers within an hour, not of two, and of no switchover", () => {
+  it("reports three failovers within an hour, but not two, and ignores switchovers", () => {
     const moves = (failovers: string, switchovers: string) => ({
       'vedette_failovers_total{job="vedette", instance="steward"}': failovers,
       'vedette_switchovers_total{job="vedette", instance="steward"}': switchovers,
@@ -418,7 +431,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring(moves("0x40 3x200", "0x240"), "50m", "RedisFailoverStorm", [{}]);
   });
 
-  it("tell of a node that started again, also after a long absence, and of none that started first", () => {
+  it("reports a node restart, also after a long outage, but not a first start", () => {
     const uptime = 'redis_uptime_in_seconds{job="redis", instance="a"}';
     expectFiring({ [uptime]: "0+15x80" }, "2m", "RedisNodeRestarted", []);
     expectFiring({ [uptime]: "1000+15x8 3+15x80" }, "3m", "RedisNodeRestarted", [{ instance: "a" }]);
@@ -428,7 +441,7 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     ]);
   });
 
-  it("tell of a certificate that runs out, until there is a new one", () => {
+  it("reports an expiring certificate until it is renewed", () => {
     const finding = (code: string) =>
       `vedette_findings{job="vedette", instance="steward", severity="warning", code="${code}", node="a"}`;
     const expires = finding("CERTIFICATE_EXPIRES");
@@ -437,14 +450,14 @@ describe.skipIf(shouldSkip)("by promtool, the rules of the defaults", () => {
     expectFiring({ [finding("NODE_DOWN")]: "1x40" }, "5m", "VedetteCertificateExpires", []);
   });
 
-  it("tell of writes that a failover dropped until they are seen to", () => {
+  it("reports writes lost in a failover until the finding is cleared", () => {
     const dropped =
       'vedette_findings{job="vedette", instance="steward", severity="warning", code="WRITES_DROPPED", node="a"}';
     expectFiring({ [dropped]: "1x4 0x40" }, "30s", "VedetteWritesDropped", [{ node: "a" }]);
     expectFiring({ [dropped]: "1x4 0x40" }, "3m", "VedetteWritesDropped", []);
   });
 
-  it("tell of what the steward judges an error, by its code and node", () => {
+  it("reports the supervisor's error findings by code and node, and selected warnings", () => {
     const backup =
       'vedette_findings{job="vedette", instance="steward", severity="warning", code="BACKUP_FAILED"}';
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);

@@ -24,19 +24,23 @@ import { KEY_COUNTS_RECORD, getScheduledRunRecord } from "../../src/runtimes/not
 
 const DAY_MS = 86_400_000;
 
-/** Thresholds that a small cluster reaches. Those of failovers and lost nodes are in monitoring.test.ts. */
+/**
+ * Alert thresholds low enough for a small cluster to reach. The alerts for failovers and node failures are
+ * tested in `monitoring.test.ts`.
+ */
 const ALERTS =
   "alerts: { RedisReplicationLag: { threshold: 100000 }, RedisReplicaSilent: { threshold: 2 }, RedisFullResyncs: { threshold: 1 }, RedisLowHitRate: { for: 2m }, VedetteMemoryLow: { threshold: 1 } }";
 
-/** Once a year, so that it begins only where a test says that one was missed. */
+/** A yearly schedule, so that a backup starts only when a test records a missed run. */
 const BACKUPS = 'backup: { schedule: "0 0 1 1 *", jitter: 1ms }\n';
 
 /**
- * In the common run there is an alert for each source of figures: exporters of nodes and of Sentinels, the steward, and scrapes that
- * fail. What the rules make of right figures is proved of every alert by promtool: alert-rules.test.ts.
+ * The default test run covers one alert for each source of metrics: the Redis exporters, the Sentinel
+ * exporters, the supervisor, and failed scrapes. `alert-rules.test.ts` uses promtool to verify the rule logic
+ * of every alert.
  */
 describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
-  "each alert, from a condition that is real",
+  "alerts triggered by real conditions",
   () => {
     let cluster: LiveCluster;
 
@@ -65,7 +69,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       return Number(new RegExp(`^${field}:(\\d+)`, "m").exec(text)?.[1]);
     }
 
-    /** Proves that none of them fires, causes them, sees them, heals, and sees them end. */
+    /**
+     * Verifies that the alerts are inactive at first, fire after `cause`, and resolve after `repair`.
+     * @param whileWaiting runs repeatedly while waiting for the alerts to fire
+     */
     async function verifyAlertCycle(
       names: readonly AlertName[],
       cause: () => Promise<unknown>,
@@ -83,7 +90,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await cluster.waitForConvergence();
     }
 
-    it("RedisSentinelsDisagree", async () => {
+    it("fires RedisSentinelsDisagree when a Sentinel monitors a replica as master", async () => {
       const [, , third = ""] = cluster.listSentinelIds();
       const other = await findReplica();
       const { name } = cluster.topology;
@@ -107,7 +114,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await waitForAlertsToResolve(cluster, ["RedisSentinelsDisagree"]);
     });
 
-    itExtended("RedisFailoverStorm", async () => {
+    itExtended("fires RedisFailoverStorm after three failovers", async () => {
       const forceFailover = async () => {
         const epoch = (await cluster.observe()).epoch ?? 0;
         await call(cluster.listSentinelIds()[0] ?? "", "SENTINEL", "FAILOVER", cluster.topology.name);
@@ -115,7 +122,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         await cluster.waitForConvergence();
       };
       expect(await listFiringAlerts(cluster)).not.toContain("RedisFailoverStorm");
-      // A counter's value at its first scrape is no increase.
+      // Wait for the first scrape, because Prometheus does not count a counter's initial value as an increase.
       const isCounterScraped = async () =>
         (await (await requirePrometheus(cluster.ctx)).query("vedette_failovers_total")).length > 0;
       expect(await pollUntil(isCounterScraped, { timeoutMs: 20_000 })).toBe(true);
@@ -123,7 +130,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       await waitForAlertsToFire(cluster, ["RedisFailoverStorm"]);
     });
 
-    itExtended("RedisReplicaLinkFlapping", async () => {
+    itExtended("fires RedisReplicaLinkFlapping when replication links break repeatedly", async () => {
       const { id } = await getMaster();
       const breakReplicationLinks = async () => {
         const before = await readInfoNumber(id, "sync_partial_ok");
@@ -140,11 +147,11 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    it("VedetteMemoryLow, at a threshold that any machine is below", async () => {
+    it("fires VedetteMemoryLow with a threshold that every host is below", async () => {
       await waitForAlertsToFire(cluster, ["VedetteMemoryLow"]);
     });
 
-    itExtended("RedisFullResyncs", async () => {
+    itExtended("fires RedisFullResyncs after repeated full resyncs", async () => {
       const { id, host, port } = await getMaster();
       const others = cluster.listDataNodeIds().filter((each) => each !== id);
       await verifyAlertCycle(
@@ -153,7 +160,8 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
           for (let round = 0; round < 2; round++) {
             const before = await readInfoNumber(id, "sync_full");
             for (const other of others) {
-              // Its own history begins, so that the master has nothing to go on with.
+              // Promotion gives the replica a new replication ID, so the master cannot continue with a partial
+              // resync.
               await call(other, "REPLICAOF", "NO", "ONE");
               await call(other, "REPLICAOF", host, String(port));
             }
@@ -166,10 +174,11 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    it("RedisReplicationLag and RedisReplicaSilent", async () => {
+    it("fires RedisReplicationLag and RedisReplicaSilent when a replica hangs", async () => {
       const frozen = await findReplica();
       await verifyAlertCycle(
-        // With TLS an exporter waits for the handshake of a node that hangs, and answers too late. Without: monitoring.test.ts.
+        // With TLS, the exporter blocks in the handshake with the hung node and the scrape times out.
+        // `monitoring.test.ts` covers the plaintext case.
         ["RedisReplicationLag", "RedisReplicaSilent", "RedisExporterDown"],
         async () => {
           await cluster.runtime.injectFault(frozen.id, "hang");
@@ -179,7 +188,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("RedisPersistenceFailing", async () => {
+    itExtended("fires RedisPersistenceFailing when the RDB file cannot be written", async () => {
       const { id, dataDir } = await findReplica();
       const file = join(dataDir, "dump.rdb");
       const runBgsave = async () => {
@@ -202,7 +211,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("RedisMemoryHigh", async () => {
+    itExtended("fires RedisMemoryHigh when memory usage is near maxmemory", async () => {
       const { id } = await findReplica();
       await verifyAlertCycle(
         ["RedisMemoryHigh"],
@@ -218,10 +227,11 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("RedisEvicting and RedisLowHitRate", async () => {
+    itExtended("fires RedisEvicting and RedisLowHitRate under evictions and cache misses", async () => {
       const { id } = await getMaster();
       let keys = 0;
-      // Little each time: the backlog grows with what is written, and counts as used memory up to its size.
+      // Write in small batches: the replication backlog grows with each write and counts as used memory, up to
+      // its configured size.
       const fill = (count: number, bytes: number) =>
         withNode(cluster.ctx, getNode(id), async (redis) => {
           for (let i = 0; i < count; i++) await redis.call("SET", `fill:${keys++}`, "x".repeat(bytes));
@@ -251,39 +261,45 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("RedisClientsHigh and RedisClientsRejected", async () => {
-      const { id, host, port } = await findReplica();
-      const openClients = (count: number): Socket[] =>
-        Array.from({ length: count }, () =>
-          connect(port, host)
-            .on("error", () => {})
-            .resume(),
+    itExtended(
+      "fires RedisClientsHigh and RedisClientsRejected when connections reach maxclients",
+      async () => {
+        const { id, host, port } = await findReplica();
+        const openClients = (count: number): Socket[] =>
+          Array.from({ length: count }, () =>
+            connect(port, host)
+              .on("error", () => {})
+              .resume(),
+          );
+        const closeAll = (sockets: readonly Socket[]) => sockets.forEach((socket) => socket.destroy());
+        let persistentClients: Socket[] = [];
+        await verifyAlertCycle(
+          ["RedisClientsHigh", "RedisClientsRejected"],
+          async () => {
+            persistentClients = openClients(40);
+            const countClients = () => readInfoNumber(id, "connected_clients");
+            expect(await pollUntil(async () => (await countClients()) >= 40, { timeoutMs: 10_000 })).toBe(
+              true,
+            );
+            await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
+          },
+          async () => {
+            closeAll(persistentClients);
+            await call(id, "CONFIG", "SET", "maxclients", "10000");
+          },
+          // Exceed `maxclients` only briefly, because the exporter also needs a connection to report the
+          // rejections.
+          async () => {
+            const tooMany = openClients(20);
+            const isAnyRejected = async () => tooMany.some(({ closed }) => closed);
+            expect(await pollUntil(isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+            closeAll(tooMany);
+          },
         );
-      const closeAll = (sockets: readonly Socket[]) => sockets.forEach((socket) => socket.destroy());
-      let persistentClients: Socket[] = [];
-      await verifyAlertCycle(
-        ["RedisClientsHigh", "RedisClientsRejected"],
-        async () => {
-          persistentClients = openClients(40);
-          const countClients = () => readInfoNumber(id, "connected_clients");
-          expect(await pollUntil(async () => (await countClients()) >= 40, { timeoutMs: 10_000 })).toBe(true);
-          await call(id, "CONFIG", "SET", "maxclients", String(Math.round((await countClients()) * 1.1)));
-        },
-        async () => {
-          closeAll(persistentClients);
-          await call(id, "CONFIG", "SET", "maxclients", "10000");
-        },
-        // More than there is room for, for a moment only: the exporter, which tells of it, needs a connection, too.
-        async () => {
-          const tooMany = openClients(20);
-          const isAnyRejected = async () => tooMany.some(({ closed }) => closed);
-          expect(await pollUntil(isAnyRejected, { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
-          closeAll(tooMany);
-        },
-      );
-    });
+      },
+    );
 
-    it("VedetteBackupFailed", async () => {
+    it("fires VedetteBackupFailed when a scheduled backup fails", async () => {
       const { backupDir } = cluster.topology;
       await verifyAlertCycle(
         ["VedetteBackupFailed"],
@@ -299,7 +315,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("VedetteBackupOld", async () => {
+    itExtended("fires VedetteBackupOld when all backups are too old", async () => {
       expect(await runVedetteInProcess(cluster.dir, "backup")).toMatchObject({ code: 0 });
       const { backupDir } = cluster.topology;
       const metadataFiles = readdirSync(backupDir).filter((name) => /^dump-.*\.json$/.test(name));
@@ -316,15 +332,15 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("VedetteWritesDropped", async () => {
+    itExtended("fires VedetteWritesDropped when lost writes are recorded", async () => {
       const { id } = await getMaster();
       const at = Date.now();
       const clearLostWrites = async () =>
         expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--forget", "--yes")).toMatchObject({
           code: 0,
         });
-      await clearLostWrites(); // the failovers of other tests may have dropped some
-      // How they come about is in lost-writes.test.ts.
+      await clearLostWrites(); // failovers in other tests may have lost writes
+      // Uses a synthetic record. `lost-writes.test.ts` covers how real records are created.
       const dropped = { at, from: at, until: at, epoch: 1, node: id, to: id, commands: 1, gone: 0, bytes: 1 };
       const details = { doubtful: 0, missing: null, cause: "its process ended", advice: "a test" };
       await verifyAlertCycle(
@@ -340,7 +356,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("VedetteKeysFell", async () => {
+    itExtended("fires VedetteKeysFell when the key count drops", async () => {
       const keyCountRecord = {
         id: "dump-1",
         place: "",
@@ -357,7 +373,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("VedetteCertificateExpires", async () => {
+    itExtended("fires VedetteCertificateExpires when a certificate is about to expire", async () => {
       const getTlsPath = (name: string) => join(cluster.topology.stateDir, "tls", name);
       const { id, host } = await findReplica();
       const expiringValidity = { notBefore: Date.now() - 300 * DAY_MS, notAfter: Date.now() + 20 * DAY_MS };
@@ -369,24 +385,25 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
             key: readFileSync(getTlsPath("ca.key"), "utf8"),
           };
           const pair = await issueCertificate(ca, { name: id, hosts: [host], ...expiringValidity });
-          // With it the steward would make a new one before anybody is told.
+          // Hide the CA key, or the supervisor would renew the certificate before the alert fires.
           renameSync(getTlsPath("ca.key"), getTlsPath("ca.key.away"));
           writeFileSync(getTlsPath(`${id}.key`), pair.key);
           writeFileSync(getTlsPath(`${id}.crt`), pair.cert);
           await call(id, "CONFIG", "SET", "tls-cert-file", getTlsPath(`${id}.crt`));
-          // The steward keeps its connections, which have seen the old one.
+          // Force the supervisor to reconnect, because its open connections still report the previous
+          // certificate.
           await call(id, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
         },
         async () => {
           renameSync(getTlsPath("ca.key.away"), getTlsPath("ca.key"));
-          // The steward, which has seen that it can again, may be at it.
+          // Retry, because the supervisor may already be renewing the certificate now that the CA key is back.
           const tryRenew = async () => (await runVedetteInProcess(cluster.dir, "certs", "renew")).code === 0;
           expect(await pollUntil(tryRenew, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
         },
       );
     });
 
-    itExtended("VedetteFindingError", async () => {
+    itExtended("fires VedetteFindingError when two Sentinels are stopped", async () => {
       const [first = "", second = ""] = cluster.listSentinelIds();
       await verifyAlertCycle(
         ["VedetteFindingError"],
@@ -397,10 +414,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    // The faults among these that monitoring.test.ts makes in the common run: a node that is down, and Sentinels that cannot agree.
-    describeExtended("with nobody to repair it", () => {
+    // The default test run covers two related faults in `monitoring.test.ts`: a node that is down, and
+    // Sentinels without a quorum.
+    describeExtended("with the supervisor stopped", () => {
       beforeAll(async () => {
-        // New certificates have exporters begin anew, one after the other, and the steward starts them.
+        // Wait for the exporters first: after a certificate renewal, the supervisor restarts them one at a
+        // time.
         const areAuxServicesRunning = async () =>
           (await cluster.observe()).companions.every(
             ({ state, missing }) => state === "running" || missing !== null,
@@ -409,7 +428,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         await cluster.runtime.stopSupervisor(10_000);
       }, 90_000);
 
-      it("RedisMultipleMasters", async () => {
+      it("fires RedisMultipleMasters when a replica is promoted manually", async () => {
         const { id } = await findReplica();
         const signalAllSentinels = (fault: "hang" | "continue") =>
           Promise.all(cluster.listSentinelIds().map((each) => cluster.runtime.injectFault(each, fault)));
@@ -423,7 +442,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         );
       });
 
-      it("RedisNoMaster and RedisReplicaLinkDown", async () => {
+      it("fires RedisNoMaster and RedisReplicaLinkDown when the master and all Sentinels are killed", async () => {
         const { id } = await getMaster();
         await verifyAlertCycle(
           ["RedisNoMaster", "RedisReplicaLinkDown"],

@@ -27,7 +27,7 @@ async function countPartialResyncs(): Promise<number> {
   );
 }
 
-it("reading the master's backlog leaves no additional replica in the Sentinel's list", async () => {
+it("leaves no extra replica in the Sentinel's list after reading the master's backlog", async () => {
   const { master, nodes } = await cluster.waitForConvergence();
   const { node = "", replId, offset } = nodes.find((each) => each.node === master?.node) ?? {};
   const from = (offset ?? 0) + 1;
@@ -51,7 +51,7 @@ it("reading the master's backlog leaves no additional replica in the Sentinel's 
   expect(sentinels.flatMap((each) => listStaleSentinelEntries(cluster.topology, 1, each))).toEqual([]);
 });
 
-it("the backlog is not read after a lossless switchover", async () => {
+it("does not read the backlog after a lossless switchover", async () => {
   const tracker = new LostWritesRecorder(cluster.ctx, null);
   tracker.onSnapshot(await cluster.waitForConvergence());
   await cluster.writeReplicated("before", "1");

@@ -21,7 +21,7 @@ async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: 
   return { swift, cluster };
 }
 
-describe.skipIf(shouldSkipSwiftTests())("a cluster whose backups go to a bucket", () => {
+describe.skipIf(shouldSkipSwiftTests())("backups in an S3 bucket", () => {
   const getFixture = useSharedFixture(startClusterWithBucket, async ({ swift, cluster }) => {
     await cluster.destroy();
     await swift.stop();
@@ -33,12 +33,12 @@ describe.skipIf(shouldSkipSwiftTests())("a cluster whose backups go to a bucket"
     cluster = getFixture().cluster;
     await cluster.waitForConvergence();
     await cluster.call(await cluster.getMaster(), "SET", "kept", "value");
-    await cluster.waitFor("every replica has it", ({ nodes }) =>
+    await cluster.waitFor("every replica has caught up", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
   });
 
-  it("makes, lists, verifies, restores and deletes them there, and leaves nothing on this machine", async () => {
+  it("creates, lists, verifies, restores and deletes backups in the bucket, and stores none locally", async () => {
     const created = await run("backup", "--json");
     expect(created.code, created.err).toBe(0);
     const { id } = JSON.parse(created.out) as BackupManifest;
@@ -58,7 +58,7 @@ describe.skipIf(shouldSkipSwiftTests())("a cluster whose backups go to a bucket"
     expect((await run("backup", "list")).out).toContain(`no backups in s3://${TEST_BUCKET}/redis`);
   });
 
-  it("says what is wrong, and keeps no secret in it", async () => {
+  it("reports bad credentials, buckets and URLs without revealing the secret key", async () => {
     vi.stubEnv("AWS_SECRET_ACCESS_KEY", "wrong-secret");
     const refused = await run("backup");
     expect([refused.code, refused.err]).toEqual([

@@ -14,7 +14,7 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 const TOPOLOGY = `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}security: { auth: acl }\n`;
-/** Long enough for a backup to begin before it ends, also on a busy machine: ms. */
+/** A TTL (ms) that is long enough for a backup to start before it expires, even on a busy host. */
 const TTL_MS = 8_000;
 
 async function run(cluster: LiveCluster, ...args: string[]): Promise<string> {
@@ -43,7 +43,10 @@ for (const server of CURRENT_SERVERS)
       call: (command, ...args) => cluster.call(node, command, ...args.map(String)),
     });
     const runOnStore = (...args: string[]) => run(cluster, ...args, "--to", storeDir);
-    /** The key that this writes is behind all earlier writes in the replication stream. */
+    /**
+     * Writes a marker key and waits for it to replicate, which implies that all earlier writes have
+     * replicated.
+     */
     const waitForReplication = () => cluster.writeReplicated("replicated", "1");
 
     beforeEach(async () => {
@@ -148,7 +151,7 @@ for (const server of CURRENT_SERVERS)
       expect(await master.call("GET", "string")).toBe("x");
     });
 
-    it("creates good backups from a replica and from the master while fields expire steadily", async () => {
+    it("creates valid backups from a replica and from the master while hash fields expire continuously", async () => {
       const script = `
         for key = 1, 10 do for field = 1, 300 do
           redis.call('HSET', 'steady:' .. key, field, 'x')
@@ -176,7 +179,7 @@ for (const server of CURRENT_SERVERS)
       expect(readFileSync(join(storeDir, `${manifest.id}.json`), "utf8")).toContain("different field TTLs");
     });
 
-    it("restores a backup that the Redis on the PATH has created", async () => {
+    it("restores a backup created by the Redis version on the PATH", async () => {
       const old = await LiveCluster.createAndStart(TOPOLOGY);
       onTestFinished(() => old.destroy());
       const oldMaster = await old.getMaster();

@@ -82,7 +82,7 @@ describe("backups in a bucket with versioning", EXTENDED, () => {
     expect(await restoreAndRead("latest")).toBe("backed up");
   });
 
-  it("asks which backup is meant when the data of the newest one is hidden", async () => {
+  it("requires an explicit backup ID when a delete marker hides the data of the newest backup", async () => {
     const [older, newer] = [await backUp("older"), await backUp("newer")];
     await deleteObjects(new RegExp(`^${newer}\\.rdb`));
     expect(await tryRun("restore", "latest", "--yes")).toMatchObject({

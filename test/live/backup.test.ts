@@ -56,7 +56,10 @@ const takeBackup = (ctx: Context, signal: AbortSignal, request: Partial<BackupRe
 const neverAborted = new AbortController().signal;
 const listBackupFiles = () => readdirSync(dir).toSorted();
 
-/** Every key with its serialized value and time to live, per database. */
+/**
+ * Returns a digest of the serialized value and the expiry time of every key in databases 0 and 3, keyed by
+ * `DB/KEY`.
+ */
 async function readKeyspace(redis: RedisConnection): Promise<Record<string, unknown>> {
   const keyspace: Record<string, unknown> = {};
   for (const database of [0, 3]) {
@@ -71,7 +74,7 @@ async function readKeyspace(redis: RedisConnection): Promise<Record<string, unkn
   return keyspace;
 }
 
-/** The data that a server of its own finds in the backup. */
+/** Loads a backup file into a separate `redis-server` and returns its keyspace. */
 async function loadBackupKeyspace(file: string): Promise<Record<string, unknown>> {
   const tempDir = mkdtempSync(join(tmpdir(), "vedette-load-"));
   writeFileSync(join(tempDir, "dump.rdb"), gunzipSync(readFileSync(file)));
@@ -108,25 +111,25 @@ function readManifest(id: string): BackupManifest {
   return JSON.parse(readFileSync(join(dir, `${id}.json`), "utf8")) as BackupManifest;
 }
 
-/** The cluster's context with some of the runtime replaced. */
+/** Returns the cluster's context with some runtime members replaced. */
 function withRuntime(changes: Partial<Runtime>): Context {
   return { ...cluster.ctx, runtime: Object.assign(Object.create(cluster.runtime) as Runtime, changes) };
 }
 
-describe("a backup", () => {
-  it("of an empty cluster works", async () => {
+describe("creating a backup", () => {
+  it("backs up an empty cluster", async () => {
     const manifest = await takeBackup(cluster.ctx, neverAborted);
     expect(manifest).toMatchObject({ expected: { keys: {} }, verified: { ok: true, samples: 0 } });
     expect(await loadBackupKeyspace(join(dir, manifest.file))).toEqual({});
   });
 
-  it("is not refused for answers that come late, as all do for one that gives way on a busy machine", async () => {
+  it("succeeds when replies are slow, as they are for a low-priority backup on a busy host", async () => {
     await callAllNodes("CLIENT", "PAUSE", "1500", "ALL");
     const { code, err } = await runVedetteInProcess(cluster.dir, "backup");
     expect(code, err).toBe(0);
   });
 
-  it("holds every key of every type and database, and says so", async () => {
+  it("contains every key of every type and database, and describes them in the manifest", async () => {
     await withMaster(async (redis) => {
       for (let n = 0; n < 300; n += 1) await redis.call("SET", `text:${n}`, "x".repeat(n));
       await redis.call("SET", "going", "soon", "PXAT", Date.now() + 3_600_000);
@@ -177,7 +180,7 @@ describe("a backup", () => {
     });
   });
 
-  it("under a writing client holds everything that was confirmed before it began", async () => {
+  it("contains every write confirmed before the backup started while a client keeps writing", async () => {
     const writer = new TrackingWriter(cluster, "busy:").start();
     try {
       await writer.waitForWrite();
@@ -187,7 +190,8 @@ describe("a backup", () => {
       const keyspace = await loadBackupKeyspace(join(dir, manifest.file));
       expect(before.filter((number) => keyspace[`0/busy:${number}`] === undefined)).toEqual([]);
       expect(Object.keys(keyspace)).toHaveLength(sumKeyCounts(manifest.expected.keys));
-      // Exact, though writes went on: its source was counted in the instant of the snapshot.
+      // The counts match exactly despite concurrent writes, because the source's keys were counted at the
+      // instant of the snapshot.
       expect(manifest.verified).toMatchObject({ ok: true, keys: manifest.expected.keys });
       expect(manifest.expected.keys["db0"]).toBeLessThan(writer.confirmed.length + before.length + 400);
     } finally {
@@ -195,7 +199,7 @@ describe("a backup", () => {
     }
   });
 
-  it("goes on without comparing values where no script may run, and names what it cannot do without", async () => {
+  it("skips value comparison if EVAL is denied, and names a denied command that it requires", async () => {
     const user = cluster.ctx.getAccess("backup").username ?? "default";
     const setAclRules = (...rules: string[]) => callAllNodes("ACL", "SETUSER", user, ...rules);
     cluster.messages.length = 0;
@@ -213,14 +217,14 @@ describe("a backup", () => {
     }
   });
 
-  it("comes from the master only when no replica has a link, and says so", async () => {
+  it("uses the master only when no replica is connected, and reports it", async () => {
     const master = await cluster.getMaster();
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.kill(...replicas);
     cluster.messages.length = 0;
     const manifest = await takeBackup(cluster.ctx, neverAborted);
     await cluster.kill(master);
-    await cluster.start(master); // without a replica since then, it counts no offset
+    await cluster.start(master); // a master tracks no offset until a replica connects
     await cluster.waitFor("the master is back", ({ nodes }) =>
       nodes.some(({ node, state }) => node === master && state === "up"),
     );
@@ -232,12 +236,15 @@ describe("a backup", () => {
   });
 });
 
-/** A backup may be taken from any. */
+/** Runs a command on every Redis node, because any of them may be the backup source. */
 function callAllNodes(...command: [string, ...string[]]): Promise<unknown[]> {
   return Promise.all(cluster.listDataNodeIds().map((node) => cluster.call(node, ...command)));
 }
 
-/** A save of some hundred keys is over in milliseconds; so slow a source is certainly in the middle of it. */
+/**
+ * Slows down RDB saves so that a test can act during one. Saving a few hundred keys otherwise takes
+ * milliseconds.
+ */
 const setKeySaveDelay = (microsecondsPerKey: number) =>
   callAllNodes("CONFIG", "SET", "rdb-key-save-delay", String(microsecondsPerKey));
 
@@ -253,7 +260,7 @@ async function waitForSavesToFinish(): Promise<void> {
 
 const listWorkDirs = () => readdirSync(cluster.topology.stateDir).filter((name) => name === "work");
 
-/** So many values of half a megabyte that nothing compresses; 0 deletes them. */
+/** Writes `count` incompressible values of 500 kB each. A count of 0 deletes them. */
 async function writeLargeValues(count: number): Promise<void> {
   await withMaster(async (redis) => {
     if (count === 0) await redis.call("DEL", ...Array.from({ length: 100 }, (_, i) => `fill:${i}`));
@@ -262,15 +269,15 @@ async function writeLargeValues(count: number): Promise<void> {
   await cluster.waitForConvergence();
 }
 
-describe("what fails leaves nothing behind", () => {
-  // In a second try nobody has written anything yet.
+describe("failed and concurrent backups", () => {
+  // Write the keys here, because a retried test starts with an empty cluster.
   beforeEach(async () => {
     const entries = Array.from({ length: 100 }, (_, index) => [`text:${index}`, "x"]);
     await cluster.call(await cluster.getMaster(), "MSET", ...entries.flat());
     await cluster.writeReplicated("text:0", "last");
   });
 
-  it("when it is interrupted in the middle", async () => {
+  it("leaves no files when the backup is aborted", async () => {
     const controller = new AbortController();
     await setKeySaveDelay(10_000);
     const running = takeBackup(cluster.ctx, controller.signal);
@@ -280,10 +287,10 @@ describe("what fails leaves nothing behind", () => {
     await rejection;
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
     await waitForSavesToFinish();
-    expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true); // the claim is free again
+    expect((await takeBackup(cluster.ctx, neverAborted)).verified?.ok).toBe(true); // the backup lock was released
   });
 
-  it("when what was stored is not the file that was checked", async () => {
+  it("fails and leaves no files when the stored data differs from the checked file", async () => {
     const { data } = cluster.runtime;
     const tamperedData = Object.assign(Object.create(data) as typeof data, {
       read: async (_node: string, _path: string, start: number) =>
@@ -295,7 +302,7 @@ describe("what fails leaves nothing behind", () => {
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
 
-  it("when the source goes away in the middle", async () => {
+  it("fails and leaves no files when the source node dies", async () => {
     const master = await cluster.getMaster();
     const replicas = cluster.listDataNodeIds().filter((node) => node !== master);
     await setKeySaveDelay(10_000);
@@ -308,9 +315,9 @@ describe("what fails leaves nothing behind", () => {
     expect([listBackupFiles(), listWorkDirs()]).toEqual([[], []]);
   });
 
-  it("when there is no more room", async () => {
+  it("fails and leaves no files when the disk is full", async () => {
     await writeLargeValues(4);
-    // As a disk that is full after so much: a file may not grow further.
+    // A file size limit simulates a full disk.
     const limited = `ulimit -f 512; exec ${process.execPath} ${resolve("dist/vedette.js")} backup`;
     const failed = spawnSync("bash", ["-c", limited], { cwd: cluster.dir, encoding: "utf8" });
     expect([failed.status, failed.stderr]).toEqual([
@@ -325,40 +332,43 @@ describe("what fails leaves nothing behind", () => {
   const listDataFiles = () =>
     listBackupFiles().filter((name) => name.startsWith("dump-") && !name.endsWith(".json"));
   it.each([
-    // Slow, and each look asks all nodes.
+    // Poll less often: this phase is slow, and each poll queries every node.
     ["saving", isSaving, 20],
     ["storing", async () => readdirSync(dir).some((name) => name.startsWith(".tmp-")), 1],
     ["verifying", async () => listDataFiles().length > 0, 1],
-  ] as const)("when it is killed at %s", async (phase, hasReachedPhase, intervalMs) => {
-    await (phase === "saving" ? setKeySaveDelay(10_000) : writeLargeValues(40));
-    mkdirSync(dir, { recursive: true });
-    const running = spawnVedette(cluster.dir, "backup");
-    const exited = once(running, "exit");
-    let stderr = "";
-    running.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
-    // It lets everybody else on the machine go first.
-    const checkPhase = async () => (running.exitCode === null ? hasReachedPhase() : "it has ended");
-    const state = await waitFor<boolean | string>(`the phase ${phase}`, checkPhase, {
-      timeoutMs: 150_000,
-      intervalMs,
-    }).finally(() => running.kill("SIGKILL"));
-    expect(state, stderr).toBe(true);
-    expect(await exited).toEqual([null, "SIGKILL"]);
-    await waitForSavesToFinish();
-    await writeLargeValues(0);
-    const leftoverFiles = listDataFiles();
-    expect(listBackupFiles().filter((name) => name.endsWith(".json"))).toEqual([]);
-    expect((await runVedetteInProcess(cluster.dir, "backup", "list")).out).toContain("no backups");
-    const result = await runVedetteInProcess(cluster.dir, "backup", "--json");
-    expect(result.code, result.err).toBe(0);
-    const manifest = JSON.parse(result.out) as BackupManifest;
-    expect(readdirSync(dir).toSorted()).toEqual(
-      [...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted(),
-    );
-    expect(listWorkDirs()).toEqual([]);
-  });
+  ] as const)(
+    "lists no incomplete backup, and succeeds on the next run, after being killed while %s",
+    async (phase, hasReachedPhase, intervalMs) => {
+      await (phase === "saving" ? setKeySaveDelay(10_000) : writeLargeValues(40));
+      mkdirSync(dir, { recursive: true });
+      const running = spawnVedette(cluster.dir, "backup");
+      const exited = once(running, "exit");
+      let stderr = "";
+      running.stderr?.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
+      // The timeout is long because the backup runs at a reduced CPU priority.
+      const checkPhase = async () => (running.exitCode === null ? hasReachedPhase() : "it has ended");
+      const state = await waitFor<boolean | string>(`the phase ${phase}`, checkPhase, {
+        timeoutMs: 150_000,
+        intervalMs,
+      }).finally(() => running.kill("SIGKILL"));
+      expect(state, stderr).toBe(true);
+      expect(await exited).toEqual([null, "SIGKILL"]);
+      await waitForSavesToFinish();
+      await writeLargeValues(0);
+      const leftoverFiles = listDataFiles();
+      expect(listBackupFiles().filter((name) => name.endsWith(".json"))).toEqual([]);
+      expect((await runVedetteInProcess(cluster.dir, "backup", "list")).out).toContain("no backups");
+      const result = await runVedetteInProcess(cluster.dir, "backup", "--json");
+      expect(result.code, result.err).toBe(0);
+      const manifest = JSON.parse(result.out) as BackupManifest;
+      expect(readdirSync(dir).toSorted()).toEqual(
+        [...leftoverFiles, `${manifest.id}.json`, manifest.file].toSorted(),
+      );
+      expect(listWorkDirs()).toEqual([]);
+    },
+  );
 
-  it("and a second backup is refused while one is under way", async () => {
+  it("refuses a second backup while one is running", async () => {
     await setKeySaveDelay(10_000);
     const first = takeBackup(cluster.ctx, neverAborted);
     expect(await pollUntil(isSaving, { timeoutMs: 10_000 })).not.toBeNull();
@@ -368,7 +378,7 @@ describe("what fails leaves nothing behind", () => {
     expect(listBackupFiles()).toEqual([`${manifest.id}.json`, manifest.file]);
   });
 
-  it("and it waits for a save that is under way already", async () => {
+  it("waits for a BGSAVE that is already in progress", async () => {
     await waitForSavesToFinish();
     await setKeySaveDelay(3_000);
     await callAllNodes("BGSAVE");
@@ -378,7 +388,7 @@ describe("what fails leaves nothing behind", () => {
   });
 });
 
-describe("where no server can be had to load it", () => {
+describe("verification without a redis-server binary", () => {
   const withRdbChecker = (path: string) => {
     const findBinary = async (name: RedisBinaryName) => {
       if (name !== "redis-check-rdb") throw new VedetteError("looking for it: it is not here");
@@ -392,12 +402,12 @@ describe("where no server can be had to load it", () => {
     return withRuntime({ resolveBinary: findBinary });
   };
 
-  it("redis-check-rdb reads it, and it counts as not verified", async () => {
+  it("falls back to redis-check-rdb and marks the backup as unverified", async () => {
     const { path } = await cluster.runtime.resolveBinary("redis-check-rdb");
     expect((await takeBackup(withRdbChecker(path), neverAborted)).verified).toBeNull();
   });
 
-  it("it is kept as what it is when that finds a fault, and when that is missing, too", async () => {
+  it("keeps the backup, marked as failed if redis-check-rdb fails and as unverified if it is missing", async () => {
     expect((await takeBackup(withRdbChecker("/bin/false"), neverAborted)).verified).toMatchObject({
       ok: false,
       problems: [expect.stringContaining("false: exit code 1")],
@@ -411,8 +421,11 @@ describe("where no server can be had to load it", () => {
   });
 });
 
-describe("a backup is good only when it holds what its source held", () => {
-  /** A backup whose data lacks something that the source had: made of the same file, with keys taken out. */
+describe("verifying a backup against its source", () => {
+  /**
+   * Takes a backup, applies the commands to its RDB file, and updates the checksums. The data then differs
+   * from what the manifest expects.
+   */
   async function createTamperedBackup(
     ...commands: [command: string, ...args: string[]][]
   ): Promise<BackupManifest> {
@@ -439,7 +452,7 @@ describe("a backup is good only when it holds what its source held", () => {
     }
   }
 
-  /** Loads an RDB, changes something, and saves it in place. */
+  /** Loads an RDB file, runs the commands, and saves the file in place. */
   async function modifyRdb(rdb: string, commands: [command: string, ...args: string[]][]): Promise<void> {
     const scratchOptions = { rdb, databases: 16, action: "forging", signal: neverAborted };
     await withScratchServer(cluster.ctx, scratchOptions, async (redis) => {
@@ -464,7 +477,7 @@ describe("a backup is good only when it holds what its source held", () => {
     });
   });
 
-  it("and can be proved again at any time, every key if wished", async () => {
+  it("verifies a backup again later, and compares all keys in a full verification", async () => {
     const manifest = await takeBackup(cluster.ctx, neverAborted, { full: true });
     expect(manifest.verified?.digest).toMatch(/^v2:[0-9a-f]{32}$/);
     const reverified = await verifyBackup(manifest, true);
@@ -481,7 +494,7 @@ describe("a backup is good only when it holds what its source held", () => {
     expect([await verify("--full"), await verify("--full")]).toEqual([1, 1]);
   });
 
-  it("not when a single key is missing", async () => {
+  it("fails if a single key is missing", async () => {
     const forged = await createTamperedBackup(["DEL", "hash"]);
     expect((await verifyBackup(forged)).verified).toMatchObject({
       ok: false,
@@ -489,7 +502,7 @@ describe("a backup is good only when it holds what its source held", () => {
     });
   });
 
-  it("not when a lifetime is gone, or a value of those that were read is another", async () => {
+  it("fails if a TTL is missing or a sampled value differs", async () => {
     const withoutTtl = await verifyBackup(await createTamperedBackup(["PERSIST", "going"]));
     expect(withoutTtl.verified?.problems.join()).toMatch(/db0: 0 keys with a lifetime, and the source had 1/);
     const manifest = await takeBackup(cluster.ctx, neverAborted);
@@ -501,7 +514,7 @@ describe("a backup is good only when it holds what its source held", () => {
     if (isSampled) expect(changed.verified?.problems.join()).toContain("has another value");
   });
 
-  it("not when the file is truncated, or a bit of it flipped", async () => {
+  it("fails if the file is truncated or has a flipped bit", async () => {
     const manifest = await takeBackup(cluster.ctx, neverAborted);
     const file = join(dir, manifest.file);
     const bytes = readFileSync(file);
@@ -518,10 +531,13 @@ describe("a backup is good only when it holds what its source held", () => {
   });
 });
 
-describe("the commands", () => {
+describe("backup commands", () => {
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-  /** The newer of two backups is lost after the deletion of the `older` one was shown. */
+  /**
+   * Asserts that delete and prune refuse to remove the `older` backup if the newer one disappears after the
+   * plan was shown.
+   */
   async function expectLastGoodIsKept(older: string): Promise<void> {
     const { ctx } = cluster;
     const repository = { store: createStore(), owner: await loadBackupOwner(ctx) };
@@ -538,7 +554,7 @@ describe("the commands", () => {
     renameSync(join(cluster.dir, "away"), newer);
   }
 
-  it("make, list, show, verify, prune and delete", async () => {
+  it("creates, lists, shows, verifies, prunes and deletes backups", async () => {
     const created = await run("backup", "--json");
     expect(created.code, created.err).toBe(0);
     const { id } = JSON.parse(created.out) as BackupManifest;
@@ -578,7 +594,7 @@ describe("the commands", () => {
     expect((await run("backup", "list")).out).toContain("no backups");
   });
 
-  it("tell its own backups from those of another cluster of that name, which it may adopt", async () => {
+  it("ignores the backups of another cluster with the same name until they are adopted", async () => {
     const created = await run("backup", "--json");
     expect(created.code, created.err).toBe(0);
     const own = JSON.parse(created.out) as BackupManifest;
@@ -611,7 +627,7 @@ describe("the commands", () => {
     }
   });
 
-  it("keep the last backup before a FLUSHALL until a person lets it go, and ask which one `latest` is", async () => {
+  it("pins the last backup before a FLUSHALL until it is released, and refuses an ambiguous `latest`", async () => {
     const { master } = await cluster.observe();
     const script = "for i=1,50 do redis.call('SET','many:'..i,i) end";
     await cluster.call(master?.node ?? "", "EVAL", script, "0");
@@ -625,14 +641,14 @@ describe("the commands", () => {
     expect((await run("status")).out).not.toContain("KEYS_FELL");
     await cluster.call(master?.node ?? "", "FLUSHALL");
     expect((await run("status")).out).toMatch(new RegExp(`KEYS_FELL.*${fullId}`, "s"));
-    await cluster.waitFor("every replica has followed", ({ nodes }) =>
+    await cluster.waitFor("every replica has caught up", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
     const emptyId = await createBackup();
     expect((await run("restore", "latest", "--yes")).err).toMatch(
       new RegExp(`Which backup\\? ${emptyId}.* has 0 keys; ${fullId}.*vedette restore ${fullId}`, "s"),
     );
-    // An intruder who may write there may say that he is this cluster.
+    // An attacker with write access to the store can forge a backup that appears to come from this cluster.
     const forgedPath = join(cluster.topology.backupDir, "dump-theirs");
     const written = JSON.parse(
       readFileSync(join(cluster.topology.backupDir, `${fullId}.json`), "utf8"),
@@ -663,7 +679,7 @@ describe("the commands", () => {
     }
   });
 
-  it("store what only the owner of a key can open", async () => {
+  it("encrypts backups so that only the holder of the private key can read them", async () => {
     const identity = await generateIdentity();
     const file = join(cluster.dir, "identity");
     writeFileSync(file, `# mine\n${identity}\n`, { mode: 0o600 });
@@ -677,7 +693,7 @@ describe("the commands", () => {
       expect(manifest).toMatchObject({
         encryption: "age",
         verified: { ok: true },
-        expected: { samples: [] }, // names of keys
+        expected: { samples: [] }, // samples would expose key names
       });
       expect(manifest.file).toMatch(/\.rdb\.gz\.age$/);
       expect(await run("backup", "verify", manifest.id)).toMatchObject({

@@ -15,13 +15,16 @@ import {
 } from "../kit/guides.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
 
-/** Of `vedette connect-info --json`. */
+/** The fields of `vedette connect-info --json` that the tests use. */
 interface ConnectInfoJson {
   answering: number;
   clients: { name: string; code: string }[];
 }
 
-/** Between the writes of one client: a process for each of redis-cli's, on cores that others use, too. */
+/**
+ * The interval between writes for each client (ms). The `redis-cli` interval is longer because each write
+ * starts a process on shared CPUs.
+ */
 const WRITE_INTERVAL_MS: Record<RunnableGuide, number> = {
   ioredis: 20,
   "node-redis": 20,
@@ -33,7 +36,7 @@ const runnableGuides = RUNNABLE_GUIDES.filter(
   (guide) => guide !== "redis-py" || getRedisPyVersion() !== null,
 );
 
-describe("the clients of docs/clients.md, as they stand there", () => {
+describe("the client examples in docs/clients.md", () => {
   let cluster: LiveCluster;
   const clientProcesses: ExampleClient[] = [];
   let clientWithoutTimeout: ExampleClient;
@@ -74,19 +77,19 @@ describe("the clients of docs/clients.md, as they stand there", () => {
   const waitForAllToWrite = () => Promise.all(clientProcesses.map((client) => client.waitForWrites(5)));
   const failMaster = async (fault: "kill" | "hang") => {
     const oldMaster = await cluster.getMaster();
-    await cluster.waitFor("a replica that can take over", ({ nodes }) =>
+    await cluster.waitFor("a replica can be promoted", ({ nodes }) =>
       nodes.some(({ state, link }) => state === "up" && link === "up"),
     );
     await cluster.runtime.injectFault(oldMaster, fault);
     await cluster.waitForNewMaster(oldMaster);
   };
 
-  it("read from replicas", () => {
+  it("reads from a replica with every client library", () => {
     const roles = clientProcesses.map(({ name, role }) => [name, role]);
     expect(roles).toEqual(runnableGuides.map((guide) => [guide, guide === "cli" ? "none" : "slave"]));
   });
 
-  it("follow a switchover, and lose nothing in it", async () => {
+  it("follows a switchover without errors or lost writes", async () => {
     for (const client of clientProcesses) client.resetStats();
     const before = clientProcesses.map((client) => client.acknowledged.length);
     const result = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
@@ -102,13 +105,13 @@ describe("the clients of docs/clients.md, as they stand there", () => {
     await cluster.waitForConvergence();
   });
 
-  it("write again after kill -9 of the master", async () => {
+  it("resumes writing after the master is killed with SIGKILL", async () => {
     await failMaster("kill");
     await waitForAllToWrite();
   });
 
-  // The killed one stays away, and so does this: one node is left, which is enough to write.
-  it("write again after the master has frozen, which ioredis does not without what its guide sets", async () => {
+  // Neither the killed master nor this hung one returns. The one remaining node is enough to accept writes.
+  it("resumes writing after the master hangs, except for ioredis without the documented socketTimeout", async () => {
     await clientWithoutTimeout.waitForWrites(1);
     await failMaster("hang");
     await waitForAllToWrite();
@@ -118,7 +121,10 @@ describe("the clients of docs/clients.md, as they stand there", () => {
   });
 });
 
-/** Writes that were acknowledged since the first `from` of them, and that the master does not have. */
+/**
+ * Returns the client's name and the acknowledged keys that are missing on the master, ignoring the first
+ * `from` writes.
+ */
 async function findLostWrites(
   cluster: LiveCluster,
   client: ExampleClient,
@@ -131,7 +137,7 @@ async function findLostWrites(
   return [client.name, keys.filter((_, index) => values[index] === null)];
 }
 
-it("the code that connect-info prints gets into a cluster with users, TLS and client certificates", async () => {
+it("connects to a cluster with ACL users, TLS and client certificates using the code from connect-info", async () => {
   const cluster = await LiveCluster.create(
     "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl, tls: on, clientCertificates: required, application: { name: shop } }",
   );
@@ -152,7 +158,7 @@ it("the code that connect-info prints gets into a cluster with users, TLS and cl
       const script = `${code}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`;
       clientProcesses.push(ExampleClient.start(guide, script, { env: { REDIS_PASSWORD: password } }));
     }
-    // The same where addresses are translated.
+    // Repeat with NAT address mapping.
     for (const guide of runnableGuides) {
       const nat = [];
       for (const { host, port } of redis.nodes) {
@@ -171,10 +177,11 @@ it("the code that connect-info prints gets into a cluster with users, TLS and cl
     await Promise.all(clientProcesses.map((client) => client.waitForWrites(3)));
     const replicas = clientProcesses.filter(({ name }) => name !== "cli").map(({ role }) => role);
     expect(new Set(replicas)).toEqual(new Set(["slave"]));
-    // The first node is the master; redis-cli has no business with the other one.
+    // The first node is the master. `redis-cli` never connects to the replica.
     const used = forwarders.map(({ connections }) => connections > 0);
     expect(used).toEqual(runnableGuides.flatMap((guide) => [true, guide !== "cli"]));
-    // The patterns that node-redis and Lettuce listen to; refused, they would not say so, and never hear of a failover.
+    // node-redis and Lettuce subscribe to these patterns. If the ACL denied them, the clients would silently
+    // miss failovers.
     const subscribeDryRun = ["ACL", "DRYRUN", "shop", "PSUBSCRIBE", "[-+]sdown", "*"] as const;
     expect(await cluster.call(sentinel.nodes[0].id, ...subscribeDryRun)).toBe("OK");
     await cluster.killAll();

@@ -9,11 +9,11 @@ import { LiveCluster } from "../kit/live-cluster.ts";
 import { useSharedFixture } from "../kit/shared-cluster.ts";
 import { canShiftClocks, ShiftedClock } from "../kit/shifted-clock.ts";
 
-/** TILT lasts for longer than anything that is awaited in it. */
+/** Sentinel settings with a TILT period that outlasts everything a test waits for during TILT. */
 const SENTINEL_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms, tilt: 60s } }\n";
 
-describe.skipIf(!canShiftClocks())("where the Sentinels' clock is set back", () => {
+describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
   const getFixture = useSharedFixture(
     async () => {
       const dir = mkdtempSync(join(tmpdir(), "vedette-clock-"));
@@ -41,14 +41,14 @@ describe.skipIf(!canShiftClocks())("where the Sentinels' clock is set back", () 
   const countClockFindings = (snapshot: Snapshot) =>
     evaluateFindings(cluster.topology, snapshot).filter(({ code }) => code === "SENTINEL_CLOCK").length;
 
-  it("by seconds, they act on nothing for a while, and a master that ends comes back at once", async () => {
+  it("enters TILT after a jump of seconds, and a killed master resumes immediately without a failover", async () => {
     const oldMaster = await cluster.getMaster();
     const before = (await cluster.observe()).nodes.find(({ node }) => node === oldMaster);
     clock.setBack(3);
     const areAllInTilt = (snapshot: Snapshot) => snapshot.sentinels.every(({ tilt }) => tilt);
-    await cluster.waitFor("all are in TILT", areAllInTilt);
+    await cluster.waitFor("all Sentinels are in TILT", areAllInTilt);
     await cluster.runtime.injectFault(oldMaster, "kill");
-    const snapshot = await cluster.waitFor("it takes writes again", ({ nodes }) =>
+    const snapshot = await cluster.waitFor("the master accepts writes again", ({ nodes }) =>
       nodes.some(
         ({ node, role, fenced, runId }) =>
           node === oldMaster && role === "master" && !fenced && runId !== before?.runId,
@@ -58,13 +58,16 @@ describe.skipIf(!canShiftClocks())("where the Sentinels' clock is set back", () 
     expect(await cluster.countMasterChanges()).toBe(0);
   });
 
-  it("by hours, they are told of, and replace a master that hangs all the same", async () => {
+  it("reports SENTINEL_CLOCK after a jump of hours, and fails over a hung master once the supervisor has repaired it", async () => {
     await cluster.runtime.stopSupervisor(10_000);
     clock.setBack(7200);
-    await cluster.waitFor("all are told of", (snapshot) => countClockFindings(snapshot) === 3);
+    await cluster.waitFor(
+      "all Sentinels have a clock finding",
+      (snapshot) => countClockFindings(snapshot) === 3,
+    );
     await clock.withClock(() => cluster.runtime.startSupervisor());
     await cluster.waitFor(
-      "all are right",
+      "all Sentinels are repaired",
       (snapshot) => countClockFindings(snapshot) === 0 && snapshot.quorum.reachable === 3,
     );
     await cluster.waitForConvergence();

@@ -6,11 +6,13 @@ import { runVedetteInProcess } from "../kit/cli.ts";
 import { withFirewallRule, firewallSkipReason } from "../kit/firewall.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 
-// The problems that people ask for help with most: one command tells cause and cure, and the cure as it is printed cures.
+// Covers the most common support questions: `vedette doctor` must report the cause and the fix, and the fix
+// must work as printed.
 let cluster: LiveCluster;
 
 beforeAll(async () => {
-  // Sentinels correct a wrong role after four of their publish periods, here eight seconds: somebody is to see it before.
+  // Sentinels correct a wrong role after four publish periods (8 s here), which gives `doctor` time to see it
+  // first.
   cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 2, config: { maxmemory: 256mb } }
 sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 10s, periods: { info: 500ms } }
 `);
@@ -18,7 +20,7 @@ sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 10s, periods: { inf
 });
 afterAll(() => cluster.destroy());
 
-/** The findings of `vedette doctor` that a person must see to, as soon as it says `code`. */
+/** Runs `vedette doctor` until its output contains the finding `code`, and returns the output as one line. */
 async function waitForDoctorFinding(code: string): Promise<string> {
   let last = "";
   const output = await pollUntil(
@@ -36,7 +38,7 @@ function collapseWhitespace(text: string): string {
   return text.replaceAll(/\s+/g, " ");
 }
 
-/** Nothing is left to see to, but the steward that the test goes without. */
+/** Waits until no warning or error remains except `STEWARD_DOWN`. These tests run without a supervisor. */
 async function expectResolved(): Promise<void> {
   let problemCodes: string[] = [];
   const resolved = await pollUntil(
@@ -51,7 +53,7 @@ async function expectResolved(): Promise<void> {
   expect(resolved, problemCodes.join(", ")).toBe(true);
 }
 
-/** Types the commands that it printed. */
+/** Runs each distinct command in the `doctor` output that matches `pattern`. */
 async function runPrintedCommands(output: string, pattern: RegExp): Promise<void> {
   const commands = new Set([...output.matchAll(pattern)].map(([command]) => command));
   expect(commands.size, output).toBeGreaterThan(0);
@@ -61,8 +63,8 @@ async function runPrintedCommands(output: string, pattern: RegExp): Promise<void
   }
 }
 
-describe("a common issue", () => {
-  it("replicas that do not connect to their master", async () => {
+describe("vedette doctor on common issues", () => {
+  it("diagnoses and fixes a replica that does not connect to its master", async () => {
     await cluster.call("redis-slave-2", "REPLICAOF", "nowhere.invalid", "6379");
     const output = await waitForDoctorFinding("REPLICA_WRONG_MASTER");
     expect(output).toContain("follows nowhere.invalid:6379, expected redis-master");
@@ -70,7 +72,7 @@ describe("a common issue", () => {
     await expectResolved();
   });
 
-  it("Sentinels that do not fail over", async () => {
+  it("diagnoses and fixes Sentinels that cannot fail over without a quorum", async () => {
     const old = await cluster.getMaster();
     await cluster.kill("redis-sentinel-2", "redis-sentinel-3", old);
     const output = await waitForDoctorFinding("NO_QUORUM");
@@ -79,7 +81,7 @@ describe("a common issue", () => {
     await expectResolved();
   });
 
-  it.skipIf(firewallSkipReason !== null)("replicas that lag", async () => {
+  it.skipIf(firewallSkipReason !== null)("diagnoses a replica that lags because of packet loss", async () => {
     const master = await cluster.getMaster();
     const [from, to] = await getReplicationPorts(master);
     const packetLossRule = `INPUT -p tcp --sport ${from} --dport ${to} -m statistic --mode random --probability 0.6 -j DROP`;
@@ -91,7 +93,7 @@ describe("a common issue", () => {
     await expectResolved();
   });
 
-  it("memory that runs full", async () => {
+  it("diagnoses high memory usage, which raising maxmemory resolves", async () => {
     await writeLargeValues(await cluster.getMaster());
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
@@ -106,12 +108,12 @@ describe("a common issue", () => {
   });
 });
 
-/** Some 40 MB, which the next call writes over. */
+/** Writes about 40 MB. Repeated calls overwrite the same keys. */
 async function writeLargeValues(master: string): Promise<void> {
   for (let n = 0; n < 40; n += 1) await cluster.call(master, "SET", `much:${n}`, "x".repeat(2 ** 20));
 }
 
-/** The ports of the connection over which the master feeds its first replica. */
+/** Returns the master's port and the replica's port of the master's first replication connection. */
 async function getReplicationPorts(master: string): Promise<[string, string]> {
   const list = String(await cluster.call(master, "CLIENT", "LIST", "TYPE", "replica"));
   const [, replicaPort = "", masterPort = ""] = /addr=\S+:(\d+) laddr=\S+:(\d+)/.exec(list) ?? [];

@@ -17,7 +17,7 @@ import { parseTopology } from "../../src/topology/load.ts";
 import { isPasswordSetting } from "../../src/topology/owned-directives.ts";
 import { reserveTestPorts } from "../kit/live-cluster.ts";
 
-/** The configuration is read by a real redis-server just as we write it. */
+/** Tests that a real `redis-server` parses the generated configuration as intended. */
 
 const dir = mkdtempSync(path.join(tmpdir(), "conf-syntax-"));
 const running: ChildProcess[] = [];
@@ -32,7 +32,7 @@ afterEach(async () => {
   mkdirSync(dir, { recursive: true });
 });
 
-/** Starts redis-server with this configuration; its output is in `log`. */
+/** Starts `redis-server` with the given configuration, and collects its output in `log`. */
 function startServer(conf: string, name: string, ...options: string[]) {
   const file = path.join(dir, `${name}.conf`);
   writeFileSync(file, conf);
@@ -44,7 +44,7 @@ function startServer(conf: string, name: string, ...options: string[]) {
   return output;
 }
 
-/** Waits for `text` in the log; fails with the log when the process ends first. */
+/** Waits for `text` in the server log. Fails with the log if the process exits first. */
 async function waitForLog(server: ReturnType<typeof startServer>, text: string): Promise<void> {
   const settled = await pollUntil(async () => server.log.includes(text) || server.child.exitCode !== null, {
     timeoutMs: 20_000,
@@ -53,7 +53,7 @@ async function waitForLog(server: ReturnType<typeof startServer>, text: string):
   expect(settled && server.log.includes(text), server.log).toBe(true);
 }
 
-/** Replies to inline commands, raw, read until they are `bytes` long. */
+/** Sends an inline command and returns the raw reply once it is at least `bytes` long. */
 async function sendInlineCommand(socketPath: string, command: string, bytes: number): Promise<Buffer> {
   return await new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
@@ -70,8 +70,8 @@ async function sendInlineCommand(socketPath: string, command: string, bytes: num
   });
 }
 
-describe("redis-server", () => {
-  it("reads back every value as it was meant", { timeout: 60_000 }, async () => {
+describe("generated configuration in redis-server", () => {
+  it("reads back quoted and escaped values unchanged", { timeout: 60_000 }, async () => {
     const edgeCases = [
       "plain",
       "two words",
@@ -111,9 +111,12 @@ describe("redis-server", () => {
     }
   });
 
-  it("starts with the rendered files, plain and with everything in them", { timeout: 60_000 }, async () => {
-    const port = await reserveTestPorts(40);
-    const full = `
+  it(
+    "starts with the rendered files for a minimal and a fully customized configuration",
+    { timeout: 60_000 },
+    async () => {
+      const port = await reserveTestPorts(40);
+      const full = `
 name: full.one
 size: large
 profile: [store, write-heavy, read-heavy]
@@ -138,26 +141,27 @@ sentinel:
   port: ${port + 10}
   config: { master-reboot-down-after-period: 0, maxclients: 500, announce-hostnames: no }
 `;
-    const plain = `redis: { replicas: 1, port: ${port + 20} }\nsentinel: { port: ${port + 30} }\n`;
-    for (const text of [full, plain]) {
-      const { topology } = parseTopology(text, path.join(dir, "vedette.yaml"), "vedette.yaml");
-      for (const node of topology.redis.nodes) {
-        mkdirSync(node.dataDir, { recursive: true });
-        const server = startServer(renderRedisConf(topology, node), `${topology.name}-${node.id}`);
-        await waitForLog(
-          server,
-          node.id === "redis-master" ? "Ready to accept connections" : "Finished with success",
-        );
+      const plain = `redis: { replicas: 1, port: ${port + 20} }\nsentinel: { port: ${port + 30} }\n`;
+      for (const text of [full, plain]) {
+        const { topology } = parseTopology(text, path.join(dir, "vedette.yaml"), "vedette.yaml");
+        for (const node of topology.redis.nodes) {
+          mkdirSync(node.dataDir, { recursive: true });
+          const server = startServer(renderRedisConf(topology, node), `${topology.name}-${node.id}`);
+          await waitForLog(
+            server,
+            node.id === "redis-master" ? "Ready to accept connections" : "Finished with success",
+          );
+        }
+        const [sentinel] = topology.sentinel.nodes;
+        mkdirSync(path.join(topology.stateDir, "sentinel", sentinel.id), { recursive: true });
+        const conf = renderSentinelConf(topology, sentinel, { paths: "absolute" });
+        const server = startServer(conf, `${topology.name}-sentinel`, "--sentinel");
+        await waitForLog(server, `+monitor master ${topology.name} 127.0.0.1`);
       }
-      const [sentinel] = topology.sentinel.nodes;
-      mkdirSync(path.join(topology.stateDir, "sentinel", sentinel.id), { recursive: true });
-      const conf = renderSentinelConf(topology, sentinel, { paths: "absolute" });
-      const server = startServer(conf, `${topology.name}-sentinel`, "--sentinel");
-      await waitForLog(server, `+monitor master ${topology.name} 127.0.0.1`);
-    }
-  });
+    },
+  );
 
-  it("hides from its own logs no setting that we would show", async () => {
+  it("redacts no setting in the slow log that Vedette would display, except masteruser", async () => {
     const port = await reserveTestPorts(1);
     await waitForLog(
       startServer(`port ${port}\nslowlog-log-slower-than 0\nslowlog-max-len 2000\n`, "secrets"),
@@ -165,7 +169,8 @@ sentinel:
     );
     const redis = await connect({ host: "127.0.0.1", port, ...NO_CREDENTIALS, timeoutMs: 5_000 });
     const names = [...parseKeyValueReply(await redis.call("CONFIG", "GET", "*")).keys()];
-    // With a name that it does not know it sets nothing, and has the whole command in its slow log all the same.
+    // An unknown setting makes `CONFIG SET` fail without changing anything, but the slow log still records
+    // the whole command.
     await redis.callPipelined(
       names.map((name) => ["CONFIG", "SET", name, "hunter2", "no-such-setting", "x"]),
     );
@@ -176,7 +181,7 @@ sentinel:
     expect(secret.filter((name) => !isPasswordSetting(name))).toEqual(["masteruser"]);
   });
 
-  it("would be refused with a comment after a value, which is why the loader refuses it", async () => {
+  it("rejects a comment after a value, which is why the loader rejects it too", async () => {
     const server = startServer("port 0\nappendfsync no  # max\n", "comment");
     await waitForLog(server, "wrong number of arguments");
   });

@@ -4,8 +4,8 @@ import { pollUntil } from "../../src/clock.ts";
 import { sentinelConnector } from "../../src/redis/connector/sentinel-connector.ts";
 import { hasOpenssl, TLS_MASTER_NAME, ExternalTlsCluster, TLS_CLUSTER_USER } from "../kit/tls-cluster.ts";
 
-// Without the openssl command line nobody here can issue certificates.
-describe.skipIf(!hasOpenssl())("a client of a cluster with TLS and ACL users only", () => {
+// The test cluster needs the `openssl` command to issue certificates.
+describe.skipIf(!hasOpenssl())("Sentinel connector with TLS and ACL users", () => {
   let cluster: ExternalTlsCluster;
   const clients: Redis[] = [];
   beforeAll(async () => {
@@ -32,13 +32,13 @@ describe.skipIf(!hasOpenssl())("a client of a cluster with TLS and ACL users onl
     return redis;
   }
 
-  it("tells of a wrong password, and is not at its end", async () => {
+  it("reports a wrong password without closing the client", async () => {
     const redis = createClient({ password: "wrong" });
     await expect(redis.set("k", 1)).rejects.toThrow("WRONGPASS");
     expect(redis.status).not.toBe("end");
   });
 
-  it("does not trust a certificate of somebody else", async () => {
+  it("rejects a certificate from an untrusted CA", async () => {
     const redis = createClient({ tls: {}, maxRetriesPerRequest: 0 });
     const firstError = new Promise<Error>((resolve) => redis.once("error", resolve));
     await expect(redis.set("k", 1)).rejects.toThrow();
@@ -47,7 +47,7 @@ describe.skipIf(!hasOpenssl())("a client of a cluster with TLS and ACL users onl
     );
   });
 
-  it("works without the right to ask for the role", async () => {
+  it("works without permission to run ROLE", async () => {
     for (const port of cluster.ports) {
       await cluster.call(port, "ACL", "SETUSER", "plain", "on", ">plain", "~*", "+@all", "-role");
     }

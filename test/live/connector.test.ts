@@ -24,32 +24,40 @@ function createClient(overrides: Partial<SentinelSettings> = {}): Redis {
   const sentinels = cluster.topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
   const settings = { sentinels, name: cluster.topology.name, ...overrides };
   const redis = new Redis(createClientOptions(settings, cluster.ctx.getAccess("application")));
-  redis.on("error", () => {}); // what counts is what it writes
+  redis.on("error", () => {}); // the tests check writes, not error events
   clients.push(redis);
   return redis;
 }
 
-/** The port that the client is connected to; 0 for none. */
+/** Returns the port that the client is connected to, or 0 if it is not connected. */
 const getConnectedPort = (redis: Redis) => (redis.status === "ready" ? (redis.stream.remotePort ?? 0) : 0);
 
-/** -1 while the Sentinels disagree: shortly after a failover one of them may still name the old master. */
+/**
+ * Returns the master's port, or -1 while the Sentinels disagree. Shortly after a failover, one of them may
+ * still report the old master.
+ */
 async function getMasterPort(): Promise<number> {
   const id = (await cluster.observe()).master?.node;
   return cluster.topology.redis.nodes.find((node) => node.id === id)?.port ?? -1;
 }
 
-/** The Sentinels hear of the promotion later than the client, and name the same node then. */
+/**
+ * Waits until the Sentinels report the node that the client is connected to. They can learn of a promotion
+ * later than the client.
+ */
 async function expectConnectedToMaster(redis: Redis): Promise<void> {
   const isOnMaster = async () => getConnectedPort(redis) === (await getMasterPort());
   expect(await pollUntil(isOnMaster, { timeoutMs: 10_000 })).toBe(true);
 }
 
 /**
- * Writes numbers one after the other and remembers what was acknowledged. It ends with its client: a client that was
- * ended refuses at once, and a loop over that lets nothing else in the process have its turn.
+ * Starts writing sequential numbers and records the acknowledged ones.
+ *
+ * The loop stops when the client is closed. A closed client rejects commands immediately, so continuing would
+ * starve the event loop.
  */
 function startWriter(redis: Redis) {
-  const key = `n:${randomUUID()}:`; // what another test has written must not hide a loss
+  const key = `n:${randomUUID()}:`; // unique, so another test's keys cannot hide a loss
   const acknowledged: number[] = [];
   const controller = new AbortController();
   const loop = (async () => {
@@ -74,18 +82,19 @@ function startWriter(redis: Redis) {
   };
 }
 
-describe("a client with the connector", () => {
+describe("Sentinel connector", () => {
   const getCluster = useSharedCluster(() => LiveCluster.createAndStart());
   beforeEach(async () => {
     cluster = getCluster();
-    // A node that a test has killed is a replica in the next one.
+    // Restart the nodes that the previous test killed. They rejoin as replicas.
     await cluster.start(...cluster.listDataNodeIds(), ...cluster.listSentinelIds());
     await cluster.speedUpSentinels();
     await cluster.waitForConvergence();
   });
 
-  // That it does not wait until the Sentinels have agreed is proved with fakes: src/redis/connector/connector.test.ts.
-  it("leaves a master that hangs", async () => {
+  // `src/redis/connector/connector.test.ts` verifies with fakes that the connector does not wait for all
+  // Sentinels to agree.
+  it("reconnects to the new master when the master hangs", async () => {
     const redis = createClient();
     const writer = startWriter(redis);
     await writer.waitForWrites();
@@ -98,7 +107,7 @@ describe("a client with the connector", () => {
     await cluster.runtime.injectFault(master, "continue");
   });
 
-  it("leaves a master that is well and was replaced, and loses nothing from before", async () => {
+  it("leaves a healthy master after a forced failover, without losing earlier writes", async () => {
     const master = await cluster.getMaster();
     const redis = createClient();
     const writer = startWriter(redis);
@@ -111,7 +120,7 @@ describe("a client with the connector", () => {
     expect((await writer.stop()).filter((n) => n <= before)).toEqual([]);
   });
 
-  it("follows after all Sentinels were restarted", async () => {
+  it("follows a failover after all Sentinels were restarted", async () => {
     const redis = createClient();
     await redis.set("k", 1);
     await cluster.kill(...cluster.listSentinelIds());
@@ -125,13 +134,14 @@ describe("a client with the connector", () => {
     expect(redis.status).toBe("ready");
   });
 
-  it("is not delayed by a Sentinel that hangs", async () => {
+  it("is not delayed by a hung Sentinel", async () => {
     await cluster.runtime.injectFault("redis-sentinel-1", "hang");
     const timeoutMs = 20_000;
     const startedAt = performance.now();
     const redis = createClient({ timeoutMs });
     await redis.set("k", 1);
-    // Asked, and not left to two who must vote for the same: a split vote would take as long as the patience.
+    // Force the failover, because a split vote between the two remaining Sentinels would take as long as the
+    // timeout.
     await cluster.forceFailover("redis-sentinel-2");
     await redis.set("k", 2);
     expect(performance.now() - startedAt).toBeLessThan(timeoutMs);
@@ -140,12 +150,12 @@ describe("a client with the connector", () => {
   });
 });
 
-describe("a client with the connector, on a cluster of its own,", () => {
+describe("Sentinel connector on a dedicated cluster", () => {
   afterEach(() => cluster.destroy());
 
-  itExtended("is one of a hundred, and leaves room in the Sentinels", async () => {
+  itExtended("fails over 100 clients without exhausting the Sentinels' connection slots", async () => {
     cluster = await LiveCluster.createAndStart(LOW_MAXCLIENTS_YAML);
-    // Clients of one process share their lines to the Sentinels; another patience makes each one's its own.
+    // Clients in one process share their Sentinel connections. A different timeout gives each client its own.
     const all = Array.from({ length: 100 }, (_, i) => createClient({ timeoutMs: 2_000 + i }));
     expect(await Promise.all(all.map((redis, i) => redis.set(`k:${i}`, i)))).toEqual(all.map(() => "OK"));
     await cluster.waitForConvergence();
@@ -158,13 +168,13 @@ describe("a client with the connector, on a cluster of its own,", () => {
     expect(await pollUntil(areAllOnMaster, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   });
 
-  it("waits for a master that restarts, and goes on", async () => {
+  it("waits for a restarting master and then continues", async () => {
     cluster = await LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML);
     const redis = createClient();
     await redis.set("k", 1);
     await cluster.kill("redis-master");
     await cluster.start("redis-master");
-    // Until the Sentinels have confirmed it a started master answers NOREPLICAS.
+    // A restarted master replies `NOREPLICAS` until the Sentinels have confirmed it.
     const tryWrite = async () => redis.set("k", 2).catch(() => null);
     expect(await pollUntil(tryWrite, { timeoutMs: 20_000 })).toBe("OK");
     expect(await redis.get("k")).toBe("2");
@@ -174,7 +184,7 @@ describe("a client with the connector, on a cluster of its own,", () => {
 describe("confirmed writes", () => {
   afterEach(() => cluster.destroy());
 
-  it("are refused or unknown without enough replicas, and never lost once they are ok", async () => {
+  it("never loses a confirmed write, and confirms none without enough replicas", async () => {
     cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}durability: confirmed\n`);
     const redis = createClient();
     const confirm = confirmedWrites(redis, { replicas: 3, timeoutMs: 500 });
@@ -196,7 +206,8 @@ describe("confirmed writes", () => {
     await waitForWrites();
     const master = await cluster.forceFailover();
     await waitForWrites();
-    // Two replicas are left, both are needed: without one of them the master takes no write that it could lose.
+    // Both remaining replicas are required. Without one of them, the master rejects writes that it could
+    // lose.
     const [victim = ""] = cluster.listDataNodeIds().filter((id) => id !== master && id !== "redis-master");
     await cluster.kill(victim);
     expect(

@@ -15,9 +15,9 @@ const MASTER_DOWN_CLUSTER = createClusterBuilder()
   .sentinels(2)
   .sentinelDown("redis-sentinel-3");
 
-/** Clusters that would take long to make, and pages that must hold them all. */
+/** Cluster states that would be slow to create live. The page layout must fit all of them. */
 const CLUSTERS = [
-  { what: "a whole cluster", built: buildDefaultCluster() },
+  { what: "a healthy cluster", built: buildDefaultCluster() },
   {
     what: "nine nodes with long names",
     built: Array.from({ length: 8 }, (_, i) => `orders-eu-central-1-production-redis-${i + 2}`)
@@ -29,22 +29,25 @@ const CLUSTERS = [
   },
   { what: "a master that is down", built: MASTER_DOWN_CLUSTER },
   {
-    what: "nothing that runs",
+    what: "a stopped cluster",
     built: createClusterBuilder().down("redis-master").down("redis-slave-1").sentinelDown("redis-sentinel-1"),
   },
 ] as const;
 
-/** The elements that reach beyond the window. Charts scroll within themselves. */
+/**
+ * A browser expression that lists the elements that overflow the viewport. Charts are excluded because they
+ * scroll within their container.
+ */
 const FIND_OVERFLOW_SCRIPT = `[...document.querySelectorAll("body *")]
   .filter((each) => !each.closest(".scroll") && each.getBoundingClientRect().right > innerWidth)
   .map((each) => each.outerHTML.slice(0, 80))`;
 
-describe.skipIf(shouldSkipBrowserTests())("pages of the console", () => {
+describe.skipIf(shouldSkipBrowserTests())("console page layout", () => {
   let browser: Browser;
   beforeAll(async () => (browser = await openBrowser()));
   afterAll(() => browser.close());
 
-  it.each(CLUSTERS)("fit a phone and a screen: $what", async ({ built }) => {
+  it.each(CLUSTERS)("fits phone, tablet and desktop widths: $what", async ({ built }) => {
     const { topology, snapshot } = built;
     const isUp = snapshot.master !== null && snapshot.nodes[0]?.state === "up";
     const status = {
@@ -70,7 +73,7 @@ describe.skipIf(shouldSkipBrowserTests())("pages of the console", () => {
       await page.setViewportSize({ width, height: 800 });
       expect(await page.evaluate<string[]>(FIND_OVERFLOW_SCRIPT), `${width} px`).toEqual([]);
     }
-    // By day, and with all well, the tests of a running cluster look at it.
+    // The tests with a live cluster check accessibility in light mode and for a healthy cluster.
     if (built === MASTER_DOWN_CLUSTER) {
       await page.emulateMedia({ colorScheme: "dark" });
       await expectAccessible(page);

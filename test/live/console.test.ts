@@ -29,7 +29,7 @@ const inspectConsole = async () =>
 const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
-/** The text that the streams at these paths send from now on. */
+/** Subscribes to the event streams at these paths and accumulates the text that they send. */
 function subscribe(...paths: string[]) {
   const controller = new AbortController();
   const received = { text: "", end: async () => {} };
@@ -46,7 +46,7 @@ function subscribe(...paths: string[]) {
   return received;
 }
 
-it("runs beside the cluster, follows it through a failover, and answers programs by codes", async () => {
+it("runs with the cluster, streams a failover, and serves health checks as HTTP status codes", async () => {
   await getCluster().waitForConvergence();
   const oldMaster = await getCluster().getMaster();
   expect(await (await fetch(getConsoleUrl())).text()).toMatch(/Writes OK<small>master /);
@@ -64,13 +64,13 @@ it("runs beside the cluster, follows it through a failover, and answers programs
   expect(await pollUntil(hasReportedFailover, POLL_OPTIONS), received.text.slice(-2_000)).toBe(true);
   await received.end();
   await getCluster().waitForConvergence();
-  // The console's view may be a second old.
+  // The console's status may be up to a second old.
   for (const path of [`/primary/${newMaster}`, `/replica/${oldMaster}?lag=1mb`])
     expect(await pollUntil(async () => (await fetchStatusCode(path)) === 200, POLL_OPTIONS), path).toBe(true);
   expect(await fetchStatusCode(`/replica/${oldMaster}?lag=much`)).toBe(400);
 });
 
-it("says at once that a master is silent, and when it has been so for longer, that it takes no writes", async () => {
+it("reports an unresponsive master immediately, and a write outage if it stays unresponsive", async () => {
   await getCluster().waitForConvergence();
   const [master, received] = [await getCluster().getMaster(), subscribe("/live/all")];
   const waitForText = (text: string) => pollUntil(async () => received.text.includes(text), POLL_OPTIONS);
@@ -85,7 +85,7 @@ it("says at once that a master is silent, and when it has been so for longer, th
   );
 });
 
-it("shows what happened, what clients meet, how safe the data is, and the figures of the nodes", async () => {
+it("shows the history, client errors, backup status and node metrics", async () => {
   await getCluster().waitForConvergence();
   const waitForPage = (path: string, ...patterns: RegExp[]) =>
     pollUntil(
@@ -126,7 +126,7 @@ it("shows what happened, what clients meet, how safe the data is, and the figure
   expect(await waitForPage("/api/report", /"availability":0\.\d/)).toBe(true);
 });
 
-it("counts a time in which the master lived and took no writes", async () => {
+it("records an outage when the master is running but does not accept writes", async () => {
   await getCluster().waitForConvergence();
   const waitForHistoryEvent = (kind: string) =>
     pollUntil(
@@ -145,7 +145,7 @@ it("counts a time in which the master lived and took no writes", async () => {
   expect(recentGaps.map(({ why }) => why)).toEqual([`the master ${master} does not answer`]);
 });
 
-it("answers nobody who comes by another name, for a page of another site could have that lead here", async () => {
+it("rejects an unknown Host header to prevent DNS rebinding", async () => {
   const statusCode = new Promise((resolve, reject) => {
     const headers = { host: "evil.example" };
     const clientRequest = request({
@@ -162,7 +162,7 @@ it("answers nobody who comes by another name, for a page of another site could h
   expect(await statusCode).toBe(403);
 });
 
-it("is led to, and another one is not served at a port that is taken", async () => {
+it("prints the URL of the running console, and refuses to start another on a port in use", async () => {
   const result = runVedetteSync(getCluster().dir, "console");
   expect(result).toMatchObject({ code: 0, out: `${getConsoleUrl()}\n` });
   expect(result.err).toContain(getConsolePassword(getCluster().topology.stateDir));
@@ -173,7 +173,7 @@ it("is led to, and another one is not served at a port that is taken", async () 
   });
 });
 
-describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
+describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
   let browser: Browser;
   let browserContext: BrowserContext;
   let page: Page;
@@ -197,7 +197,7 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
     await page.getByRole("button", { name: "Log in" }).click();
   }
 
-  /** By the keyboard alone, from the page of the cluster to the end of the order. */
+  /** Submits a job using only the keyboard, from the cluster page to the job's progress page. */
   async function submitJob(title: string, reason: string, node?: string): Promise<void> {
     await page.goto(getConsoleUrl());
     await page.getByRole("button", { name: "Orders" }).press("Enter");
@@ -211,7 +211,7 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
     await page.waitForURL("**/orders/*");
   }
 
-  it("says what a writer sees while the master is away, and has failover paused and resumed by its buttons", async () => {
+  it("shows the write outage that a client sees, and pauses and resumes failover with buttons", async () => {
     const writer = new TrackingWriter(getCluster()).start();
     try {
       await writer.waitForWrite();
@@ -243,9 +243,9 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
   });
 
   itExtended(
-    "backs up, stops, starts, brings up and restarts, each with what it does first and the name in the history",
+    "runs backup, stop, up, start and restart jobs, and records the reason and the user in the history",
     async () => {
-      // Six nodes restart one after the other, and a busy machine takes its time for each.
+      // The six nodes restart one at a time, which is slow on a busy host.
       const waitForJobDone = () => page.locator("h1", { hasText: "Done" }).waitFor({ timeout: 90_000 });
       const waitForNodeState = (node: string, up: boolean) =>
         getCluster().waitFor(
@@ -290,12 +290,13 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
     },
   );
 
-  it("moves the master, though the console is killed in the middle of it", async () => {
+  it("completes a switchover even if the console is killed during it", async () => {
     const [oldMaster, jobRunner] = [await getCluster().getMaster(), new CliJobRunner(getCluster().topology)];
     await submitJob("Move the master", "practice");
     expect(jobRunner.listRecent()[0]).toMatchObject({ state: "running", by: "Anna", reason: "practice" });
     const consolePid = (await inspectConsole())?.pid ?? 0;
-    // Not before: the steward, which brings the console back, would be at work, and the order be refused.
+    // Wait until the switchover has started. If the console died earlier, the supervisor would be busy
+    // restarting it and the job would be refused.
     const hasStarted = async () => (await getCluster().runtime.store.getOperation())?.kind === "move-master";
     expect(await pollUntil(hasStarted, { timeoutMs: 20_000, intervalMs: 10 })).toBe(true);
     process.kill(consolePid, "SIGKILL");
@@ -305,14 +306,14 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
       jobRunner.listRecent()[0]?.output,
     ).toBe(true);
     expect((await getCluster().waitForConvergence()).master?.node).not.toBe(oldMaster);
-    // The steward brings it back, and the page finds it.
+    // The supervisor restarts the console, and the page reconnects.
     await waitForHeading("Done");
     expect((await inspectConsole())?.pid).not.toBe(consolePid);
     await page.goto(`${getConsoleUrl()}/orders`);
     await expectAccessible(page);
   });
 
-  it("takes orders from nobody who may only look, by a wrong password, or after his session", async () => {
+  it("refuses jobs without a login, with a wrong password, and after the session is invalidated", async () => {
     await page.goto(`${getConsoleUrl()}/wall`);
     await waitForHeading("Writes OK");
     expect(await page.getByRole("link").count()).toBe(0);
@@ -334,7 +335,7 @@ describe.skipIf(shouldSkipBrowserTests())("in a browser", () => {
     expect((await getCluster().observe()).sentinels.every(({ up }) => up)).toBe(true);
   });
 
-  it("shows no button to whom the link lets in to look, and takes no order from him", async () => {
+  it("shows no buttons and refuses jobs for a read-only link", async () => {
     const server = getProcessIdentity((await inspectConsole())?.pid ?? 0)!;
     await page.goto(
       `${getConsoleUrl()}/look/${deriveLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,

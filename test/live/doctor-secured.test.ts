@@ -18,8 +18,8 @@ afterAll(() => cluster.destroy());
 
 const setConfig = (node: string, ...settings: string[]) => cluster.call(node, "CONFIG", "SET", ...settings);
 
-describe("a cluster with users and TLS", () => {
-  it("MASTER_LOGIN_WRONG before the link breaks, REPLICA_LINK_DOWN when it does", async () => {
+describe("vedette doctor with ACL users and TLS", () => {
+  it("reports MASTER_LOGIN_WRONG before the replication link breaks, and REPLICA_LINK_DOWN afterward", async () => {
     await setConfig("redis-slave-1", "masterauth", "outdated");
     const loginFinding = await harness.waitForOnlyFinding("MASTER_LOGIN_WRONG redis-slave-1");
     expect(JSON.stringify(loginFinding)).not.toContain("outdated");
@@ -29,11 +29,11 @@ describe("a cluster with users and TLS", () => {
     await cluster.call("redis-master", "ACL", "LOG", "RESET");
     await harness.applyRemedy(linkFinding);
     await cluster.waitForConvergence();
-    await cluster.call("redis-master", "ACL", "LOG", "RESET"); // it may have tried once more in between
+    await cluster.call("redis-master", "ACL", "LOG", "RESET"); // the replica may have retried in between
     await harness.waitForBaseline();
   });
 
-  it("REPLICA_LINK_DOWN of a replica that speaks plain text", async () => {
+  it("reports and fixes REPLICA_LINK_DOWN for a replica that connects without TLS", async () => {
     await setConfig("redis-slave-2", "tls-replication", "no");
     await cluster.call("redis-master", "CLIENT", "KILL", "TYPE", "replica");
     await harness.applyRemedy(
@@ -42,13 +42,13 @@ describe("a cluster with users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("PLAIN_TEXT_OPEN", async () => {
+  it("reports and fixes PLAIN_TEXT_OPEN when a plaintext port is open", async () => {
     await setConfig("redis-slave-1", "port", String(await reserveTestPorts(1)));
     await harness.applyRemedy(await harness.waitForOnlyFinding("PLAIN_TEXT_OPEN redis-slave-1"));
     await harness.waitForBaseline();
   });
 
-  it("SENTINEL_AUTH and NODE_AUTH, where somebody has changed our password", async () => {
+  it("reports SENTINEL_AUTH and NODE_AUTH after the operator password is changed manually", async () => {
     const [sentinel, node] = ["redis-sentinel-2", "redis-slave-2"];
     for (const id of [sentinel, node])
       await cluster.call(id, "ACL", "SETUSER", "operator", "resetpass", ">another one");
@@ -61,7 +61,7 @@ describe("a cluster with users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("USERS_DIFFER, which a client would meet after the next failover", async () => {
+  it("reports USERS_DIFFER before a failover exposes the difference to clients", async () => {
     await cluster.call("redis-slave-1", "ACL", "DELUSER", "app");
     await harness.applyRemedy(
       await harness.waitForOnlyFinding("USERS_DIFFER redis-slave-1", /does not know app/),
@@ -70,7 +70,7 @@ describe("a cluster with users and TLS", () => {
     await cluster.call("redis-slave-2", "ACL", "SETUSER", "app", "+flushall");
     await harness.applyRemedy(await harness.waitForOnlyFinding("USERS_DIFFER redis-slave-2", /other rules/));
     await harness.waitForBaseline();
-    // The node that is right is outnumbered.
+    // Only a minority of the nodes has the correct ACL rules.
     for (const node of ["redis-master", "redis-slave-1"])
       await cluster.call(node, "ACL", "SETUSER", "app", "off");
     expect((await harness.waitForFinding("USERS_DIFFER redis-slave-1", /refuses app/)).severity).toBe(
@@ -89,7 +89,7 @@ describe("a cluster with users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("PASSWORD_NOT_IN_FORCE, after somebody wrote another one into its file", async () => {
+  it("reports PASSWORD_NOT_IN_FORCE after a password file is edited", async () => {
     const file = join(cluster.topology.stateDir, "secrets/app");
     writeFileSync(file, "chosen-by-somebody\n");
     const reloadedHarness = harness.withCluster(LiveCluster.open(cluster.dir));
@@ -101,7 +101,7 @@ describe("a cluster with users and TLS", () => {
     await reloadedHarness.waitForBaseline();
   });
 
-  it("tells none of it in secrets", async () => {
+  it("prints no passwords", async () => {
     const result = await runVedetteInProcess(cluster.dir, "doctor", "--json");
     const { passwords } = cluster.ctx.secrets;
     expect(Object.values(passwords ?? {}).length).toBeGreaterThan(0);

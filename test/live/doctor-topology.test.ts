@@ -12,10 +12,11 @@ import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 import { DoctorHarness } from "../kit/patient.ts";
 
-// Faults that a topology may have itself: the fix as printed is a line of vedette.yaml, then `vedette up`.
+// Covers problems caused by the configuration itself. The printed fix is a change to `vedette.yaml`, followed
+// by `vedette up`.
 let cluster: LiveCluster;
 let harness: DoctorHarness;
-/** Where the replica has its data: small, and full when a test wants it. */
+/** The mount point of a small tmpfs that holds the replica's data, so that tests can fill it. */
 let disk: string;
 
 beforeAll(async () => {
@@ -31,7 +32,8 @@ beforeAll(async () => {
       "  config:",
       "    maxmemory: 512gb",
       "    maxmemory-policy: volatile-lru",
-      // Small, but not for what the Sentinels publish: two of their hellos may fall into the moment that is looked at.
+      // Small, but large enough for Sentinel traffic: two hello messages can fall within one sampling
+      // interval.
       "    repl-backlog-size: 128kb",
       "    maxmemory-clients: 25%",
       "    client-output-buffer-limit: replica 256mb 64mb 60",
@@ -46,11 +48,14 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await cluster.destroy();
-  spawnSync("umount", ["-l", disk]); // a child of the server may still be ending there
+  spawnSync("umount", ["-l", disk]); // a child of the server may still be using it
   rmSync(disk, { recursive: true });
 });
 
-/** Writes another value into the topology and has `vedette up` bring it into force. */
+/**
+ * Changes a setting in `vedette.yaml` and applies it with `vedette up`.
+ * @param resolvedCode the code of a previously expected finding that the change resolves
+ */
 async function applySetting(name: string, value: string, resolvedCode?: string): Promise<void> {
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
@@ -62,7 +67,7 @@ async function applySetting(name: string, value: string, resolvedCode?: string):
   harness = harness.withCluster(cluster, resolvedCode);
 }
 
-/** Writes more during a copy than may wait for the replica: the master closes its connection. */
+/** Overflows the replica's output buffer during a full resync, so that the master closes the connection. */
 async function overflowReplicaBuffer(id: string): Promise<void> {
   const log = join(cluster.topology.stateDir, "log", `${id}.log`);
   const countOverflows = () => readFileSync(log, "utf8").split("overcoming of output buffer limits").length;
@@ -70,7 +75,8 @@ async function overflowReplicaBuffer(id: string): Promise<void> {
   const overflowed = await pollUntil(
     async () => {
       const info = String(await cluster.call(id, "INFO", "everything"));
-      // A copy that is still to begin has it, too: then nothing waits for the replica yet, and it takes another.
+      // `wait_bgsave` also appears before the resync starts, when nothing is buffered for the replica yet.
+      // Another write is then needed.
       if (info.includes("rdb_bgsave_in_progress:1") && info.includes("state=wait_bgsave"))
         await cluster.call(id, "SET", "much", "x".repeat(2 ** 20));
       return countOverflows() > before ? true : null;
@@ -82,11 +88,14 @@ async function overflowReplicaBuffer(id: string): Promise<void> {
 
 const KILOBYTE = "x".repeat(1024);
 
-/** The server itself holds the client back for 10 ms: some 100 writes a second, whatever the machine. */
+/**
+ * A command that blocks the client for 10 ms on the server, which limits it to about 100 writes per second on
+ * any host.
+ */
 const THROTTLE_COMMAND: [string, ...(string | number)[]] = ["BLPOP", "nothing", 0.01];
 
-describe("a topology that asks for trouble", () => {
-  it("MEMORY_OVERCOMMITTED", async () => {
+describe("vedette doctor on a problematic configuration", () => {
+  it("reports MEMORY_OVERCOMMITTED, which the recommended maxmemory resolves", async () => {
     harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN", "MEMORY_OVERCOMMITTED"]);
     const finding = (await harness.listFindings()).find(({ code }) => code === "MEMORY_OVERCOMMITTED");
     const [, recommended] = /maxmemory to (\d+mb)/.exec(finding?.action ?? "") ?? [];
@@ -94,7 +103,7 @@ describe("a topology that asks for trouble", () => {
     await harness.waitForBaseline();
   });
 
-  it("DISK_SPACE redis-slave-1", async () => {
+  it("reports DISK_SPACE when a replica's disk is nearly full", async () => {
     const ballast = join(disk, "ballast");
     writeFileSync(ballast, Buffer.alloc(250 * 2 ** 20));
     const finding = await harness.waitForOnlyFinding("DISK_SPACE redis-slave-1");
@@ -103,7 +112,7 @@ describe("a topology that asks for trouble", () => {
     await harness.waitForBaseline();
   });
 
-  it("SAVE_FAILING redis-slave-1, on a disk that is full", async () => {
+  it("reports SAVE_FAILING when a replica's disk is full", async () => {
     const ballast = join(disk, "ballast");
     expect(() => writeFileSync(ballast, Buffer.alloc(400 * 2 ** 20))).toThrow(/ENOSPC/);
     expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({
@@ -111,13 +120,13 @@ describe("a topology that asks for trouble", () => {
       err: expect.stringContaining("the disk of redis-slave-1 is full"),
     });
     const [{ id }] = cluster.topology.redis.nodes;
-    await cluster.call(id, "SET", "much", KILOBYTE.repeat(64)); // more than is left of a page
+    await cluster.call(id, "SET", "much", KILOBYTE.repeat(64)); // more than fits in the file's last page
     await cluster.call("redis-slave-1", "BGSAVE");
     const finding = await harness.waitForFinding("SAVE_FAILING redis-slave-1");
     expect(finding.action).toMatch(/free disk space .*vedette connect redis-slave-1 -- BGSAVE/);
     rmSync(ballast);
     const canSave = async () => {
-      await cluster.call("redis-slave-1", "BGSAVE").catch(() => null); // the last one may not have ended yet
+      await cluster.call("redis-slave-1", "BGSAVE").catch(() => null); // the previous save may still be running
       const info = String(await cluster.call("redis-slave-1", "INFO", "persistence"));
       return info.includes("rdb_last_bgsave_status:ok");
     };
@@ -125,7 +134,7 @@ describe("a topology that asks for trouble", () => {
     await harness.waitForBaseline();
   });
 
-  it("SYNC_LOOP redis-slave-1", async () => {
+  it("reports SYNC_LOOP when full resyncs overflow the output buffer", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     await applySetting("client-output-buffer-limit", "replica 64kb 0 0");
     for (let n = 0; n < 50; n += 1) await cluster.call(id, "SET", `key:${n}`, KILOBYTE);
@@ -137,11 +146,11 @@ describe("a topology that asks for trouble", () => {
     expect(finding.action).toContain("client-output-buffer-limit");
     await applySetting("client-output-buffer-limit", "replica 512mb 256mb 120");
     await cluster.call(id, "CONFIG", "SET", "rdb-key-save-delay", "0");
-    await cluster.waitFor("a copy comes to its end", (snapshot) => snapshot.nodes[1]?.link === "up", 60_000);
+    await cluster.waitFor("a full resync completes", (snapshot) => snapshot.nodes[1]?.link === "up", 60_000);
     await harness.waitForBaseline();
   });
 
-  it("BACKLOG_SMALL redis-master", async () => {
+  it("reports BACKLOG_SMALL, which the recommended backlog size resolves", async () => {
     await withBackgroundLoad(
       cluster,
       "redis-master",
@@ -155,7 +164,7 @@ describe("a topology that asks for trouble", () => {
     );
   });
 
-  it("EVICTING redis-master", async () => {
+  it("reports EVICTING, which raising maxmemory resolves", async () => {
     const createSetCommand = (n: number): [string, ...(string | number)[]] => [
       "SET",
       `lease:${n % 20_000}`,
@@ -184,7 +193,7 @@ describe("a topology that asks for trouble", () => {
     );
   });
 
-  it("CLIENTS_ENDED redis-master, before what they announce pushes out the keys of others", async () => {
+  it("reports CLIENTS_ENDED when an oversized request is disconnected before it evicts keys", async () => {
     const [node] = cluster.topology.redis.nodes;
     const readEvictedKeys = async () =>
       /evicted_keys:\d+/.exec(String(await cluster.call(node.id, "INFO")))?.[0];
@@ -207,7 +216,7 @@ describe("a topology that asks for trouble", () => {
     await harness.waitForBaseline();
   });
 
-  it("FRAGMENTED redis-master", async () => {
+  it("reports FRAGMENTED, which a switchover and a restart resolve", async () => {
     const [{ id }] = cluster.topology.redis.nodes;
     // Use batches: one command for all 400,000 keys blocks the master for seconds on a busy host.
     const prefixes = Array.from({ length: 20 }, (_, batch) => `crumb${batch}`);

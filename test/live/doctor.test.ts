@@ -34,14 +34,14 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.destroy());
 
-describe("a healthy cluster", () => {
-  it("has advice only, and a steward that is gone is started again by --fix", async () => {
+describe("vedette doctor on a healthy cluster", () => {
+  it("reports only advice, and restarts a dead supervisor with --fix", async () => {
     await DoctorHarness.create(cluster);
     await cluster.runtime.killSupervisor();
     expect((await runVedetteInProcess(cluster.dir, "doctor")).code).toBe(1);
     const unconfirmed = await runVedetteInProcess(cluster.dir, "doctor", "--fix");
     expect(unconfirmed.err).toContain("start Vedette's supervisor (steward)");
-    expect(unconfirmed.code, "nobody said yes").toBe(2);
+    expect(unconfirmed.code, "the fix was not confirmed").toBe(2);
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
     const fixed = runVedetteSync(cluster.dir, "doctor", "--fix", "--yes", "--json");
     expect(fixed.code).toBe(0);
@@ -50,12 +50,13 @@ describe("a healthy cluster", () => {
       fixed: ["start Vedette's supervisor (steward)"],
     });
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(true);
-    // The following tests are about what a doctor sees, and not about what a steward mends.
+    // Stop the supervisor, so that it does not repair the faults that the following tests expect `doctor` to
+    // report.
     await cluster.runtime.stopSupervisor(10_000);
     harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
   });
 
-  it("walks the checklist for production", async () => {
+  it("evaluates the production checklist", async () => {
     const checklist = await runVedetteInProcess(cluster.dir, "doctor", "--production", "--json");
     expect(checklist.code).toBe(1);
     const { ready, items } = JSON.parse(checklist.out) as {
@@ -75,14 +76,14 @@ describe("a healthy cluster", () => {
   });
 });
 
-describe("settings that are not the topology's", () => {
+describe("configuration drift", () => {
   it.each([
     ["SETTING_DRIFT redis-slave-1", "redis-slave-1", ["maxmemory", "100mb"]],
     ["SETTING_DRIFT redis-slave-2", "redis-slave-2", ["replica-announce-port", "7000"]],
     ["AOF_OFF redis-slave-1", "redis-slave-1", ["appendonly", "no"]],
     ["MASTER_LOGIN_WRONG redis-slave-1", "redis-slave-1", ["masterauth", "left over"]],
     ["MASTER_PRIORITY_ZERO redis-master", "redis-master", ["replica-priority", "0"]],
-  ])("%s", async (label, node, setting) => {
+  ])("reports and fixes %s", async (label, node, setting) => {
     await cluster.call(node, "CONFIG", "SET", ...setting);
     const finding = await harness.waitForOnlyFinding(label);
     expect(finding.action).toContain("vedette doctor --fix");
@@ -90,7 +91,7 @@ describe("settings that are not the topology's", () => {
     await harness.waitForBaseline();
   });
 
-  it("SETTING_DRIFT redis-slave-1, of which nobody can tell whether it or the others are right", async () => {
+  it("reports SETTING_DRIFT without a fix when the correct value is unknown", async () => {
     await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "90");
     const finding = await harness.waitForOnlyFinding(
       "SETTING_DRIFT redis-slave-1",
@@ -106,14 +107,14 @@ describe("settings that are not the topology's", () => {
 
   it.each([
     ["quorum", () => ["SET", cluster.topology.name, "quorum", "3"]],
-    ["address for others", () => ["CONFIG", "SET", "announce-port", "7000"]],
-  ])("SENTINEL_SETTING redis-sentinel-2: %s", async (_, getArgs) => {
+    ["announced address", () => ["CONFIG", "SET", "announce-port", "7000"]],
+  ])("reports and fixes SENTINEL_SETTING: %s", async (_, getArgs) => {
     await cluster.call("redis-sentinel-2", "SENTINEL", ...getArgs());
     await harness.applyRemedy(await harness.waitForFinding("SENTINEL_SETTING redis-sentinel-2"));
     await harness.waitForBaseline();
   });
 
-  it("CONFIG_UNSAVED redis-sentinel-3", async () => {
+  it("reports CONFIG_UNSAVED when a Sentinel cannot write its configuration file", async () => {
     const dir = cluster.runtime.paths.sentinel("redis-sentinel-3");
     renameSync(dir, `${dir}.away`);
     await cluster.call("redis-sentinel-3", "SENTINEL", "FLUSHCONFIG").catch(() => null);
@@ -126,9 +127,9 @@ describe("settings that are not the topology's", () => {
 });
 
 it.skipIf(firewallSkipReason !== null)(
-  "REPLICA_LINK_DOWN redis-slave-2, by a firewall and by protected mode",
+  "reports REPLICA_LINK_DOWN caused by a firewall or by protected mode",
   async () => {
-    // An address of this machine that nobody else uses, so that a rule can keep this replica away and no other.
+    // An otherwise unused loopback address, so that a firewall rule can block only this replica.
     const source = "127.0.0.99";
     const [{ port }] = cluster.topology.redis.nodes;
     await cluster.call("redis-slave-2", "CONFIG", "SET", "bind-source-addr", source);
@@ -140,7 +141,7 @@ it.skipIf(firewallSkipReason !== null)(
         expect(finding.action).toContain("firewall");
       },
     );
-    // Protected mode takes 127.0.0.1 alone for this machine.
+    // Protected mode treats only 127.0.0.1 as local.
     const denied = await harness.waitForFinding("REPLICA_LINK_DOWN redis-slave-2", /protected mode/);
     expect(denied.action).toContain("security");
     await cluster.call("redis-slave-2", "CONFIG", "SET", "bind-source-addr", "");
@@ -148,8 +149,8 @@ it.skipIf(firewallSkipReason !== null)(
   },
 );
 
-describe("what clients do", () => {
-  it("WRITES_AT_REPLICA redis-slave-1", async () => {
+describe("client behavior", () => {
+  it("reports WRITES_AT_REPLICA when a client writes to a replica", async () => {
     await withBackgroundLoad(
       cluster,
       "redis-slave-1",
@@ -160,7 +161,7 @@ describe("what clients do", () => {
     await harness.waitForBaseline();
   });
 
-  it("CONNECTION_CHURN redis-master", async () => {
+  it("reports CONNECTION_CHURN when clients reconnect constantly", async () => {
     const [node] = cluster.topology.redis.nodes;
     await withBackgroundLoad(
       cluster,
@@ -171,7 +172,7 @@ describe("what clients do", () => {
     await harness.waitForBaseline();
   });
 
-  it("SLOW_COMMANDS redis-slave-1", async () => {
+  it("reports SLOW_COMMANDS from the slow log", async () => {
     await cluster.call("redis-slave-1", "DEBUG", "SLEEP", "0.8");
     const finding = await harness.waitForOnlyFinding("SLOW_COMMANDS redis-slave-1");
     expect(finding).toMatchObject({ severity: "info", evidence: { command: "DEBUG" } });
@@ -180,8 +181,9 @@ describe("what clients do", () => {
     await harness.waitForBaseline();
   });
 
-  it("NODE_UNREACHABLE redis-slave-2, in a script without an end", async () => {
-    await cluster.call("redis-slave-2", "CONFIG", "SET", "lua-time-limit", "100"); // it says BUSY after 5 s otherwise
+  it("reports NODE_UNREACHABLE for a node that runs an endless script", async () => {
+    // by default, Redis replies `BUSY` only after 5 s
+    await cluster.call("redis-slave-2", "CONFIG", "SET", "lua-time-limit", "100");
     const endless = cluster.call("redis-slave-2", "EVAL", "while true do end", "0").catch(() => null);
     const finding = await harness.waitForOnlyFinding("NODE_UNREACHABLE redis-slave-2", /BUSY/);
     expect(finding.action).toContain("vedette restart redis-slave-2");
@@ -190,8 +192,8 @@ describe("what clients do", () => {
     await harness.waitForBaseline();
   });
 
-  it("BIG_KEYS of a replica", async () => {
-    // In parts, none of which is a slow command.
+  it("reports BIG_KEYS found on a replica", async () => {
+    // Write in parts, so that no command appears in the slow log.
     for (let n = 0; n < 44; n += 1) await cluster.call("redis-master", "RPUSH", "big", "x".repeat(2 ** 18));
     const finding = await harness.waitForOnlyFinding("BIG_KEYS redis-slave-1");
     expect(finding.message).toMatch(/"big" in db0, 1\d/);
@@ -199,7 +201,7 @@ describe("what clients do", () => {
     await harness.waitForBaseline();
   });
 
-  it("LOGINS_REFUSED redis-master", async () => {
+  it("reports LOGINS_REFUSED after a failed authentication", async () => {
     await cluster.call("redis-master", "AUTH", "nobody", "wrong").catch(() => null);
     const finding = await harness.waitForOnlyFinding("LOGINS_REFUSED redis-master");
     expect(finding.message).toContain("nobody");
@@ -209,8 +211,8 @@ describe("what clients do", () => {
   });
 });
 
-describe("the machine", () => {
-  it("FILE_LIMIT redis-slave-1", async () => {
+describe("host problems", () => {
+  it("reports FILE_LIMIT when a node's open file limit is too low", async () => {
     const pid = (await cluster.observe()).nodes[1]?.pid;
     const limited = spawnSync("prlimit", ["--pid", String(pid), "--nofile=1000:"]);
     expect(limited.status).toBe(0);
@@ -221,7 +223,7 @@ describe("the machine", () => {
     await harness.waitForBaseline();
   });
 
-  it("SERVICE_BROKEN, after an upgrade has moved Node.js", async () => {
+  it("reports SERVICE_BROKEN after an upgrade has moved Node.js", async () => {
     const before = process.env["XDG_CONFIG_HOME"];
     const home = join(cluster.dir, "config");
     const units = join(home, "systemd", "user");
@@ -243,7 +245,7 @@ describe("the machine", () => {
     }
   });
 
-  it("CLOCK_SKEW, by the clock of who looks", async () => {
+  it("reports CLOCK_SKEW relative to the observer's clock", async () => {
     const { clock } = cluster.ctx;
     const ctxAhead: Context = { ...cluster.ctx, clock: { ...clock, now: () => clock.now() + 5_000 } };
     const skewed = (await harness.listFindings(ctxAhead)).filter(({ code }) => code === "CLOCK_SKEW");
@@ -260,7 +262,7 @@ describe("the machine", () => {
       "always [madvise] never",
     ],
     ["SOMAXCONN_LOW", "proc/sys/net/core/somaxconn", "128", "511"],
-  ])("%s", async (code, file, bad, good) => {
+  ])("reports %s from the kernel setting", async (code, file, bad, good) => {
     const root = mkdtempSync(join(tmpdir(), "vedette-host-"));
     const writeKernelSetting = (text: string) => {
       mkdirSync(dirname(join(root, file)), { recursive: true });
@@ -277,8 +279,8 @@ describe("the machine", () => {
   });
 });
 
-describe("backups", () => {
-  it("NO_BACKUP, BACKUP_UNVERIFIED, BACKUP_OLD and BACKUP_IN_FUTURE", async () => {
+describe("backup problems", () => {
+  it("reports NO_BACKUP, BACKUP_UNVERIFIED, BACKUP_OLD and BACKUP_IN_FUTURE", async () => {
     expect((await harness.listFindings()).map(({ code }) => code)).toContain("NO_BACKUP");
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     const backupHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
@@ -326,21 +328,24 @@ describe("backups", () => {
   });
 });
 
-// The last: it is told of for ten minutes.
-describe("a disk", () => {
-  it.skipIf(slowDiskSkipReason !== null)("DISK_SLOW redis-slave-1", async () => {
-    const diskHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]); // a backup has been made
-    const pid = (await cluster.observe()).nodes[1]?.pid ?? NaN;
-    const write = (redis: RedisConnection, n: number) =>
-      redis.callPipelined([
-        ["SET", "slow", n],
-        ["BLPOP", "nothing", 0.05],
-      ]);
-    await withBackgroundLoad(cluster, "redis-master", write, () =>
-      withSlowFsync(pid, 4_000, () => diskHarness.waitForOnlyFinding("DISK_SLOW redis-slave-1")),
-    );
-    const { clock } = cluster.ctx;
-    const ctxLater: Context = { ...cluster.ctx, clock: { ...clock, now: () => clock.now() + 601_000 } };
-    expect((await diskHarness.listFindings(ctxLater)).map(({ code }) => code)).not.toContain("DISK_SLOW");
-  });
+// This test must run last, because the finding persists for ten minutes.
+describe("disk problems", () => {
+  it.skipIf(slowDiskSkipReason !== null)(
+    "reports DISK_SLOW for ten minutes after a slow disk write",
+    async () => {
+      const diskHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]); // new baseline, because a backup now exists
+      const pid = (await cluster.observe()).nodes[1]?.pid ?? NaN;
+      const write = (redis: RedisConnection, n: number) =>
+        redis.callPipelined([
+          ["SET", "slow", n],
+          ["BLPOP", "nothing", 0.05],
+        ]);
+      await withBackgroundLoad(cluster, "redis-master", write, () =>
+        withSlowFsync(pid, 4_000, () => diskHarness.waitForOnlyFinding("DISK_SLOW redis-slave-1")),
+      );
+      const { clock } = cluster.ctx;
+      const ctxLater: Context = { ...cluster.ctx, clock: { ...clock, now: () => clock.now() + 601_000 } };
+      expect((await diskHarness.listFindings(ctxLater)).map(({ code }) => code)).not.toContain("DISK_SLOW");
+    },
+  );
 });

@@ -36,7 +36,7 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Starts the command with temporary files of its own, so that everything it leaves is seen. */
+/** Starts `vedette drill` with its own `TMPDIR`, so that the test can detect leftover files. */
 function startDrill(...args: string[]) {
   const child = spawn(process.execPath, [cliPath, "drill", ...args], {
     cwd: dir,
@@ -54,7 +54,7 @@ const listProcesses = () => listProcessesUsingDir(dir);
 const listSandboxes = () => readdirSync(dir).filter((name) => name.startsWith("vedette-sandbox-"));
 
 async function expectNothingLeft(): Promise<void> {
-  // The process that deletes the last file is there for another moment.
+  // The cleanup process keeps running briefly after it deletes the last file.
   await pollUntil(async () => listProcesses().length === 0, { timeoutMs: 10_000 });
   expect(listSandboxes()).toEqual([]);
   expect(listProcesses()).toEqual([]);
@@ -63,7 +63,7 @@ async function expectNothingLeft(): Promise<void> {
 }
 
 describe("vedette drill --sandbox", () => {
-  it("practises on a copy, writes JSON and a report, and leaves nothing else", async () => {
+  it("runs the drill on a sandbox cluster, writes JSON and a report, and cleans up", async () => {
     const { said: output, ended: exited } = startDrill(
       "kill",
       "--sandbox",
@@ -85,7 +85,7 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
-  itExtended("fills only its own disk", async () => {
+  itExtended("fills only the sandbox's disk in the disk-full scenario", async () => {
     const { said: output, ended: exited } = startDrill("disk-full", "--sandbox", "--json", "disk-full.json");
     expect(await exited, output.err + output.out).toBe(0);
     const [scenario] = JSON.parse(readFileSync(join(dir, "disk-full.json"), "utf8")).scenarios;
@@ -96,12 +96,12 @@ describe("vedette drill --sandbox", () => {
     await expectNothingLeft();
   });
 
-  itExtended("loses everything, and has back what was backed up", async () => {
+  itExtended("recovers the backed-up data after a total loss in the restore scenario", async () => {
     const { said: output, ended: exited } = startDrill("restore", "--sandbox", "--json", "-");
     expect(await exited, output.err + output.out).toBe(0);
     const [run] = JSON.parse(output.out).scenarios[0].runs;
     expect(run).toMatchObject({ scenario: "restore", ok: true, writes: { lostOnDisk: 0 } });
-    // Else there was nothing to lose, and nothing is proved.
+    // Without lost writes, the test would not show that the data was destroyed.
     expect(run.writes.lost).toBeGreaterThan(0);
     expect(run.writes.acknowledged).toBeGreaterThan(run.writes.lost);
     await expectNothingLeft();
@@ -118,10 +118,10 @@ describe("vedette drill --sandbox", () => {
     return code;
   };
   itExtended(
-    "leaves nothing when it is killed in the middle",
+    "cleans up after it is killed during a drill",
     async () => void (await interruptDrill("SIGKILL")),
   );
-  itExtended("leaves nothing after Ctrl-C in the middle", async () =>
+  itExtended("cleans up after Ctrl-C during a drill", async () =>
     expect(await interruptDrill("SIGINT")).toBe(1),
   );
 });

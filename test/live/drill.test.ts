@@ -22,7 +22,9 @@ import {
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-/** A cluster with a password and without a steward: what holds is held by safe start and Sentinel alone. */
+/**
+ * The test cluster has a password and no supervisor, so the results depend only on safe start and Sentinel.
+ */
 const secrets = mkdtempSync(join(tmpdir(), "vedette-secret-"));
 const getCluster = useSharedCluster(() => {
   const file = join(secrets, "password");
@@ -30,9 +32,9 @@ const getCluster = useSharedCluster(() => {
   const yaml = [
     `security: { passwordFile: "${file}" }`,
     "redis: { port: BASE, replicas: 2 }",
-    // A master that is frozen for three quarters of it must not be taken for dead on a busy machine.
+    // Long enough that a master frozen for 75% of `downAfter` is not marked as down on a busy host.
     "sentinel: { port: SENTINELS, downAfter: 2500ms, failoverTimeout: 4s, periods: { info: 500ms, publish: 300ms } }",
-    // A vote that is split costs twice the failover timeout.
+    // A split vote costs twice the failover timeout.
     "slo: { writeGap: 30s }",
   ];
   return LiveCluster.createAndStart(`${yaml.join("\n")}\n`);
@@ -48,15 +50,15 @@ afterAll(() => rmSync(secrets, { recursive: true, force: true }));
 
 const neverAborted = new AbortController().signal;
 
-describe("a drill", () => {
-  // The loss of a replica is practised further down.
+describe("running a drill", () => {
+  // The `replica-loss` scenario is tested below.
   const runnable = DRILL_SCENARIOS.filter(
     ({ id, requirements }) =>
       id !== "replica-loss" &&
       !requirements.some((need) => ["steward", "small-disk", "network", "throw-away"].includes(need)),
   );
 
-  it.each(runnable.map(({ id }) => id))("of %s ends as the scenario expects", async (id) => {
+  it.each(runnable.map(({ id }) => id))("produces the expected outcome for the %s scenario", async (id) => {
     const { expects } = requireDrillScenario(id);
     const run = await runDrillScenario(cluster, id);
     expect(run.checks.filter((check) => check.ok === false)).toEqual([]);
@@ -72,13 +74,14 @@ describe("a drill", () => {
       ...cluster.listDataNodeIds(),
       ...cluster.listSentinelIds(),
     ]);
-    // Else there was no partition: what a cut-off master acknowledges reaches nobody.
+    // Lost writes confirm that the partition worked, because an isolated master cannot replicate the writes
+    // that it acknowledges.
     if (id === "partition") expect(run.writes.lost).toBeGreaterThan(0);
     if (id === "partition") expect(run.caveat).toMatch(/logical/);
     await expectDrillCleanedUp(cluster);
   });
 
-  it("sees that confirmed writes survive a partition", async () => {
+  it("loses no confirmed writes in a partition", async () => {
     const confirmed = await runDrillScenario(cluster, "partition", 1);
     expect(confirmed.writes).toMatchObject({ confirmedBy: 1, lost: 0 });
     expect(confirmed.writes.failed["unconfirmed"]).toBeGreaterThan(0);
@@ -87,9 +90,9 @@ describe("a drill", () => {
   });
 });
 
-describe("a drill that is cut short", () => {
-  // `make soak` cuts every scenario short.
-  it("lets no replica in half way through its handshake when a partition ends", async () => {
+describe("drill cleanup and preconditions", () => {
+  // `make soak` tests the interruption of every scenario.
+  it("disconnects a replica that is partway through its handshake when a partition ends", async () => {
     const master = requireNode(cluster.topology, await cluster.getMaster()) as RedisNode;
     const partition = new PartitionFault(cluster.ctx, master);
     await partition.inject();
@@ -100,7 +103,7 @@ describe("a drill that is cut short", () => {
     await expectDrillCleanedUp(cluster);
   });
 
-  it("leaves no Sentinel on a connection that it made while it was locked out", async () => {
+  it("closes the Sentinel connections that were opened during a partition", async () => {
     const master = requireNode(cluster.topology, await cluster.getMaster()) as RedisNode;
     const adminConnection = await connect({
       ...getConnectTarget(master),
@@ -126,12 +129,15 @@ describe("a drill that is cut short", () => {
     await expectDrillCleanedUp(cluster);
   });
 
-  it.each<ScenarioId>(["hang", "partition", "full-restart"])("heals what it has done (%s)", async (id) => {
-    await interruptDrillAtFault(cluster, id);
-    await expectDrillCleanedUp(cluster);
-  });
+  it.each<ScenarioId>(["hang", "partition", "full-restart"])(
+    "reverts its faults when interrupted (%s)",
+    async (id) => {
+      await interruptDrillAtFault(cluster, id);
+      await expectDrillCleanedUp(cluster);
+    },
+  );
 
-  it("touches nothing when the cluster is not whole", async () => {
+  it("changes nothing if the cluster is unhealthy", async () => {
     const master = await cluster.getMaster();
     const [replica = ""] = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.call(replica, "CONFIG", "SET", "replica-priority", "0");
@@ -151,7 +157,7 @@ describe("a drill that is cut short", () => {
     }
   });
 
-  it("writes nothing where it could push out a user's key", async () => {
+  it("writes nothing if it could evict application keys", async () => {
     const master = await cluster.getMaster();
     await cluster.call(master, "CONFIG", "SET", "maxmemory", "3mb");
     try {
@@ -169,10 +175,10 @@ describe("a drill that is cut short", () => {
   });
 });
 
-describe("several drills", () => {
-  it("go on after one that missed a threshold, skip what cannot be run, and are remembered", async () => {
+describe("running a drill suite", () => {
+  it("continues after a missed threshold, skips scenarios that cannot run, and records the runs in the history", async () => {
     const skipped: string[] = [];
-    // Clients write every 10 ms: nobody can keep to this.
+    // Clients write every 10 ms, so a 1 ms write gap cannot be met.
     const slo = { writeGapMs: 1, lostWrites: 0 };
     const ctx = { ...cluster.ctx, topology: { ...cluster.ctx.topology, slo } };
     const suite = await runDrillSuite(

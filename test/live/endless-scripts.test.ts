@@ -6,7 +6,7 @@ import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-// Until a node says that it is busy its script has a processor for itself: 5 s by default.
+// A script occupies a full CPU until the node replies `BUSY`, which takes 5 s by default.
 const SHORT_SCRIPT_LIMIT = "redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n";
 
 const getCluster = useSharedCluster(() =>
@@ -16,7 +16,7 @@ const getCluster = useSharedCluster(() =>
   ),
 );
 
-it("with restrictApplication, an application whose scripts never end loses them at every node, until a person gives them back", async () => {
+it("revokes scripting on every node after endless scripts when restrictApplication is on, until acl --allow-scripts is run", async () => {
   const cluster = getCluster();
   await cluster.waitForConvergence();
   const { nodes } = cluster.topology.redis;
@@ -40,7 +40,7 @@ it("with restrictApplication, an application whose scripts never end loses them 
 
   const [node] = nodes;
   await cluster.kill(node.id);
-  await cluster.waitForConvergence(); // the steward has started it again
+  await cluster.waitForConvergence(); // the supervisor has restarted the node
   await expect(evalAsApplication(node, "return 1")).rejects.toThrow(/NOPERM/);
   const up = await runVedetteInProcess(cluster.dir, "up", "--dry-run");
   expect(up.out).not.toMatch(/user/);

@@ -17,13 +17,14 @@ import { TrackingWriter } from "../kit/writer.ts";
 
 let cluster: LiveCluster;
 
-// With a long down-after Sentinel's own pace is far slower: what happens before it is the steward's doing.
+// These tests use a long `downAfter`, so any failover that completes before it elapses was started by the
+// supervisor.
 
 function readFailovers() {
   return readHistoryFile(cluster.runtime.paths.history).filter((each) => each.kind === "failover");
 }
 
-describe("a master that ends", () => {
+describe("fast failover when the master exits", () => {
   const getCluster = useSharedCluster(() =>
     LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML, { supervisor: true }),
   );
@@ -32,14 +33,14 @@ describe("a master that ends", () => {
     await cluster.waitForConvergence();
   });
 
-  it("is not failed over at once when it was stopped on request", async () => {
+  it("does not fail over a master that is restarted on request", async () => {
     const { master, epoch } = await cluster.observe();
     await restartNode(cluster.ctx, master?.node ?? "");
     await cluster.waitForConvergence();
     expect(await cluster.observe()).toMatchObject({ master: { node: master?.node }, epoch });
   });
 
-  it("is failed over long before down-after, by Sentinel's decision, without a second master or a lost write", async () => {
+  it("fails over through Sentinel long before down-after, without a second master or lost writes", async () => {
     const master = await cluster.getMaster();
     const [moves, earlierFailoverCount] = [await cluster.countMasterChanges(), readFailovers().length];
     const before = await cluster.waitForConvergence();
@@ -54,9 +55,9 @@ describe("a master that ends", () => {
     await cluster.waitForConvergence();
     await prober.stop();
     await writer.stop();
-    // As a steward would that has been held up since its look.
+    // Simulates a supervisor that was delayed and acts on a stale observation.
     await expect(requestFailover(cluster.ctx, "redis-sentinel-1", before)).rejects.toThrow("another master");
-    expect(await cluster.countMasterChanges(), "one failover for one death").toBe(moves + 1);
+    expect(await cluster.countMasterChanges(), "exactly one failover per crash").toBe(moves + 1);
     expect(prober.findStaleMasters()).toEqual([]);
     expect(await writer.findLostWrites()).toEqual([]);
     const [failover, ...others] = readFailovers().slice(earlierFailoverCount);
@@ -65,7 +66,7 @@ describe("a master that ends", () => {
     expect(failover?.durationsMs?.["promoted"]).toBeGreaterThan(0);
   });
 
-  it("is failed over as fast while the last Sentinel has polled no replica, as right after a failover", async () => {
+  it("is equally fast when the last Sentinel has not polled any replica, as right after a failover", async () => {
     const master = await cluster.getMaster();
     const callSentinel = (...args: string[]) => cluster.call("redis-sentinel-3", "SENTINEL", ...args);
     const renameInfoCommand = (command: string) =>
@@ -81,7 +82,7 @@ describe("a master that ends", () => {
     );
   });
 
-  it("has a successor that is not stopped by a plan from when it was a replica", async () => {
+  it("refuses to stop the new master with a plan that was created while it was a replica", async () => {
     const master = await cluster.getMaster();
     const propose = (node: string) => stopOperation.propose(cluster.ctx, { node, force: true }, true);
     const plans = new Map(
@@ -97,7 +98,7 @@ describe("a master that ends", () => {
     expect(await cluster.call(node, "PING")).toBe("PONG");
   });
 
-  it("is failed over as fast by a steward that has just come", async () => {
+  it("is equally fast with a supervisor that has just started", async () => {
     await cluster.runtime.stopSupervisor(10_000);
     const master = await cluster.getMaster();
     rmSync(cluster.runtime.paths.positions);
@@ -111,11 +112,12 @@ describe("a master that ends", () => {
   });
 });
 
-describe("a crashed master", () => {
+describe("fast failover on a dedicated cluster", () => {
   afterEach(() => cluster.destroy());
 
-  it("is failed over as fast when it had just been promoted itself", async () => {
-    // That Sentinel still leads the first failover: it cannot end it now, and takes up no other.
+  it("is equally fast when the crashed master had just been promoted", async () => {
+    // The leader of the first failover cannot complete it after the second crash, and does not start another
+    // failover until it does.
     cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -142,7 +144,7 @@ describe("a crashed master", () => {
     );
   });
 
-  it("is succeeded by the replica that has the most, also when Sentinel's last poll says otherwise", async () => {
+  it("promotes the most up-to-date replica, even if Sentinel's last poll says otherwise", async () => {
     cluster = await LiveCluster.create(
       "redis: { port: BASE }\nsentinel: { port: SENTINELS, downAfter: 10s, failoverTimeout: 10s }",
     );
@@ -151,16 +153,17 @@ describe("a crashed master", () => {
     const replicas = nodes
       .filter((node) => node.role === "replica")
       .toSorted((a, b) => ((a.runId ?? "") < (b.runId ?? "") ? -1 : 1));
-    // Among equals Sentinel takes the smallest run id: the greatest is the one that it must not pass over.
+    // Sentinel breaks ties by the smallest run ID. Use the replica with the largest one, so that only its
+    // offset can get it promoted.
     const best = replicas.at(-1)?.node ?? "";
     const others = replicas.slice(0, -1).map(({ node }) => node);
     const hasLinkState = (up: boolean) => (snapshot: Snapshot) =>
       snapshot.nodes.filter(({ node }) => others.includes(node)).every((node) => (node.link === "up") === up);
     for (const node of others) await cluster.call(node, "REPLICAOF", "127.0.0.1", "1");
-    await cluster.waitFor("two replicas without a link", hasLinkState(false));
+    await cluster.waitFor("the other replicas are disconnected", hasLinkState(false));
     await cluster.call("redis-master", "SET", "last", "word");
     const offset = (await cluster.observe()).nodes.find(({ node }) => node === "redis-master")?.offset ?? 0;
-    await cluster.waitFor("the third has the last word", (snapshot) =>
+    await cluster.waitFor("the remaining replica has the last write", (snapshot) =>
       snapshot.nodes.some(({ node, offset: reached }) => node === best && (reached ?? 0) >= offset),
     );
     await cluster.runtime.injectFault("redis-master", "kill");
@@ -170,7 +173,7 @@ describe("a crashed master", () => {
     await cluster.waitForConvergence();
   });
 
-  it("is left to Sentinel with fastFailover off", async () => {
+  it("waits for Sentinel's down-after with fastFailover: off", async () => {
     cluster = await LiveCluster.createAndStart(`fastFailover: off\n${SHORT_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -181,7 +184,7 @@ describe("a crashed master", () => {
     await cluster.waitForConvergence();
   });
 
-  it("without spreading is fast too, at Sentinel's pace of telling", async () => {
+  it("still fails over before down-after with spreadDecision: off", async () => {
     cluster = await LiveCluster.createAndStart(`spreadDecision: off\n${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -194,10 +197,10 @@ describe("a crashed master", () => {
   });
 });
 
-describe("no crash", () => {
+describe("fast failover when the master hangs", () => {
   afterEach(() => cluster.destroy());
 
-  it("a hung master is silence, and stays Sentinel's down-after", async () => {
+  it("waits for Sentinel's down-after, because the process has not exited", async () => {
     cluster = await LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML, { supervisor: true });
     const startedAt = performance.now();
     await cluster.runtime.injectFault("redis-master", "hang");

@@ -35,14 +35,15 @@ async function listNodesWithTimingFinding(): Promise<(NodeId | null)[]> {
   return found.filter(({ code }) => code === "SENTINEL_TIMING").map(({ node }) => node);
 }
 
-describe("the failover profile fast", () => {
+describe("the fast failover profile", () => {
   afterEach(() => cluster.destroy());
 
-  it("is set by `up` without a steward, and a restarted Sentinel is safe and reported", async () => {
+  it("is applied by `up` without a supervisor, and a restarted Sentinel uses safe timing and is reported", async () => {
     cluster = await LiveCluster.createAndStart(FAST_PROFILE_CONFIG);
     await expectTimings("1000 250", "1000 250", "1000 250");
     expect(await listNodesWithTimingFinding()).toEqual([]);
-    // The down-after time that the Sentinel itself has written down would not be safe with the periods it starts with.
+    // Sentinel has saved a down-after value that would be unsafe with the default periods that it uses after
+    // a restart.
     expect(readSavedDownAfter("redis-sentinel-2")).toBe("1000");
     await cluster.kill("redis-sentinel-2");
     await cluster.start("redis-sentinel-2");
@@ -55,19 +56,20 @@ describe("the failover profile fast", () => {
     await expectTimings("1000 250", "1000 250", "1000 250");
   });
 
-  itExtended("is kept by the steward: after a restart, and when somebody changes it", async () => {
+  itExtended("is restored by the supervisor after a Sentinel restart or a manual change", async () => {
     cluster = await LiveCluster.createAndStart(FAST_PROFILE_CONFIG, { supervisor: true });
     const { pid } = (await cluster.runtime.inspect()).find(({ node }) => node === "redis-sentinel-1") ?? {};
     await cluster.runtime.injectFault("redis-sentinel-1", "kill");
     const waitForFastTiming = (sentinel: number) =>
-      cluster.waitFor("it is fast again", ({ sentinels }) => {
+      cluster.waitFor("the Sentinel has the fast timing again", ({ sentinels }) => {
         const status = sentinels[sentinel];
         return status?.downAfterMs === 1000 && status.periods?.ping === 250 && status.pid !== pid;
       });
     await waitForFastTiming(0);
     await cluster.call("redis-sentinel-2", "SENTINEL", "DEBUG", "ping-period", "1000");
     await waitForFastTiming(1);
-    // Raised before the periods are touched, lowered after; the steward writes it down when it has it all.
+    // The supervisor raises down-after before it changes the periods, and lowers it afterward. It logs the
+    // steps after all have completed.
     const readLoggedSteps = () => {
       const logLines = readFileSync(`${cluster.runtime.paths.logs}/steward.log`, "utf8").split("\n");
       const sentinelLines = logLines.filter((line) => line.includes("redis-sentinel-2: "));
@@ -88,7 +90,7 @@ describe("the failover profile fast", () => {
   });
 });
 
-// `make soak SOAK_FAILOVERS=50` does this fifty times over.
+// `make soak SOAK_FAILOVERS=50` repeats this test 50 times.
 it(
   "fails over exactly once for each kill, hang and hang-then-kill",
   { ...EXTENDED, timeout: 300_000 },

@@ -11,7 +11,8 @@ import { StandaloneServer } from "../kit/old-server.ts";
 import { DoctorHarness } from "../kit/patient.ts";
 import { shouldSkipForMissingBinary } from "../kit/watched-cluster.ts";
 
-// The findings that advice.test.ts and doctor.test.ts do not cover: each fault is made, seen as just this finding, and gone after its advice.
+// Covers the findings that the remediation and `doctor` tests do not. Each test injects a fault, expects the
+// matching finding, and verifies that the recommended action resolves it.
 let cluster: LiveCluster;
 let harness: DoctorHarness;
 
@@ -30,7 +31,10 @@ async function runCommand(...args: string[]): Promise<void> {
   expect(code, `vedette ${args.join(" ")}: ${err}`).toBe(0);
 }
 
-/** Takes a port. A process that was killed is gone a moment before its sockets are. */
+/**
+ * Listens on a port, retrying until it is free. A killed process disappears shortly before its sockets are
+ * closed.
+ */
 async function occupyPort(port: number): Promise<Server> {
   const attempt = async () => {
     const server = createServer().listen(port, "127.0.0.1");
@@ -44,17 +48,17 @@ async function occupyPort(port: number): Promise<Server> {
   return server;
 }
 
-/** Without a steward, of which the tests know. */
+/** Runs `vedette up` without a supervisor. The tests expect the resulting `STEWARD_DOWN` finding. */
 const runUp = () => runCommand("up", "--no-steward");
 
-it("a healthy cluster has advice alone", async () => {
+it("reports only informational findings for a healthy cluster", async () => {
   const advice = (await harness.listFindings()).filter(({ code }) => code !== "STEWARD_DOWN");
   expect(advice.map(({ code, severity }) => `${severity} ${code}`)).toEqual(
     ["ONE_HOST", "EVICTION", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
   );
 });
 
-it("advice can be dismissed, with a reason that is kept, and nothing else", async () => {
+it("dismisses only informational findings, and requires and records a reason", async () => {
   const readOutput = async (command: string) => (await runVedetteInProcess(cluster.dir, command)).out;
   expect(await runVedetteInProcess(cluster.dir, "dismiss", "ONE_HOST")).toMatchObject({ code: 2 });
   expect(await runVedetteInProcess(cluster.dir, "dismiss", "NO_SUCH", "--reason", "x")).toMatchObject({
@@ -75,7 +79,7 @@ it("advice can be dismissed, with a reason that is kept, and nothing else", asyn
   expect(await readOutput("status")).toContain("ONE_HOST");
 });
 
-it("status begins with whether clients can write, which is asked of the master; health waits for it", async () => {
+it("shows write availability in the first line of status, and waits for it in health --serving", async () => {
   const readStatusHeadline = async () =>
     (await runVedetteInProcess(cluster.dir, "status")).out.split("\n")[0];
   const checkServing = (...args: string[]) =>
@@ -96,7 +100,7 @@ it("status begins with whether clients can write, which is asked of the master; 
   expect(await cluster.call(master, "DBSIZE")).toBe(0);
 });
 
-it("takes a replica that is named master, and a master that has paused its writers, for no writes", async () => {
+it("reports writes as unavailable if the reported master is a replica or has paused writes", async () => {
   const snapshot = await cluster.observe();
   const [master, replica] = cluster.topology.redis.nodes as [RedisNode, RedisNode];
   const probeWritesOn = ({ id, host, port }: RedisNode) =>
@@ -110,7 +114,8 @@ it("takes a replica that is named master, and a master that has paused its write
     reason: expect.stringContaining("it is a replica now"),
   });
 
-  // Not the cluster's own: Sentinels would take one that holds back their hello for down.
+  // Use a separate server: pausing the cluster's master would block the Sentinels' hello messages, and they
+  // would mark it as down.
   const paused = await StandaloneServer.start();
   onTestFinished(() => paused.stop());
   const { port } = paused;
@@ -129,8 +134,8 @@ it("takes a replica that is named master, and a master that has paused its write
   });
 });
 
-describe("Sentinels", () => {
-  it("SENTINELS_DISAGREE, when one was told another master by hand", async () => {
+describe("Sentinel findings", () => {
+  it("reports SENTINELS_DISAGREE when one Sentinel is manually pointed at another master", async () => {
     const { name, redis } = cluster.topology;
     const id = "redis-sentinel-2";
     await cluster.call(id, "SENTINEL", "REMOVE", name);
@@ -145,11 +150,11 @@ describe("Sentinels", () => {
     await harness.waitForBaseline();
   });
 
-  it("SENTINEL_TILT, after one was paused", async () => {
+  it("reports SENTINEL_TILT after a Sentinel was suspended", async () => {
     const id = "redis-sentinel-3";
     await cluster.runtime.injectFault(id, "hang");
     await harness.waitForOnlyFinding(`SENTINEL_DOWN ${id}`);
-    await systemClock.sleep(2_100); // allow-sleep: a clock that has jumped by two seconds is what makes it
+    await systemClock.sleep(2_100); // allow-sleep: TILT requires a 2 s clock jump
     await cluster.runtime.injectFault(id, "continue");
     expect((await harness.waitForOnlyFinding(`SENTINEL_TILT ${id}`)).action).toContain(
       "vedette status --watch",
@@ -157,21 +162,21 @@ describe("Sentinels", () => {
     await harness.waitForBaseline();
   });
 
-  it("SENTINEL_MISSES_PEER and SENTINEL_MISSES_REPLICA, after it was told to forget them", async () => {
+  it("reports SENTINEL_MISSES_PEER and SENTINEL_MISSES_REPLICA after SENTINEL RESET", async () => {
     const id = "redis-sentinel-1";
-    // They would find it again within half a second.
+    // Lengthen the periods, or the Sentinel would rediscover its peers and replicas within 500 ms.
     for (const each of cluster.listSentinelIds())
       await cluster.call(each, "SENTINEL", "DEBUG", "publish-period", "8000", "info-period", "8000");
     await cluster.call(id, "SENTINEL", "RESET", cluster.topology.name);
     await harness.waitForFinding(`SENTINEL_MISSES_PEER ${id}`);
     await harness.waitForFinding(`SENTINEL_MISSES_REPLICA ${id}`);
-    await runUp(); // which gives them their periods back
+    await runUp(); // restores the configured periods
     await harness.waitForBaseline();
   });
 });
 
-describe("the master", () => {
-  it("MASTER_NOT_NAMED, when somebody has exchanged roles by hand", async () => {
+describe("master findings", () => {
+  it("reports MASTER_NOT_NAMED when the roles are swapped manually", async () => {
     const [{ port }, other] = cluster.topology.redis.nodes;
     expect(await cluster.getMaster()).toBe("redis-master");
     await cluster.call(other?.id ?? "", "REPLICAOF", "NO", "ONE");
@@ -184,11 +189,14 @@ describe("the master", () => {
       err: expect.stringContaining("answers as master, though no majority"),
     });
     await runCommand("restart", other?.id ?? "");
-    await cluster.waitFor("it follows again", ({ nodes }) => nodes[1]?.follows?.port === port);
+    await cluster.waitFor(
+      "the node replicates from the master again",
+      ({ nodes }) => nodes[1]?.follows?.port === port,
+    );
     await harness.waitForBaseline();
   });
 
-  it("MASTER_DOWN, until the Sentinels have replaced it", async () => {
+  it("reports MASTER_DOWN until the Sentinels have failed over", async () => {
     const oldMaster = await cluster.getMaster();
     await cluster.kill(oldMaster);
     expect((await harness.waitForOnlyFinding(`MASTER_DOWN ${oldMaster}`)).action).toBe(
@@ -201,15 +209,15 @@ describe("the master", () => {
   });
 });
 
-describe("the whole cluster", () => {
-  it("PAUSED, on request", async () => {
+describe("cluster-wide findings", () => {
+  it("reports PAUSED while failover is paused", async () => {
     await runCommand("pause", "--for", "5m");
     expect((await harness.waitForFinding("PAUSED")).severity).toBe("info");
     await runCommand("resume");
     await harness.waitForBaseline();
   });
 
-  it("NOT_STARTED, and nothing else", async () => {
+  it("reports only NOT_STARTED for a stopped cluster", async () => {
     await runCommand("down", "--yes");
     const all = await harness.listFindings();
     expect(all.map(({ code, action }) => [code, action])).toEqual([["NOT_STARTED", "vedette up"]]);
@@ -219,7 +227,7 @@ describe("the whole cluster", () => {
 });
 
 describe.skipIf(shouldSkipForMissingBinary("exporter", "proxy"))(
-  "a small cluster with others beside it",
+  "a single-node cluster with auxiliary services",
   () => {
     let small: LiveCluster;
     let smallHarness: DoctorHarness;
@@ -243,7 +251,7 @@ ${NO_AUTH_YAML}`,
       expect(code, err).toBe(0);
     };
 
-    it("is told what it does without: FEW_SENTINELS, NO_REPLICAS, EVICTION, PERSISTENCE_OFF", async () => {
+    it("reports FEW_SENTINELS, NO_REPLICAS, EVICTION and PERSISTENCE_OFF", async () => {
       const codes = (await smallHarness.listFindings()).map(({ code }) => code);
       expect(codes).toEqual(
         expect.arrayContaining(["FEW_SENTINELS", "NO_REPLICAS", "EVICTION", "PERSISTENCE_OFF"]),
@@ -253,19 +261,20 @@ ${NO_AUTH_YAML}`,
     it.each([
       ["COMPANION_DOWN", "redis-exporter-master"],
       ["PROXY_DOWN", "redis-proxy"],
-    ])("%s %s, when it was killed", async (code, id) => {
+    ])("reports %s when %s is killed", async (code, id) => {
       process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
       const finding = await smallHarness.waitForOnlyFinding(`${code} ${id}`);
       expect(finding.action).toBe("vedette up");
       await startSmallCluster();
       await smallHarness.waitForBaseline();
-      // The kernel closes a dead process's sockets a moment after it is gone: they are nobody else's.
+      // The kernel closes a dead process's sockets shortly after it exits. `up` must not mistake them for a
+      // foreign listener.
       process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
       await startSmallCluster();
       expect((await inspectAuxService(id))?.state).toBe("running");
     });
 
-    it("COMPANION_BLOCKED and COMPANION_MISSING, PROXY_MISSING", async () => {
+    it("reports COMPANION_BLOCKED for a port in use, and COMPANION_MISSING and PROXY_MISSING for missing binaries", async () => {
       const [exporter, proxy] = ["redis-exporter-master", "redis-proxy"];
       const { url = "" } = (await inspectAuxService(exporter)) ?? {};
       for (const id of [exporter, proxy]) await small.runtime.stop(id, "kill", 5_000);

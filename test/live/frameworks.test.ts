@@ -10,17 +10,17 @@ import { BULLMQ_DRIVER, renderCeleryDriver } from "../kit/frameworks.ts";
 import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
 import { shouldSkipForMissingBinary } from "../kit/watched-cluster.ts";
 
-/** An application: who does its tasks, and who sends them. */
+/** A task queue application, with the process that runs its tasks and the process that submits them. */
 interface Application {
   name: string;
   worker: ExampleClient;
   sender: ExampleClient;
-  /** How many tasks it may lose each time the master moves. */
+  /** The number of tasks that the application may lose per master change. */
   allowedLossPerMove: number;
 }
 
 describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
-  "the frameworks of docs/clients.md",
+  "the framework examples in docs/clients.md",
   () => {
     let cluster: LiveCluster;
     const applications: Application[] = [];
@@ -59,7 +59,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
           name: queueName,
           worker: startProcess("worker"),
           sender: startProcess("sender"),
-          // The server has handed a task out before Celery writes down who has it.
+          // Redis removes a task from the queue before Celery records which worker has it.
           allowedLossPerMove: 1,
         });
       };
@@ -91,7 +91,10 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       await cluster?.destroy();
     });
 
-    /** Waits until each has done further tasks, and all before them; nobody was told of an error. */
+    /**
+     * Waits until every application has completed 40 more tasks and all earlier ones, apart from the allowed
+     * losses. Asserts that none reported an error.
+     */
     async function expectAllToProgress(): Promise<void> {
       const targetCounts = applications.map(({ worker }) => Math.max(0, ...worker.acknowledged) + 40);
       const listMissingTasks = () =>
@@ -118,7 +121,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       );
     }
 
-    it("go on after a switchover, with all tasks", async () => {
+    it("continues processing tasks after a switchover", async () => {
       const result = runVedetteSync(cluster.dir, "switchover", "--yes");
       expect(result.code, result.err).toBe(0);
       masterChanges++;
@@ -126,7 +129,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       await cluster.waitForConvergence();
     }, 180_000);
 
-    it("go on after kill -9 of the master", async () => {
+    it("continues processing tasks after the master is killed with SIGKILL", async () => {
       const oldMaster = await cluster.getMaster();
       await cluster.runtime.injectFault(oldMaster, "kill");
       await cluster.waitForNewMaster(oldMaster);
@@ -134,7 +137,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy") || !hasCelery())(
       await expectAllToProgress();
     }, 180_000);
 
-    it("may subscribe to patterns, as those do that are not run here", async () => {
+    it("allows the pattern subscriptions that Socket.IO and Spring Session need", async () => {
       const master = await cluster.getMaster();
       const { application } = cluster.topology.security;
       for (const pattern of ["socket.io#/#*", "spring:session:event:0:created:*"]) {

@@ -26,7 +26,7 @@ beforeAll(async () => {
 
 afterAll(async () => cluster?.destroy());
 
-it("a chain is good with its root alone, and refused before anything starts without it", async () => {
+it("accepts a certificate chain with only its root CA, and refuses to start without the root", async () => {
   writeFileSync(join(cluster.dir, "ca.crt"), initialChain.issuing);
   const expectedError = /ca\.crt: Example Issuing was signed by Example Root.*in neither file/;
   expect(await run("validate")).toMatchObject({ code: 2, out: expect.stringMatching(expectedError) });
@@ -38,7 +38,7 @@ it("a chain is good with its root alone, and refused before anything starts with
   await waitForHealthSuccess(cluster.dir);
 });
 
-it("what ran starts again with a renewed one that is for servers alone and has lost the nodes' addresses", async () => {
+it("restarts with a renewed certificate that is server-only and lacks the nodes' addresses", async () => {
   for (let i = 0; i < 2; i++) {
     writeCertificates(
       cluster.dir,

@@ -11,7 +11,10 @@ import { useHealthySharedCluster } from "../kit/shared-cluster.ts";
 import { watchSentinels } from "../kit/watch-sentinels.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 
-/** The script that Kubernetes runs in a pod, with nodes that are plain processes: all of them are started from the same files. */
+/**
+ * Tests `assets/pod.sh`, the script that Kubernetes runs in each pod, against local processes. Nodes start
+ * from the same files in both runtimes.
+ */
 
 let cluster: LiveCluster;
 useHealthySharedCluster(
@@ -19,26 +22,29 @@ useHealthySharedCluster(
   (created) => (cluster = created),
 );
 
-/** Fails as the script does. */
+/** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
   node: NodeId,
   subcommand: "started" | "ready" | "hand-over" | "hold",
   ...args: string[]
 ) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
 
-it("moves the master before its node ends, and nothing that was acknowledged is lost", async () => {
+it("switches over before the master shuts down, without losing acknowledged writes", async () => {
   const from = await cluster.getMaster();
   const writer = new TrackingWriter(cluster).start();
   await writer.waitForWrite();
   await runPodScript(from, "hand-over");
-  await cluster.runtime.stop(from, "graceful", 20_000); // as Kubernetes does next
+  await cluster.runtime.stop(from, "graceful", 20_000); // as Kubernetes does after the preStop hook
   await writer.waitForWrite();
   await writer.stop();
   expect(await cluster.getMaster()).not.toBe(from);
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-/** Hands over, and waits until all follow: what the Sentinels told meanwhile, and how many replicas the pod has pointed. */
+/**
+ * Runs the switchover on shutdown and waits for the cluster to settle.
+ * @returns the Sentinel events that were published, and the number of replicas that the script reconfigured
+ */
 async function runShutdownSwitchover(
   env: Record<string, string> = {},
 ): Promise<{ told: string[]; pointed: number }> {
@@ -52,50 +58,51 @@ async function runShutdownSwitchover(
   await cluster.waitForConvergence();
   stop();
   const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
-  // Sentinel says SLAVEOF.
+  // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
   return {
     told: events,
     pointed: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
   };
 }
 
-it("tells the other Sentinels and replicas before the leader does, without a steward", async () => {
-  // Now and then the leader's own poll comes right after the promotion.
+it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
+  // Retry, because the leader occasionally polls right after the promotion and announces it first.
   const isScriptFirst = async () => {
     const { told, pointed } = await runShutdownSwitchover();
     expect(told.filter((channel) => channel === "+try-failover")).toHaveLength(1);
-    expect(told.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]); // the hello is the leader's, to its id and address
+    // the hello carries the leader's ID and address
+    expect(told.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
     const first = told.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
     return first === "+config-update-from" && pointed === cluster.listDataNodeIds().length - 2;
   };
   expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
 });
 
-it("leaves that to the leader with spreadDecision: off", async () => {
+it("leaves propagation to the leader with spreadDecision: off", async () => {
   const { told, pointed } = await runShutdownSwitchover({ SPREAD_DECISION: "off" });
   expect(told).toContain("+promoted-slave");
   expect(pointed).toBe(0);
 });
 
-it("leaves it to the leader, too, beside a replica that is none of ours", async () => {
+it("leaves propagation to the leader if an unmanaged replica is connected", async () => {
   const master = await cluster.getMaster();
   const foreignReplica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
   const file = `${cluster.runtime.paths.redis(master)}/start.env`;
   const originalEnv = readFileSync(file, "utf8");
   writeFileSync(file, originalEnv.replace(new RegExp(`${foreignReplica} \\S+ \\d+\n`), ""));
   await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "0");
-  await cluster.waitFor("all Sentinels know that it is not to be master", ({ sentinels }) =>
+  await cluster.waitFor("all Sentinels see the replica's priority of 0", ({ sentinels }) =>
     sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
   );
   await cluster.call(master, "CONFIG", "RESETSTAT");
   await runPodScript(master, "hand-over");
   writeFileSync(file, originalEnv);
   await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
-  // To spread begins with one more.
+  // Propagation would start with a second `REPLICAOF` call.
   expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
 });
 
-it("asks another Sentinel when the last one says nothing", async () => {
+it("uses another Sentinel if the last one is unresponsive", async () => {
   const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
   await cluster.runtime.injectFault(last, "hang");
   await runPodScript(from, "hand-over");
@@ -103,7 +110,7 @@ it("asks another Sentinel when the last one says nothing", async () => {
   await cluster.runtime.injectFault(last, "continue");
 });
 
-it("waits for a replica that lacks writes before it asks for the failover", async () => {
+it("waits for a lagging replica before it requests the failover", async () => {
   const from = await cluster.getMaster();
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
   await cluster.runtime.injectFault(slow, "hang");
@@ -116,10 +123,10 @@ it("waits for a replica that lacks writes before it asks for the failover", asyn
   expect(await isDemoted()).toBe(true);
 });
 
-it("takes turns with a switchover: no two failovers are asked for at once", async () => {
+it("waits for a running switchover, so that two failovers are never requested at once", async () => {
   const from = await cluster.getMaster();
   const hold = `${Math.ceil(Date.now() / 1000) + 60} the master is being switched over`;
-  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does
+  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
   await runPodScript(from, "hold", hold);
   const switchover = runPodScript(from, "hand-over");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
@@ -130,39 +137,40 @@ it("takes turns with a switchover: no two failovers are asked for at once", asyn
   await expect(runPodScript(from, "hold", hold)).rejects.toThrow("hands the master over by itself");
 });
 
-it("leaves a replica alone that is to end", async () => {
+it("does not switch over when a replica shuts down", async () => {
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
   await runPodScript(replica, "hand-over");
   expect(await cluster.getMaster()).toBe(master);
 });
 
-it("calls a replica ready when it has its master's data, and not before", async () => {
+it("reports a replica as ready only when it is in sync with its master", async () => {
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
   await runPodScript(replica, "ready");
-  // A master that nobody can copy from.
+  // Point the replica at an unreachable master.
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", "1");
   await runPodScript(replica, "started");
   await expect(runPodScript(replica, "ready")).rejects.toThrow("pod.sh");
 });
 
-it("outlives a node that was stopped, and ends with one that has died", async () => {
+it("keeps running when the node is stopped intentionally, and exits when the node crashes", async () => {
   const master = await cluster.getMaster();
   const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
   const dir = cluster.runtime.paths.redis(node);
   await cluster.runtime.stop(node, "graceful", 20_000);
-  writeFileSync(`${dir}/cut-off`, ""); // left by a server that ended while it was
+  writeFileSync(`${dir}/cut-off`, ""); // left over by a server that exited while isolated
   const log = openSync(`${dir}/pod.log`, "w");
   const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: ["ignore", log, log] });
   const exited = once(pod, "exit");
   const isReady = () => existsSync(`${dir}/ready`);
   const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
   expect(await waitUntilReady()).toBe(true);
-  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("within reach again"); // that would lift the new one's fence
+  // that would lift the new server's fence
+  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("within reach again");
   const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
   expect(stdout).toBe("gone\n");
-  await runPodScript(node, "started"); // or Kubernetes would end the pod
+  await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
   expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
   expect(pod.exitCode).toBeNull();
   await rm(`${dir}/stopped`);
@@ -172,9 +180,9 @@ it("outlives a node that was stopped, and ends with one that has died", async ()
 });
 
 it.each(["vedette stop", "Kubernetes"])(
-  "ends a node for %s that refuses at first, while it writes its first append-only file",
+  "stops a node for %s, although it refuses to shut down while writing its first AOF",
   async (initiator) => {
-    await cluster.call(await cluster.getMaster(), "FLUSHALL"); // each key takes its time below
+    await cluster.call(await cluster.getMaster(), "FLUSHALL"); // each key slows down the AOF rewrite below
     await cluster.writeReplicated("slow", "1");
     const master = await cluster.getMaster();
     const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
@@ -205,7 +213,7 @@ it.each(["vedette stop", "Kubernetes"])(
   },
 );
 
-it("has a master that is cut off refuse writes, and take them again when it still is master", async () => {
+it("fences an isolated master, and lifts the fence if it is still the master afterward", async () => {
   const master = await cluster.getMaster();
   const others = [
     ...cluster.listDataNodeIds().filter((node) => node !== master),
@@ -220,7 +228,7 @@ it("has a master that is cut off refuse writes, and take them again when it stil
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
   expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
   const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
-  expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // should it have been replaced
+  expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
   await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "continue")));
   const isAcceptingWrites = async () =>
     runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");

@@ -21,7 +21,11 @@ function readFailovers(): FailoverRecord[] {
   return parsed.failovers;
 }
 
-/** Kills the master; returns it and the next one, once the cluster is whole again. */
+/**
+ * Kills the master and waits until the cluster is healthy again. Returns the old master, the new master and
+ * the time of the kill.
+ * @param shouldRestart whether to restart the killed node; not needed if a supervisor is running
+ */
 async function killMaster(shouldRestart: boolean): Promise<{ from: string; to: string; at: number }> {
   const from = await cluster.getMaster();
   const at = Date.now();
@@ -38,8 +42,8 @@ async function killMaster(shouldRestart: boolean): Promise<{ from: string; to: s
   return { from, to: moved.master?.node ?? "", at };
 }
 
-describe("the history", () => {
-  it("tells every failover once, whoever caused it and whoever told of it", async () => {
+describe("vedette history", () => {
+  it("lists each failover once, regardless of its initiator and of how many sources recorded it", async () => {
     cluster = await LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML);
 
     const unsupervised = await killMaster(true);
@@ -68,7 +72,8 @@ describe("the history", () => {
     expect(second).toMatchObject({ from: supervised.from, to: supervised.to, askedBy: "steward" });
     expectPhasesInOrder(second, ["detected", "promoted", "switched"]);
     expect(second?.chosen.candidates).toHaveLength(2);
-    // A hello of a Sentinel on its way between two nodes during the last look makes one of them seem ahead.
+    // A Sentinel hello message that is still being replicated during the last observation makes one replica
+    // appear to be ahead.
     const offsetsMayHaveMoved = second?.chosen.why?.includes("offsets may have moved since") ?? false;
     if (!offsetsMayHaveMoved) expect(["priority", "offset", "run-id"]).toContain(second?.chosen.rule);
     expect(second?.chosen.behindBytes).toBeGreaterThanOrEqual(0);
@@ -77,7 +82,7 @@ describe("the history", () => {
     expect(test.code, test.err).toBe(0);
     const all = readFailovers();
     expect(all).toHaveLength(3);
-    // A split vote skips one.
+    // Epochs increase but may have gaps, because a split vote uses one up.
     const epochs = all.map(({ epoch }) => epoch ?? 0);
     expect(epochs).toEqual([...new Set(epochs)].toSorted((a, b) => a - b));
     const third = all[2];
@@ -92,7 +97,7 @@ describe("the history", () => {
       lines.filter((line) => line.includes(" failover ")),
       lines.join("\n"),
     ).toHaveLength(3);
-    // Another time zone than the nodes' logs have changes nothing.
+    // The result must not depend on the time zone, even if it differs from that of the node logs.
     process.env["TZ"] = "Asia/Kathmandu";
     try {
       expect(readFailovers()).toEqual(all);
@@ -102,8 +107,8 @@ describe("the history", () => {
   });
 });
 
-describe("events", () => {
-  it("are shown while they happen, also of a Sentinel that was restarted, and Ctrl-C ends well", async () => {
+describe("vedette events", () => {
+  it("streams events live, including those of a restarted Sentinel, and exits with 0 on Ctrl-C", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
     const follower = spawnVedette(cluster.dir, "events", "--follow", "--json", "-n", "1");
     running.push(follower);
@@ -119,20 +124,20 @@ describe("events", () => {
       expect(found, `${description} in ${JSON.stringify(events)}`).not.toBeNull();
     };
     await pollUntil(async () => events.length > 0, { timeoutMs: 20_000 });
-    expect(events, "the last one before").toHaveLength(1);
+    expect(events, "the most recent past event").toHaveLength(1);
 
     await cluster.kill("redis-sentinel-2");
     await expectEvent(
-      "its end",
+      "the lost Sentinel connection",
       (event) => event["kind"] === "lost" && event["source"] === "redis-sentinel-2",
     );
-    await expectEvent("its end, by the steward", (event) => event["kind"] === "node-down");
+    await expectEvent("the supervisor's node-down event", (event) => event["kind"] === "node-down");
     await expectEvent(
-      "its return",
+      "the restored Sentinel connection",
       (event) => event["kind"] === "back" && event["source"] === "redis-sentinel-2",
     );
     await expectEvent(
-      "what it said before anybody could listen",
+      "an event from before the resubscription",
       (event) => event["source"] === "redis-sentinel-2" && event["event"] === "+monitor",
     );
     await cluster.waitForConvergence();
@@ -143,7 +148,10 @@ describe("events", () => {
         `the switch, by ${sentinel}`,
         (event) => event["source"] === sentinel && event["event"] === "+switch-master",
       );
-    await expectEvent("the steward's account", (event) => event["kind"] === "failover" && event["to"] === to);
+    await expectEvent(
+      "the supervisor's failover event",
+      (event) => event["kind"] === "failover" && event["to"] === to,
+    );
     const switches = events.filter((event) => event["event"] === "+switch-master");
     expect(switches).toHaveLength(3);
 
@@ -159,7 +167,7 @@ describe("events", () => {
   });
 });
 
-/** These happened, one not before the other. */
+/** Asserts that the named failover phases all occurred, in this order. */
 function expectPhasesInOrder(
   failover: FailoverRecord | undefined,
   phases: (keyof FailoverRecord["durationsMs"])[],

@@ -4,7 +4,7 @@ import { afterEach, expect, it } from "vitest";
 import { runVedetteInProcess } from "../kit/cli.ts";
 import { reserveTestPorts, LiveCluster, LONG_DOWN_AFTER_YAML, NO_AUTH_YAML } from "../kit/live-cluster.ts";
 
-/** Where it is not about who is master. */
+/** A minimal cluster, for tests that do not depend on which node is the master. */
 const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
 
 let cluster: LiveCluster;
@@ -15,7 +15,7 @@ function editConfig(change: (text: string) => string): void {
   writeFileSync(file, change(readFileSync(file, "utf8")));
 }
 
-/** The master's value of `key` after a command that stops it has been typed. */
+/** Runs a command that starts or restarts the cluster, and returns the value of `key` on the master. */
 async function readKeyAfter(key: string, ...command: string[]): Promise<unknown> {
   const result = await runVedetteInProcess(cluster.dir, ...command);
   expect(result.code, result.err).toBe(0);
@@ -24,7 +24,7 @@ async function readKeyAfter(key: string, ...command: string[]): Promise<unknown>
   return cluster.call(await cluster.getMaster(), "GET", key);
 }
 
-it("what was written while the append-only file was off survives a restart, whatever was edited in between", async () => {
+it("keeps writes made while the AOF was off across a restart with changed ports or security settings", async () => {
   cluster = await LiveCluster.createAndStart(`${MINIMAL_CLUSTER}${NO_AUTH_YAML}`);
   const master = await cluster.getMaster();
   await cluster.writeReplicated("before", "1");
@@ -47,14 +47,15 @@ it("what was written while the append-only file was off survives a restart, what
   editConfig((text) => text.replace("auth: off", "auth: acl, tls: on"));
   expect(await readKeyAfter("users", "restart", "--all-at-once", "--yes")).toBe("added");
 
-  // Written down by the node itself, as Sentinel has it do at each failover: the next start reads the RDB.
+  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover. The
+  // next start then loads the RDB.
   await cluster.call(await cluster.getMaster(), "CONFIG", "SET", "appendonly", "no");
   await cluster.call(await cluster.getMaster(), "CONFIG", "REWRITE");
   await cluster.writeReplicated("rewritten", "yes");
   expect(await readKeyAfter("rewritten", "restart", "--all-at-once", "--yes")).toBe("yes");
 });
 
-it("a master that answers nobody is stopped only if its disk has all that it holds", async () => {
+it("stops an unresponsive master only if all its data is on disk", async () => {
   cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
   const master = await cluster.getMaster();
   await cluster.call(master, "CONFIG", "SET", "appendonly", "no");

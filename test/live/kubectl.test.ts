@@ -4,9 +4,15 @@ import { delimiter, join } from "node:path";
 import { expect, it } from "vitest";
 import { runVedetteWithEnv } from "../kit/cli.ts";
 
-/** Commands for a cluster on Kubernetes, typed where nothing but kubectl reaches it; `make test-kubernetes` has a real one. */
+/**
+ * Tests CLI commands that reach a Kubernetes cluster only through `kubectl`, using a fake one.
+ * `make test-kubernetes` uses a real cluster.
+ */
 
-/** In a directory of its own, with a kubectl that writes down what it was called with and then does this. */
+/**
+ * Runs the CLI in a temporary directory, with a fake `kubectl` that records its arguments and then runs the
+ * given shell script.
+ */
 function runWithFakeKubectl(script: string, ...args: string[]) {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
   writeFileSync(
@@ -19,7 +25,7 @@ function runWithFakeKubectl(script: string, ...args: string[]) {
   return { ...result, calls: () => readFileSync(join(dir, "calls"), "utf8") };
 }
 
-it("has a command carried out beside the steward, with its words, its complaints and its exit code", () => {
+it("runs a command in the supervisor's pod and passes through its stdout, stderr and exit code", () => {
   const result = runWithFakeKubectl(
     "echo '{}'; echo 'not well' >&2; echo 'command terminated with exit code 1' >&2; exit 1",
     "--runtime",
@@ -31,7 +37,7 @@ it("has a command carried out beside the steward, with its words, its complaints
   expect(result.calls()).toMatch(/^--namespace data exec .*cache-steward-0 .* status --json\n$/);
 });
 
-it("says which Kubernetes it is about when that does not answer", () => {
+it("suggests checking the kubectl context when the Kubernetes API is unreachable", () => {
   const result = runWithFakeKubectl(
     "echo 'The connection to the server localhost:8080 was refused' >&2; exit 1",
     "up",
@@ -40,7 +46,7 @@ it("says which Kubernetes it is about when that does not answer", () => {
   expect(result.err).toContain("kubectl config get-contexts");
 });
 
-it("renders manifests of any topology with --runtime kubernetes, and asks nobody", () => {
+it("renders manifests for any configuration with --runtime kubernetes, without contacting Kubernetes", () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
   writeFileSync(join(dir, "vedette.yaml"), "name: cache\n");
   const { code, out } = runVedetteWithEnv(
@@ -54,13 +60,13 @@ it("renders manifests of any topology with --runtime kubernetes, and asks nobody
   expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
 });
 
-it("deletes nothing without a person or --yes", () => {
+it("deletes nothing without confirmation or --yes", () => {
   const result = runWithFakeKubectl("exit 0", "clean");
   expect(result.code).not.toBe(0);
   expect(result.calls).toThrow("ENOENT"); // kubectl was never called
 });
 
-it("answers programs in JSON where it ends or deletes the cluster, too", () => {
+it("prints JSON for down and clean", () => {
   const runAsJson = (...args: string[]) => {
     const result = runWithFakeKubectl(
       'case "$*" in *delete*) echo statefulset.apps/cache-redis ;; esac',
@@ -78,11 +84,14 @@ it("answers programs in JSON where it ends or deletes the cluster, too", () => {
   });
 });
 
-/** Says one thing when it is first called, and another from then on. */
+/**
+ * Returns a fake `kubectl` script that prints `first` on the first call and the second object on every later
+ * call.
+ */
 const createChangingReply = (first: object, later: object) =>
   `if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(later)}'; fi`;
 
-it("replaces no pod at a cost that was not shown", () => {
+it("replaces no pod if the impact differs from the plan that was shown", () => {
   const plan = { way: "one-by-one", order: ["redis-1"], handsOver: null, costs: [], question: null };
   const result = runWithFakeKubectl(
     createChangingReply(plan, { ...plan, costs: ["nobody can write"] }),
@@ -93,7 +102,7 @@ it("replaces no pod at a cost that was not shown", () => {
   expect(result.calls()).not.toContain("delete");
 });
 
-it("passes on why the steward's pod refuses a restart, in its words and with its exit code", () => {
+it("passes through the message and exit code when the supervisor's pod refuses a restart", () => {
   const refusal = "vedette: restarting cache: no\n  vedette up\n";
   const result = runWithFakeKubectl(
     `printf '${refusal}command terminated with exit code 2\n' >&2; exit 2`,
@@ -113,7 +122,7 @@ const createRedisStatefulSet = (image: string, ready: number) => ({
 it.each([
   ["its pods have redis:7.4.3 by now", createRedisStatefulSet("redis:7.4.3", 4)],
   ["by now not all pods are ready", createRedisStatefulSet("redis:7.4.2", 3)],
-])("begins no upgrade that is not the one that was shown: %s", (reason, later) => {
+])("refuses an upgrade if the cluster changed after the plan was shown: %s", (reason, later) => {
   const result = runWithFakeKubectl(
     createChangingReply(createRedisStatefulSet("redis:7.4.2", 4), later),
     "upgrade",
@@ -126,7 +135,7 @@ it.each([
 });
 
 it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
-  "%s refuses an image that cannot load the running image's data",
+  "refuses an image that cannot load the running image's data in %s",
   (...args) => {
     const running = createRedisStatefulSet("redis:8.8.0", 4);
     const result = runWithFakeKubectl(createChangingReply(running, running), ...args);
@@ -144,10 +153,17 @@ it.each([
     "1.34",
     "error: Internal error occurred: error sending request: dial tcp 10.0.0.1:10250: no route to host",
   ],
-])("looks from another machine when Kubernetes %s does not reach the steward's", (_, stderr) => {
-  const result = runWithFakeKubectl(
-    `case "$*" in *steward*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
-    "status",
-  );
-  expect(result).toMatchObject({ code: 0, out: "seen\n", err: expect.stringContaining("from another one") });
-});
+])(
+  "observes from another Kubernetes node when Kubernetes %s cannot reach the supervisor's node",
+  (_, stderr) => {
+    const result = runWithFakeKubectl(
+      `case "$*" in *steward*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
+      "status",
+    );
+    expect(result).toMatchObject({
+      code: 0,
+      out: "seen\n",
+      err: expect.stringContaining("from another one"),
+    });
+  },
+);

@@ -22,7 +22,10 @@ import { itExtended } from "../kit/seldom.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** The pids of Redis and Sentinel processes on these ports. Only while they run: then another test may get the ports at once. */
+/**
+ * Returns the PIDs of the Redis and Sentinel processes on these ports. Call it only while they run, because
+ * another test may reuse the ports immediately afterward.
+ */
 function findPidsByPort(ports: readonly number[]): string[] {
   const running = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return running.filter((pid) => {
@@ -44,12 +47,12 @@ async function listPorts(cluster: RunningCluster): Promise<number[]> {
   return [...nodes, ...sentinels].map((node) => node.port);
 }
 
-describe("a cluster for a test", () => {
-  it("fails over under a Sentinel client, takes the old master back, and leaves nothing", async () => {
+describe("startCluster", () => {
+  it("fails over with a Sentinel client connected, rejoins the old master, and cleans up", async () => {
     const cluster = await startCluster({ replicas: 2, topology: "redis: { config: { maxmemory: 32mb } }\n" });
     let pids: string[] = [];
     const client = new Redis(cluster.clientOptions());
-    client.on("error", () => {}); // the master's end, among others; what counts is what it answers
+    client.on("error", () => {}); // errors are expected when the master dies
     try {
       const before = await cluster.master();
       expect(before.node).toBe("redis-master");
@@ -78,7 +81,7 @@ describe("a cluster for a test", () => {
     await cluster.stop();
   });
 
-  it("says what is wrong with a topology, with its lines, and starts nothing", async () => {
+  it("rejects an invalid configuration with line numbers, and starts nothing", async () => {
     const dir = mkdtempSync(join(tmpdir(), "vedette-library-"));
     const invalidStart = startCluster({ dir, topology: "redis:\n  replica: 2\n" });
     await expect(invalidStart).rejects.toThrow(UsageError);
@@ -88,14 +91,16 @@ describe("a cluster for a test", () => {
   });
 });
 
-describe("the package", () => {
+describe("the installed package", () => {
   let project: string;
   beforeAll(() => {
     project = mkdtempSync(join(tmpdir(), "vedette-user-"));
     mkdirSync(join(project, "node_modules"));
-    // Without one Node would take the next above for the project's, and may find another "vedette" there.
+    // Without a `package.json`, Node.js would use one from a parent directory and might resolve a different
+    // `vedette` package.
     writeFileSync(join(project, "package.json"), "{}");
-    // As npm installs it: what is not in the bundle is not there. The application brings its own ioredis.
+    // Mirrors an npm installation: dependencies outside the bundle are unavailable, and the application
+    // provides its own ioredis.
     const installed = join(project, "node_modules", "vedette");
     for (const part of ["dist", "assets", "package.json"]) {
       cpSync(join(root, part), join(installed, part), { recursive: true });
@@ -130,7 +135,7 @@ describe("the package", () => {
     [0, "startCluster", /^mymaster \[[\s\S]*redis-master is gone, redis-slave-\d is master\n\[\]\n$/],
     [1, "sentinelConnector", /^written before and after\n$/],
     [2, "confirmedWrites", /^ok 2\n$/],
-  ])("runs example %i of docs/library.md, %s, which ends by itself", async (index, name, expected) => {
+  ])("runs example %i of docs/library.md (%s) to completion", async (index, name, expected) => {
     const [, example = ""] = examples[index] ?? [];
     expect(example).toContain(`${name}(`);
     const { stdout } = await promisify(execFile)(process.execPath, [writeScript(example)], {
@@ -139,7 +144,7 @@ describe("the package", () => {
     expect(stdout).toMatch(expected);
   });
 
-  itExtended("has the types that `npm pack` makes, and a program is checked with them", async () => {
+  itExtended("type-checks user code against the declarations that `npm pack` generates", async () => {
     const tsc = (...args: string[]) =>
       promisify(execFile)(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), ...args], {
         cwd: project,
@@ -162,7 +167,7 @@ describe("the package", () => {
     });
   });
 
-  it("leaves nothing when its user is killed with -9, with a steward too", async () => {
+  it("cleans up all processes, including the supervisor, when the calling process is killed with SIGKILL", async () => {
     const dir = mkdtempSync(join(project, "clusters-"));
     const script = `
       import { startCluster } from "vedette";

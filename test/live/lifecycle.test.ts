@@ -33,7 +33,7 @@ import {
 } from "../kit/cli.ts";
 import { LiveCluster, LONG_DOWN_AFTER_YAML, NO_AUTH_YAML, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 
-/** Where it is not about who is master. */
+/** A minimal cluster, for tests that do not depend on which node is the master. */
 const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
 
 let cluster: LiveCluster;
@@ -54,7 +54,7 @@ function listOpenFiles(pid: number | null): string[] {
     try {
       return [readlinkSync(join(dir, file))];
     } catch {
-      return []; // closed meanwhile
+      return []; // closed since the directory was listed
     }
   });
 }
@@ -64,8 +64,8 @@ function readNodeConf(node: string): string {
   return readFileSync(join(cluster.topology.stateDir, path), "utf8");
 }
 
-describe("up and down", () => {
-  it("up prints the picture, status agrees, up again touches nothing, down leaves nothing running", async () => {
+describe("vedette up and vedette down", () => {
+  it("starts a healthy cluster, changes nothing on a second up, and stops everything on down", async () => {
     cluster = await LiveCluster.create();
     const first = runVedetteSync(cluster.dir, "up");
     expect(first.code, first.err).toBe(0);
@@ -92,7 +92,7 @@ describe("up and down", () => {
     expect(runVedetteSync(cluster.dir, "health").code).toBe(1);
   });
 
-  it("reports a taken port with its owner before anything starts", async () => {
+  it("reports a port in use and its owner before starting anything", async () => {
     cluster = await LiveCluster.create();
     const replica = cluster.topology.redis.nodes[2];
     const server: Server = createServer().listen(replica?.port, "127.0.0.1");
@@ -111,7 +111,7 @@ describe("up and down", () => {
     }
   });
 
-  it("an up that was killed half-way is finished by the next up, or undone by down", async () => {
+  it("completes an interrupted up with the next up, or reverts it with down", async () => {
     cluster = await LiveCluster.create();
     for (const nextCommand of ["up", "down"]) {
       const interrupted = spawnVedette(cluster.dir, "up");
@@ -130,12 +130,12 @@ describe("up and down", () => {
     }
   });
 
-  it("a restart comes to its end when nobody reads on, and when the terminal is gone", async () => {
+  it("completes a restart after its output is closed and the terminal hangs up", async () => {
     cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
     const before = (await cluster.runtime.inspect()).map(({ pid }) => pid);
     const restart = spawnVedette(cluster.dir, "restart", "--all-at-once", "--yes");
     const exited = once(restart, "exit");
-    await once(restart.stderr as Readable, "data"); // the first node is stopped
+    await once(restart.stderr as Readable, "data"); // the first node has stopped
     restart.stdout?.destroy();
     restart.stderr?.destroy();
     restart.kill("SIGHUP");
@@ -145,7 +145,7 @@ describe("up and down", () => {
     for (const pid of after) expect([null, ...before]).not.toContain(pid);
   });
 
-  it("one operation at a time: the second is told who is at work", async () => {
+  it("refuses a second operation and names the lease holder", async () => {
     cluster = await LiveCluster.create();
     const lease = await cluster.runtime.acquireLease("a long operation", "change");
     const refused = await runVedetteInProcess(cluster.dir, "up");
@@ -156,7 +156,7 @@ describe("up and down", () => {
     await lease.release();
   });
 
-  it("works with one Sentinel and no replica, with paths that need quoting, and keeps no file of its caller open", async () => {
+  it("works with one Sentinel, no replica and paths that need quoting, and inherits no file descriptors", async () => {
     cluster = await LiveCluster.create(
       "redis: { port: BASE, replicas: 0 }\nsentinel: { count: 1, port: SENTINELS }\nstateDir: \"odd 'state' dir\"",
     );
@@ -170,12 +170,12 @@ describe("up and down", () => {
     expect(await cluster.call("redis-master", "SET", "a", "b")).toBe("OK");
     await runVedetteInProcess(cluster.dir, "down");
     const [master] = cluster.topology.redis.nodes;
-    expect(readdirSync(master?.dataDir ?? "")).not.toContain("dump.rdb"); // seconds per GB, and nobody reads it
+    expect(readdirSync(master?.dataDir ?? "")).not.toContain("dump.rdb"); // an unused RDB would cost seconds per GB
     expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
     expect(await cluster.call("redis-master", "GET", "a")).toBe("b");
   });
 
-  it("a cache that keeps nothing on disk still keeps its data over down and up, whatever replicas may say without a master", async () => {
+  it("keeps data across down and up with persistence and replica-serve-stale-data disabled", async () => {
     const config = 'appendonly: no, save: "", replica-serve-stale-data: no';
     cluster = await LiveCluster.create(`${ONE_SENTINEL_YAML}redis: { port: BASE, config: { ${config} } }`);
     expect((await runVedetteInProcess(cluster.dir, "up")).code).toBe(0);
@@ -189,7 +189,7 @@ describe("up and down", () => {
   });
 });
 
-it("a setting that hides the data, changed while all is down, is refused until the data has followed it", async () => {
+it("refuses a changed dataDir on a stopped cluster until the data has been moved", async () => {
   cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
   await cluster.writeReplicated("kept", "yes");
   expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
@@ -197,7 +197,7 @@ it("a setting that hides the data, changed while all is down, is refused until t
   const refused = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain("it would not read the data that it has written");
-  // The refusal's advice.
+  // Move the data as the error message advises.
   const moves = [...refused.err.matchAll(/its data is in (\S+), and it would look in (\S+)$/gm)];
   expect(moves).toHaveLength(2);
   for (const [, from = "", to = ""] of moves) {
@@ -210,15 +210,16 @@ it("a setting that hides the data, changed while all is down, is refused until t
   expect(await cluster.call("redis-master", "GET", "kept")).toBe("yes");
 });
 
-describe("one node", () => {
-  it("stop keeps it stopped, start brings it back, and a master is restarted once another one has taken over", async () => {
+describe("single-node commands", () => {
+  it("stops and starts a replica, and switches over before restarting the master", async () => {
     cluster = await LiveCluster.createAndStart(LONG_DOWN_AFTER_YAML);
     expect((await runVedetteInProcess(cluster.dir, "stop", "redis-slave-1")).code).toBe(0);
     expect(await listRunningNodes()).not.toContain("redis-slave-1");
     expect((await runVedetteInProcess(cluster.dir, "status")).code).toBe(1);
     expect((await runVedetteInProcess(cluster.dir, "start", "redis-slave-1")).code).toBe(0);
     await cluster.waitForConvergence();
-    // Its next start reads the append-only file alone, which somebody has switched off.
+    // Turn off the AOF manually. The node loads only the AOF at its next start, so a plain restart would lose
+    // the following write.
     await cluster.call("redis-master", "CONFIG", "SET", "appendonly", "no");
     await cluster.writeReplicated("late", "yes");
     const restarted = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
@@ -232,14 +233,14 @@ describe("one node", () => {
   });
 });
 
-it("a replica that writes what it has copied is asked again until it ends", async () => {
+it("retries the shutdown of a replica that is writing its AOF after a full resync", async () => {
   cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
   await cluster.waitForConvergence();
   const [master = "", replica = ""] = cluster.listDataNodeIds();
   await cluster.call(master, "EVAL", "for i=1,3000 do redis.call('SET',i,i) end", "0");
-  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "1000"); // 3 s for its append-only file
+  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "1000"); // the AOF rewrite takes 3 s
   await cluster.call(replica, "REPLICAOF", "NO", "ONE");
-  await cluster.call(replica, "SET", "own", "history"); // so that it copies all
+  await cluster.call(replica, "SET", "own", "history"); // forces a full resync
   const { port } = cluster.topology.redis.nodes[0];
   await cluster.call(replica, "REPLICAOF", "127.0.0.1", String(port));
   const isRewritingAof = async () =>
@@ -250,8 +251,8 @@ it("a replica that writes what it has copied is asked again until it ends", asyn
   expect(await cluster.runtime.stop(replica, "graceful", 20_000)).toMatchObject({ outcome: "graceful" });
 });
 
-describe("a changed topology", () => {
-  it("can be reverted while a part of the change waits for a restart", async () => {
+describe("configuration changes", () => {
+  it("reverts a change while part of it is waiting for a restart", async () => {
     cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`);
     const { dir } = cluster;
     const up = () => runVedetteInProcess(dir, "up", "--no-steward");
@@ -272,7 +273,7 @@ describe("a changed topology", () => {
     expect(await readLimits()).toEqual(originalLimits);
   });
 
-  it("is applied to what runs, and the working copies keep what Redis and Sentinel wrote", async () => {
+  it("applies a change live, and keeps what Redis and Sentinel wrote to their configuration files", async () => {
     cluster = await LiveCluster.createAndStart();
     const promoted = await cluster.forceFailover();
     const knownReplicaLine =
@@ -310,7 +311,7 @@ describe("a changed topology", () => {
       expect(refused.err).toMatch(new RegExp(`${promoted} deletes .* MiB of keys at once`));
     }
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
-    // To a store nothing is asked, for it deletes nothing.
+    // With `noeviction`, no confirmation is needed because no keys are evicted.
     editConfig((text) => text.replace("maxmemory: 4mb", "maxmemory: 4mb, maxmemory-policy: noeviction"));
     expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
@@ -319,7 +320,7 @@ describe("a changed topology", () => {
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(0);
   });
 
-  it("that drops a node stops it, keeps its data, and has the Sentinels forget it", async () => {
+  it("stops a removed node, keeps its data, and removes it from the Sentinels", async () => {
     cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
     const removedPid = (await cluster.runtime.inspect()).find((each) => each.node === "redis-slave-2")?.pid;
     editConfig((text) => text.replace("replicas: 2", "replicas: 1"));
@@ -333,7 +334,7 @@ describe("a changed topology", () => {
     expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
   });
 
-  it("that is wrong is refused with all its problems, and nothing is touched", async () => {
+  it("reports all errors in an invalid configuration, and changes nothing", async () => {
     cluster = await LiveCluster.create(NO_AUTH_YAML);
     editConfig((text) => `${text}redsi: {}\nprofile: cash\n`);
     const refused = await runVedetteInProcess(cluster.dir, "up");
@@ -342,7 +343,7 @@ describe("a changed topology", () => {
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
   });
 
-  it("with which a server would not come back is refused by whatever would start one, and what runs goes on", async () => {
+  it("refuses to start or restart nodes with a setting that would break them, and keeps the cluster running", async () => {
     cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
     editConfig((text) => text.replace("redis: { ", "redis: { config: { maxmemory: lots }, "));
     const startCommands = [
@@ -366,8 +367,8 @@ describe("a changed topology", () => {
   });
 });
 
-describe("a node of its own kind", () => {
-  it("is hidden on purpose, open by accident or short of rights: shown as such, and cured by a restart", async () => {
+describe("nodes with individual settings", () => {
+  it("shows hidden and passwordless nodes, and repairs changed ACLs with a restart", async () => {
     const secret = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(secret, "s3cret\n", { mode: 0o600 });
     const hidden = "nodes: { redis-slave-2: { config: { replica-announced: no } } }";
@@ -392,14 +393,14 @@ describe("a node of its own kind", () => {
       );
     }
 
-    // As a rule in the topology file once made it; `up` refuses such a rule today.
+    // Simulates an ACL rule left over from an earlier configuration. `up` now refuses such rules.
     await cluster.call("redis-slave-1", "ACL", "SETUSER", "default", "-replicaof", "-config|set");
     await cluster.call("redis-slave-1", "CONFIG", "REWRITE");
     expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
     await cluster.waitForConvergence();
     await cluster.call("redis-slave-1", "CONFIG", "SET", "hz", "11");
 
-    // Redis has written its users into the configuration, and would not start with an ACL file beside them.
+    // Redis has written its users to `redis.conf`, and would refuse to start with both those and an ACL file.
     const users = join(cluster.dir, "users.acl");
     writeFileSync(users, "user default on >s3cret ~* &* +@all\nuser app on nopass ~* +@read\n", {
       mode: 0o600,
@@ -414,8 +415,8 @@ describe("a node of its own kind", () => {
   });
 });
 
-describe("a password", () => {
-  it("guards every node and Sentinel, is never in argv, logs or readable files, and health is not fooled by NOAUTH", async () => {
+describe("password authentication", () => {
+  it("protects every node, keeps the password out of argv, output and readable files, and fails health on NOAUTH", async () => {
     const secret = `s3cret-#${Math.random()}`;
     const secretFile = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(secretFile, `${secret}\n`, { mode: 0o600 });
@@ -459,8 +460,8 @@ describe("a password", () => {
   });
 });
 
-describe("clean", () => {
-  it("deletes everything but backups", async () => {
+describe("vedette clean", () => {
+  it("deletes everything except backups", async () => {
     cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
     mkdirSync(cluster.topology.backupDir, { recursive: true });
     const result = await runVedetteInProcess(cluster.dir, "clean", "--yes");
@@ -483,7 +484,10 @@ function readAllCommandLines(): string {
     .join("\n");
 }
 
-/** The state directory shuts everybody else out; what Vedette writes in it is private as well. */
+/**
+ * Returns the state directory and its secret and configuration files if group or others can access them. All
+ * of them must be private.
+ */
 function listExposedPaths(dir: string): string[] {
   const secrets = readdirSync(dir, { recursive: true, encoding: "utf8" })
     .filter((name) => /(secret|\.conf|\.rendered|start\.env)$/.test(name))

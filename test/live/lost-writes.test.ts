@@ -20,7 +20,7 @@ import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 let getCluster: () => LiveCluster;
 
-/** Its tests share a cluster with these settings. */
+/** Sets up a cluster with these settings, shared by the tests of the enclosing `describe` block. */
 function useLostWritesCluster(settings = ""): void {
   const getSharedCluster = useSharedCluster(() =>
     LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML + settings, { supervisor: true }),
@@ -30,21 +30,24 @@ function useLostWritesCluster(settings = ""): void {
   });
 }
 
-/** Has the master take writes that no replica gets; returns it. */
+/** Disconnects all replicas, runs the commands on the master, and returns the master's ID. */
 async function writeUnreplicated(...commands: string[][]): Promise<NodeId> {
   await getCluster().waitForConvergence();
   const master = await getCluster().getMaster();
   const replicas = getCluster()
     .listDataNodeIds()
     .filter((id) => id !== master);
-  // Nobody is there.
+  // Nothing listens on port 1.
   for (const id of replicas) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
   for (const [name = "", ...args] of commands) await getCluster().call(master, name, ...args);
   await waitForAofFlush(master);
   return master;
 }
 
-/** While the last fsync goes on, what is acknowledged waits in memory for up to 2 s (flushAppendOnlyFile): a kill takes that along. */
+/**
+ * Waits until the node's AOF buffer is empty. While an fsync is in progress, acknowledged writes stay in
+ * memory for up to 2 s (`flushAppendOnlyFile`), and a kill would lose them.
+ */
 async function waitForAofFlush(node: NodeId): Promise<void> {
   const isFlushed = async () =>
     !/^aof_buffer_length:[1-9]/m.test(String(await getCluster().call(node, "INFO", "persistence")));
@@ -67,10 +70,10 @@ async function waitForLostWrites(node: NodeId) {
 const run = (...args: string[]) => runVedetteInProcess(getCluster().dir, ...args);
 const readKey = async (key: string) => getCluster().call(await getCluster().getMaster(), "GET", key);
 
-describe("with append-only files", () => {
+describe("lost writes with the AOF enabled", () => {
   useLostWritesCluster();
 
-  it("what a master that was killed had taken alone is kept when it comes back, told of, and put back", async () => {
+  it("collects, reports and reapplies the unreplicated writes of a killed master", async () => {
     await getCluster().writeReplicated("shared", "1");
     const oldMaster = await writeUnreplicated(
       ["SET", "alone", "a value"],
@@ -93,7 +96,7 @@ describe("with append-only files", () => {
     expect((await run("lost-writes", "--export", file)).code).toBe(0);
     expect(readFileSync(file, "latin1")).toContain("\r\na value\r\n");
 
-    // Somebody has gone on with one of the keys.
+    // A client overwrites one of the keys on the new master.
     await getCluster().waitForConvergence();
     await getCluster().writeReplicated("shared", "3");
     expect((await run("lost-writes", "--apply")).code).toBe(2);
@@ -110,7 +113,7 @@ describe("with append-only files", () => {
     expect((await run("status")).code).toBe(0);
   });
 
-  it("what has a damaged record is told of, can be saved, and is deleted only by its name", async () => {
+  it("reports a corrupt record, exports its writes, and deletes it only by ID", async () => {
     const id = "20260101-000000-redis-master";
     const dir = join(getCluster().topology.stateDir, "lost-writes");
     mkdirSync(dir, { recursive: true });
@@ -133,7 +136,8 @@ describe("with append-only files", () => {
     });
     expect(await readFindings()).toContainEqual(finding);
 
-    // The steward collects by this command, and would take every collection for failed.
+    // The supervisor collects lost writes with this command, so an error here would make every collection
+    // appear to fail.
     vi.stubEnv("VEDETTE_VIA", "steward");
     expect(await run("lost-writes").finally(vi.unstubAllEnvs)).toEqual({ code: 0, out: "", err: "" });
 
@@ -145,7 +149,7 @@ describe("with append-only files", () => {
     expect(existsSync(join(dir, `${id}.aof`))).toBe(false);
   });
 
-  it("what one had taken that hung, beside others that are all alike, is kept before it follows", async () => {
+  it("collects exactly the unreplicated writes of a hung master among identical commands", async () => {
     await getCluster().waitForConvergence();
     const master = await getCluster().getMaster();
     for (let i = 0; i < 50; i++) await getCluster().call(master, "INCR", "same");
@@ -158,12 +162,12 @@ describe("with append-only files", () => {
     expect(await readKey("same")).toBe("57");
   });
 
-  it("what one had taken after all others had copied its data anew is kept, though no backlog tells where it begins", async () => {
+  it("collects writes made after a full resync of all replicas, although no backlog shows the divergence point", async () => {
     await getCluster().waitForConvergence();
     const master = await getCluster().getMaster();
     const { host, port } = requireNode(getCluster().topology, master);
     const { pid } = await getCluster().runtime.getSupervisorStatus();
-    process.kill(pid ?? NaN, "SIGSTOP"); // it would see how far they are in between
+    process.kill(pid ?? NaN, "SIGSTOP"); // keeps the supervisor from recording offsets
     try {
       await getCluster().call(master, "INCR", "copied");
       for (const id of getCluster().listDataNodeIds()) {
@@ -176,7 +180,7 @@ describe("with append-only files", () => {
         nodes.every(
           ({ node, follows, link }) => node === master || (follows?.port === port && link === "up"),
         );
-      await getCluster().waitFor("the replicas have copied all data", areAllResynced);
+      await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
       for (const id of getCluster().listDataNodeIds())
         if (id !== master) await getCluster().call(id, "REPLICAOF", "127.0.0.1", "1");
       for (const key of ["last-1", "last-2"]) await getCluster().call(master, "SET", key, "1");
@@ -189,14 +193,15 @@ describe("with append-only files", () => {
     const { id, commands, missing } = await waitForLostWrites(master);
     expect(missing).toBeNull();
     expect(commands).toBeGreaterThanOrEqual(2);
-    // All weigh the same: the first of them may be one that the successor has, and would count twice.
+    // The divergence point is uncertain: the new master may already have the first write, and reapplying it
+    // would count it twice.
     expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back");
     expect(await readKey("copied")).toBe("1");
     expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
   });
 
-  it("a write that ends after its master was replaced is acknowledged, and kept", async () => {
+  it("collects a write that finishes after its master was failed over", async () => {
     await getCluster().waitForConvergence();
     const oldMaster = await getCluster().getMaster();
     const node = requireNode(getCluster().topology, oldMaster);
@@ -208,7 +213,8 @@ describe("with append-only files", () => {
     await withNode(
       getCluster().ctx,
       node,
-      (redis) => redis.callWithTimeout(30_000, "EVAL", slowScript, "1", "late").catch(() => {}), // its connection may end first
+      // the connection may close first
+      (redis) => redis.callWithTimeout(30_000, "EVAL", slowScript, "1", "late").catch(() => {}),
     );
     expect(await getCluster().getMaster()).not.toBe(oldMaster);
     const entry = await waitForLostWrites(oldMaster);
@@ -220,10 +226,10 @@ describe("with append-only files", () => {
     expect(await readKey("late")).toBe("yes");
   });
 
-  it("of those that a drill drops only the ones of others are kept, and are in its report", async () => {
+  it("collects only the application's writes that a drill loses, and lists them in the drill report", async () => {
     await getCluster().waitForConvergence();
     const oldMaster = await getCluster().getMaster();
-    // One of those that are cut off with it.
+    // An application client on the master's side of the partition.
     const client = await connect({
       ...getConnectTarget(requireNode(getCluster().topology, oldMaster)),
       ...getCluster().ctx.access,
@@ -241,7 +247,7 @@ describe("with append-only files", () => {
     expect((await run("lost-writes", "--apply", "--yes")).out).toContain("1 writes are back");
   });
 
-  it("a drill that cannot find out what it has dropped says so", async () => {
+  it("reports when a drill cannot determine which writes it lost", async () => {
     const { ctx, runtime } = getCluster();
     const measureDropped = async (list: NodeData["list"], oldMaster: NodeId | null = "redis-master") => {
       let waited = false;
@@ -258,14 +264,14 @@ describe("with append-only files", () => {
     expect(await measureDropped(async () => [])).toEqual([]);
     const failingList = () => Promise.reject(new Error("input/output error"));
     expect(await measureDropped(failingList)).toEqual(["not known: input/output error"]);
-    expect(await measureDropped(failingList, null), "without a failover it has dropped none").toEqual([]);
+    expect(await measureDropped(failingList, null), "no writes are lost without a failover").toEqual([]);
     expect(
       await measureDropped(async () => [{ name: "0.appendonly.aof.1.incr.aof", bytes: 9, modifiedAtMs: 0 }]),
     ).toEqual(["not known: the files of redis-master are not read yet"]);
   });
 });
 
-it("are kept and put back through a store that has no files", async () => {
+it("collects and reapplies lost writes with a state store that is not file-based", async () => {
   const dedicated = await LiveCluster.createAndStart(
     `${SHORT_DOWN_AFTER_YAML}redis: { port: BASE, replicas: 1 }\n`,
   );
@@ -283,7 +289,8 @@ it("are kept and put back through a store that has no files", async () => {
     await pollUntil(async () => (await readDivergencePoints(store))[0], { timeoutMs: 30_000 }),
   ).not.toBeNull();
   await dedicated.start(oldMaster);
-  // Later: nobody is waited for who could tell more of where the histories part.
+  // Advance the clock, so that the collection does not wait for other nodes to narrow down the divergence
+  // point.
   const ctxLater = { ...ctx, clock: { ...ctx.clock, now: () => Date.now() + 60_000 } };
   const tryCollect = async () => {
     await collectLostWrites(ctxLater, "a test");
@@ -298,10 +305,10 @@ it("are kept and put back through a store that has no files", async () => {
   expect(existsSync(join(dedicated.topology.stateDir, "lost-writes"))).toBe(false);
 });
 
-describe("without an append-only file", () => {
+describe("lost writes with the AOF disabled", () => {
   useLostWritesCluster("redis: { port: BASE, replicas: 2, config: { appendonly: no } }\n");
 
-  it("what one had taken that hung is read from its memory before it follows", async () => {
+  it("reads the unreplicated writes of a hung master from its memory before it becomes a replica", async () => {
     await getCluster().waitForConvergence();
     const oldMaster = await getCluster().getMaster();
     await withNode(getCluster().ctx, requireNode(getCluster().topology, oldMaster), (redis) =>
@@ -323,7 +330,7 @@ describe("without an append-only file", () => {
     expect([await readKey("alone"), await readKey("counter")]).toEqual(["a value", "1"]);
   });
 
-  it("what one takes when it wakes is kept, or refused while its memory is read", async () => {
+  it("collects or rejects every write that a hung master receives when it resumes", async () => {
     const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
     const { ctx, runtime } = getCluster();
     const client = await connect({
@@ -344,9 +351,9 @@ describe("without an append-only file", () => {
     expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
   });
 
-  it("what one had taken that was killed is gone, and that is told", async () => {
+  it("reports the unreplicated writes of a killed master as unrecoverable", async () => {
     const oldMaster = await writeUnreplicated(["SET", "alone", "1"]);
-    // The steward must have looked once before the write that is certain to be lost, and once after it.
+    // The supervisor must record the offset both before and after the write that is certain to be lost.
     const waitForOffsetRecorded = async () => {
       const { offset } = (await getCluster().observe()).nodes.find(({ node }) => node === oldMaster) ?? {};
       const isRecorded = async () =>

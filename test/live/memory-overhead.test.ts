@@ -25,7 +25,7 @@ async function startSmallCluster(moreYaml = "") {
 }
 
 itExtended(
-  "CLIENT TRACKING is denied by default; once allowed and abused, a finding names it and its advice helps",
+  "denies CLIENT TRACKING by default, and reports an oversized tracking table that the recommended restart resolves",
   async () => {
     const { cluster, master, app } = await startSmallCluster();
     await expect(app.call("CLIENT", "TRACKING", "on")).rejects.toThrow(/NOPERM/);
@@ -45,7 +45,7 @@ itExtended(
   },
 );
 
-itExtended("a node with maxmemory 64mb stores 32 MB after its replication backlog has filled", async () => {
+itExtended("stores 32 MB with maxmemory 64mb after the replication backlog has filled", async () => {
   const { app } = await startSmallCluster("profile: store\n");
   for (let count = 0; count < 256; count += 1) {
     expect(await app.call("SET", `key:${count % 128}`, "x".repeat(MB / 4 - 64))).toBe("OK");

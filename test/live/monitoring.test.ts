@@ -26,7 +26,7 @@ import {
   createMonitoredCluster,
 } from "../kit/watched-cluster.ts";
 
-describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster that is watched", () => {
+describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitored cluster", () => {
   let cluster: LiveCluster;
 
   beforeAll(async () => {
@@ -57,7 +57,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       ALERT_NAMES.filter((name) => name !== "RedisNodeRestarted"),
     );
 
-  it("has every process up, and its master known to Prometheus", async () => {
+  it("runs all exporters and Prometheus, and scrapes every target", async () => {
     const auxServices = await cluster.runtime.companions.inspect();
     expect(auxServices.map(({ kind, state }) => `${kind} ${state}`)).toEqual([
       ...Array.from({ length: 6 }, () => "exporter running"),
@@ -74,7 +74,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(up).not.toBeNull();
   });
 
-  it("knows every command that a server would send on", async () => {
+  it("lists every write command of the server in WRITE_COMMANDS", async () => {
     const reply = await cluster.call(await cluster.getMaster(), "COMMAND");
     const writes: string[] = [];
     const walk = (command: unknown[]): void => {
@@ -94,7 +94,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(writes.filter((name) => !WRITE_COMMANDS.includes(name))).toEqual([]);
   });
 
-  it("stays silent through a switchover", async () => {
+  it("fires no paging alert during a switchover", async () => {
     await waitForNoAlerts();
     await switchover(cluster.ctx, { to: null, reason: "a test", by: "test" }, AbortSignal.timeout(30_000));
     const api = await requirePrometheus(cluster.ctx);
@@ -111,18 +111,18 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       },
       { timeoutMs: 5_000, intervalMs: 250 },
     );
-    // Information, for those who look.
+    // `VedetteMasterMoved` is informational.
     expect([...firedAlerts]).toEqual(["VedetteMasterMoved"]);
   });
 
-  it("tells of a failover, and of the node that was started again", async () => {
+  it("alerts on a failover and on the restarted node", async () => {
     await cluster.kill(await cluster.getMaster());
     await waitForAlertsToFire(cluster, ["RedisFailoverHappened", "RedisNodeRestarted"]);
     await cluster.waitForConvergence();
     expect((await (await requirePrometheus(cluster.ctx)).query("vedette_failovers_total"))[0]?.value).toBe(1);
   });
 
-  it("shows series in every panel that a healthy cluster fills, and follows the master", async () => {
+  it("returns data for every dashboard panel, and identifies the current master", async () => {
     await generateTraffic();
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
@@ -145,7 +145,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(master.map(({ labels }) => labels["instance"])).toEqual([await cluster.getMaster()]);
   });
 
-  it("has rules that Prometheus takes and works out", async () => {
+  it("evaluates all recording and alert rules in Prometheus", async () => {
     const { monitoring } = cluster.topology;
     if (monitoring === null) throw new Error("it is watched");
     const api = await requirePrometheus(cluster.ctx);
@@ -155,7 +155,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       await expect(api.query(expr), alert).resolves.toBeInstanceOf(Array);
   });
 
-  it("answers what dashboards and rules of others ask, and hands everything on to another Prometheus", async () => {
+  it("supports the queries of third-party dashboards and rules, and Prometheus federation", async () => {
     const api = await requirePrometheus(cluster.ctx);
     const queries = [
       'redis_up{instance=~"redis-master|redis-slave-.+"}',
@@ -182,7 +182,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       expect(federated).toMatch(new RegExp(`\\{[^}]*cluster="${name}"[^}]*instance="${instance}"`));
   });
 
-  it("gives the figures that the nodes themselves have", async () => {
+  it("reports key metrics from Prometheus that match the nodes", async () => {
     const metrics = await collectKeyMetrics(cluster.ctx);
     expect(metrics.source).toBe("prometheus");
     const snapshot = await cluster.observe();
@@ -192,8 +192,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(metrics.whole).toMatchObject({ masters: 1, replicas: 2, quorum: true });
   });
 
-  it("shows on its overview what status tells at the same moment", async () => {
-    // Bytes that the Sentinels' hellos move a master on by, between two acknowledgements of a replica.
+  it("shows the same values on the overview dashboard as vedette status", async () => {
+    // The lag to tolerate (bytes): Sentinel hello messages advance the master's offset between two
+    // acknowledgments from a replica.
     const LAG_TOLERANCE_BYTES = 10_000;
     const api = await requirePrometheus(cluster.ctx);
     const values = { cluster: cluster.topology.name, node: ".+", interval: "10s" };
@@ -233,7 +234,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
         .map(({ labels }) => labels["replica"]),
     });
     let pair: unknown[] = [];
-    // Scrape and look are not the same instant.
+    // Retry, because the scrape and the observation happen at different times.
     const matched = await pollUntil(
       async () => {
         pair = [await readDashboardValues(), await readStatusValues()];
@@ -242,7 +243,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       { timeoutMs: 30_000, intervalMs: 100 },
     );
     if (matched === null) expect(pair[0]).toEqual(pair[1]);
-    // Buffers of clients come and go between scrape and look.
+    // Client buffers change memory usage between the scrape and the observation.
     const measureMemoryDeviations = async () => {
       const memory = await readPanelByNode("Memory");
       const { nodes } = await cluster.observe();
@@ -256,13 +257,13 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(maxDeviation).toBeLessThan(0.05);
     for (const { node, clients } of (await cluster.observe()).nodes) {
       const counted = (await readPanelByNode("Connected clients"))[node] ?? 0;
-      // The connection that asks is a client itself.
+      // The querying connection counts as a client too.
       expect(Math.abs(counted - (clients ?? 0))).toBeLessThanOrEqual(3);
     }
   });
 
   it.skipIf(findOnPath("promtool", process.env) === null)(
-    "has figures of its own that promtool finds well named",
+    "exposes supervisor metrics that pass promtool check metrics",
     async () => {
       const { monitoring } = cluster.topology;
       const text = await (await fetch(`http://127.0.0.1:${monitoring?.stewardPort}/metrics`)).text();
@@ -275,7 +276,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     },
   );
 
-  it("has Prometheus read changed rules without a restart, and keep what it knows", async () => {
+  it("reloads changed rules without restarting Prometheus or losing its data", async () => {
     const api = await requirePrometheus(cluster.ctx);
     const findPrometheusPid = (all: readonly AuxServiceStatus[]) =>
       all.find(({ kind }) => kind === "prometheus")?.pid;
@@ -304,7 +305,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(await cluster.runtime.companions.getPendingChanges()).toEqual([]);
   });
 
-  it("starts again what watches it, when that ends", async () => {
+  it("restarts Prometheus after it is killed", async () => {
     const getPrometheusPid = async () =>
       (await cluster.runtime.companions.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
     const before = await getPrometheusPid();
@@ -328,8 +329,9 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(await pollUntil(isResponding, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
   });
 
-  it("tells as information alone that a master was stopped by name, and another one took over", async () => {
-    // A Prometheus that has just started is silent, too, and then tells again of the failover of a test before.
+  it("fires only informational alerts when the master is stopped intentionally", async () => {
+    // Wait until the failover of an earlier test no longer matches the rule. A restarted Prometheus has no
+    // alerts at first, but would then fire this one again.
     const api = await requirePrometheus(cluster.ctx);
     const { expr } = buildAlertRules(cluster.topology, cluster.topology.monitoring!).find(
       ({ alert }) => alert === "RedisFailoverHappened",
@@ -339,7 +341,8 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     const oldMaster = await cluster.getMaster();
     expect(await runVedetteInProcess(cluster.dir, "stop", oldMaster, "--yes")).toMatchObject({ code: 0 });
     await waitForAlertsToFire(cluster, ["VedetteNodeStopped", "VedetteMasterMoved"]);
-    // Of what is so for a moment in each failover others tell, too: at this pace they hold back for less than a busy machine needs.
+    // Check only the alerts that must ignore an intentional stop. Others may fire briefly in any failover,
+    // because the scaled-down `for` durations are too short for a busy host.
     const SUPPRESSED_ALERTS = [
       "RedisNodeDown",
       "RedisReplicasMissing",
@@ -347,7 +350,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       "RedisFailoverStorm",
     ];
     const pages = new Set<string>();
-    // As long as the slowest of them holds back, and some scrapes.
+    // Watch for the longest `for` duration of these alerts, plus a few scrapes.
     await pollUntil(
       async () => {
         for (const name of await listFiringAlerts(cluster))
@@ -356,18 +359,18 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
       },
       { timeoutMs: 6_000, intervalMs: 250 },
     );
-    await cluster.start(oldMaster); // before anything can fail: the other tests need it
+    await cluster.start(oldMaster); // before the assertion, because later tests need it
     await cluster.waitForConvergence();
     expect([...pages]).toEqual([]);
   });
 
-  it("knows one master soon after it was down while that moved", async () => {
+  it("reports a single master soon after Prometheus missed a switchover", async () => {
     const reportsCurrentMaster = async () => {
       try {
         const masters = await (await requirePrometheus(cluster.ctx)).query("redis:is_master == 1");
         return masters.length === 1 && masters[0]?.labels["instance"] === (await cluster.getMaster());
       } catch {
-        return false; // it is starting
+        return false; // Prometheus is still starting
       }
     };
     const pollOptions = { timeoutMs: 15_000, intervalMs: 100 };
@@ -379,7 +382,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     expect(await pollUntil(reportsCurrentMaster, pollOptions)).toBe(true);
   });
 
-  it("has Prometheus go on without a block that it cannot read, which is kept, and tells of it", async () => {
+  it("moves an unreadable Prometheus block aside, records that in the history, and starts Prometheus", async () => {
     const dir = join(cluster.topology.stateDir, "prometheus");
     const block = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
     const meta = {
@@ -393,7 +396,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     await cluster.kill("redis-prometheus");
     mkdirSync(join(dir, "data", block, "chunks"), { recursive: true });
     writeFileSync(join(dir, "data", block, "meta.json"), JSON.stringify(meta));
-    writeFileSync(join(dir, "data", block, "index"), ""); // as a full disk or a power cut leaves it
+    writeFileSync(join(dir, "data", block, "index"), ""); // as left by a full disk or a power loss
     await cluster.runtime.startSupervisor();
     const isServing = async () => {
       const api = await requirePrometheus(cluster.ctx).catch(() => null);
@@ -409,7 +412,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a cluster
     );
   });
 
-  it("tells of Sentinels that cannot agree, of nodes that are down and of a steward that is gone", async () => {
+  it("alerts on a lost quorum, on nodes that are down and on a stopped supervisor", async () => {
     await cluster.runtime.stopSupervisor(5_000);
     await cluster.kill("redis-sentinel-1", "redis-sentinel-2");
     await waitForAlertsToFire(cluster, [

@@ -10,11 +10,13 @@ import { runVedetteInProcess } from "../kit/cli.ts";
 import { LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-/** Without a steward: what is proven is proven of records, safe start and Sentinels. */
+/**
+ * The cluster has no supervisor, so the results depend only on the state records, safe start and Sentinel.
+ */
 const getCluster = useSharedCluster(() => LiveCluster.createAndStart(NO_AUTH_YAML));
 let cluster: LiveCluster;
 beforeEach(async () => {
-  cluster = LiveCluster.open(getCluster().dir); // where the topology has it by now
+  cluster = LiveCluster.open(getCluster().dir); // an earlier test may have changed the addresses
   await cluster.waitForConvergence();
 });
 
@@ -26,7 +28,7 @@ async function runCommand(command: string, expectedExitCode = 0): Promise<string
 
 const getMostSevereFinding = async () => evaluateFindings(cluster.topology, await cluster.observe())[0];
 
-it("nodes that change addresses with one another keep their places, their data and their epochs", async () => {
+it("keeps roles, data and epochs when nodes swap addresses", async () => {
   await cluster.forceFailover();
   await cluster.start("redis-master");
   await cluster.waitForConvergence();
@@ -66,11 +68,12 @@ it("nodes that change addresses with one another keep their places, their data a
   expect(await readSentinelIds()).toEqual(originalIds);
 });
 
-describe("a server that is none of the cluster's and copies its master", () => {
+describe("a foreign replica of the cluster's master", () => {
   let foreignReplica: ChildProcess;
   let port: number;
   beforeEach(async () => {
-    port = Math.min(...cluster.topology.redis.nodes.map((node) => node.port)) + 9; // claimed with the others
+    // within the cluster's reserved port range
+    port = Math.min(...cluster.topology.redis.nodes.map((node) => node.port)) + 9;
     const { host = "", port: masterPort } = (await cluster.observe()).master ?? {};
     const args = ["--port", `${port}`, "--replicaof", host, `${masterPort}`, "--replica-priority", "1"];
     foreignReplica = spawn(
@@ -101,7 +104,7 @@ describe("a server that is none of the cluster's and copies its master", () => {
     await cluster.call("redis-sentinel-1", "SENTINEL", "FAILOVER", cluster.topology.name);
     const move = { operation: "switchover", to: null, lastMoveAt: Date.now() } as const;
     await cluster.waitFor(
-      "it is master, and can be left",
+      "the foreign replica is master and a switchover is possible",
       (snapshot) =>
         snapshot.master?.port === port && checkPreconditions(cluster.topology, snapshot, move) === null,
     );
@@ -109,7 +112,7 @@ describe("a server that is none of the cluster's and copies its master", () => {
   const callForeignReplica = (command: string) =>
     execFileSync("redis-cli", ["-p", String(port), ...command.split(" ")], { encoding: "utf8" }).trim();
 
-  it("is told of before it is promoted, and can be left and overruled with all that it took", async () => {
+  it("is reported before its promotion, and can be replaced by a switchover or --force-master without losing its writes", async () => {
     expect(await runCommand("test-failover --yes", 1)).toContain("the next failover would promote it first");
     await promoteForeignReplica();
     expect(callForeignReplica("SET taken 1")).toBe("OK");
@@ -118,7 +121,8 @@ describe("a server that is none of the cluster's and copies its master", () => {
     await runCommand(`${switchoverCommand.replace("vedette ", "")} --yes`);
     expect(switchoverCommand).toContain(await cluster.getMaster());
     expect(await cluster.call(await cluster.getMaster(), "GET", "taken")).toBe("1");
-    expect(callForeignReplica("CONFIG GET min-replicas-to-write")).toBe("min-replicas-to-write\n0"); // as it was
+    // restored to its original value
+    expect(callForeignReplica("CONFIG GET min-replicas-to-write")).toBe("min-replicas-to-write\n0");
 
     await promoteForeignReplica();
     for (const up of ["up", "up --force-master redis-slave-2 --yes"])
@@ -130,11 +134,11 @@ describe("a server that is none of the cluster's and copies its master", () => {
     await runCommand("up --force-master redis-slave-2 --yes");
     expect(await cluster.getMaster()).toBe("redis-slave-2");
     expect(await cluster.call("redis-slave-2", "GET", "taken")).toBe("1");
-    expect(callForeignReplica("ROLE")).toMatch(/^master/); // nobody has touched it
+    expect(callForeignReplica("ROLE")).toMatch(/^master/); // the foreign server was not changed
     const { aside } = await cluster.runtime.data.getDiskUsage("redis-slave-1");
     expect(
       aside.map((dir) => readdirSync(dir)),
-      "what it held before it copied the forced one",
+      "its data from before the resync with the forced master",
     ).toEqual([expect.arrayContaining(["appendonlydir"])]);
   });
 });

@@ -14,13 +14,13 @@ import { tryNodeCommand, waitForPortForwarding, queryMasterAddress } from "../ki
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 
-/** The steward leads clients on. */
+/** The supervisor is enabled because it forwards connections from the previous ports. */
 const shared = useSharedCluster(() => LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
 
 const writers: TrackingWriter[] = [];
 afterAll(() => Promise.all(writers.map((writer) => writer.stop())));
 
-/** As the topology file has it by now. */
+/** Reopens the cluster with the current contents of `vedette.yaml`. */
 const openCurrentCluster = () => LiveCluster.open(shared().dir);
 
 function editConfigFile(change: (text: string) => string): void {
@@ -39,7 +39,11 @@ async function runOk(...args: string[]): Promise<string> {
   return out + err;
 }
 
-/** @param whom the command `alone`, or `all`: its stand-in, too, as whoever ends their control group does */
+/**
+ * Runs a CLI command and kills it as soon as it prints `line` to stderr.
+ * @param scope `alone` kills only the command; `all` also kills its recovery process, as killing the cgroup
+ *   would
+ */
 async function runAndKillAt(line: string, scope: "alone" | "all", ...args: string[]): Promise<void> {
   const child = spawnVedette(shared().dir, ...args);
   const exited = once(child, "exit");
@@ -54,7 +58,7 @@ async function runAndKillAt(line: string, scope: "alone" | "all", ...args: strin
   expect(child.signalCode).toBe("SIGKILL");
 }
 
-it("takes other ports without a client that notices, and leads on from the old ones until it is told to end that", async () => {
+it("changes ports without client errors and forwards the old ports until up --finish", async () => {
   const before = shared();
   const epoch = (await before.waitForConvergence()).epoch;
   const [master] = before.topology.redis.nodes;
@@ -68,7 +72,7 @@ it("takes other ports without a client that notices, and leads on from the old o
   watchProcess.stdout?.on("data", (chunk: Buffer) => (watchOutput = String(chunk)));
   expect(await pollUntil(async () => watchOutput.includes("writes OK"), { timeoutMs: 20_000 })).toBe(true);
   await configureNewPorts();
-  // Clients can be told before anything changes.
+  // `connect-info` shows the new ports before the change is applied.
   expect(await runOk("connect-info")).toContain(`:${openCurrentCluster().topology.sentinel.nodes[0].port}`);
   expect(await runOk("up")).toContain("clients may still come in the old way as well");
   const migrated = openCurrentCluster();
@@ -92,7 +96,10 @@ it("takes other ports without a client that notices, and leads on from the old o
     port: master.port,
     timeoutMs: 3_000,
   });
-  await migrated.waitFor("it is told", ({ oldWay }) => oldWay?.clients[0] === "127.0.0.1 at redis-master");
+  await migrated.waitFor(
+    "the legacy client is reported",
+    ({ oldWay }) => oldWay?.clients[0] === "127.0.0.1 at redis-master",
+  );
   expect(await runOk("status")).toMatch(/OLD_WAY_OPEN[^]*at the old addresses[^]*127.0.0.1 at redis-master/);
   legacyClient.close();
   await runOk("up", "--finish");
@@ -102,7 +109,7 @@ it("takes other ports without a client that notices, and leads on from the old o
   expect(await writer.findLostWrites(true, migrated)).toEqual([]);
 });
 
-it("goes on where it was killed, back to the ports of before, too, and refuses to leave nodes in two places", async () => {
+it("resumes a killed port migration, refuses to revert it halfway, and can return to the old ports afterward", async () => {
   const file = join(shared().dir, "vedette.yaml");
   await openCurrentCluster().waitForConvergence();
   const originalConfig = readFileSync(file, "utf8");
@@ -120,7 +127,7 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
   writeFileSync(file, newConfig);
   await runOk("up");
   await openCurrentCluster().waitForConvergence();
-  // While the steward still leads on from there.
+  // Return to the original ports while the supervisor is still forwarding them.
   await waitForPortForwarding(openCurrentCluster().topology.redis.nodes[0]);
   writeFileSync(file, originalConfig);
   await runOk("up");
@@ -128,7 +135,7 @@ it("goes on where it was killed, back to the ports of before, too, and refuses t
   await runOk("up", "--finish");
 });
 
-/** As a node does that answers too late once. */
+/** Runs `up` and makes it fail halfway through the migration, as a single node timeout would. */
 async function runFailingUp(): Promise<void> {
   const { ctx } = openCurrentCluster();
   const messages: string[] = [];
@@ -146,21 +153,24 @@ it.each([
   ["is killed", () => runAndKillAt("stopped for a moment", "alone", "up")],
   ["fails", runFailingUp],
 ])(
-  "gets its Sentinels and its steward back though it %s while they rest, and nobody types anything",
+  "restarts the Sentinels and the supervisor automatically if up %s while they are stopped",
   async (_, interruptUp) => {
     const before = openCurrentCluster();
     await before.waitForConvergence();
     await configureNewPorts();
     await interruptUp();
     const migrated = openCurrentCluster();
-    await migrated.waitFor("it is done", ({ steward, operation }) => steward.running && operation === null);
+    await migrated.waitFor(
+      "the migration is complete",
+      ({ steward, operation }) => steward.running && operation === null,
+    );
     await migrated.waitForConvergence();
     await waitForPortForwarding(before.topology.sentinel.nodes[0]);
     await runOk("up", "--finish");
   },
 );
 
-it("takes users and TLS in the same way: who comes as before is let in, and led to where he is understood", async () => {
+it("enables and disables ACL and TLS online, and directs legacy clients to ports with their previous settings", async () => {
   const proxy = { host: "127.0.0.1", port: await reserveTestPorts(2) };
   const queryProxy = (access: ConnectionCredentials) =>
     tryNodeCommand({ ...proxy, reach: proxy }, access, ["GET", "stays"]);
@@ -200,18 +210,19 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
     "1",
     "1",
   ]);
-  await secured.waitFor("its clients keep the old way open", ({ oldWay }) =>
+  await secured.waitFor("the proxy is reported as a legacy client", ({ oldWay }) =>
     /the proxy/.test(String(oldWay?.clients)),
   );
 
-  // A node that ends in between lets them in as well.
+  // A node that restarts during the migration also accepts legacy clients.
   await secured.kill("redis-slave-1");
   await secured.waitForConvergence();
   const replica = secured.topology.redis.nodes[1] as ClusterNode;
   const anonymousAccess = { ...NO_CREDENTIALS, tls: secured.ctx.access.tls };
   expect(await tryNodeCommand(replica, anonymousAccess)).toBe("PONG");
 
-  // Ended together with another change, and killed: nobody is forgotten in a node that had let him in, nor in one that was stopped.
+  // Combine `--finish` with another port change and kill the command. Legacy access must still be disabled on
+  // every node, including the stopped one.
   await runOk("switchover", "--yes");
   await runOk("stop", "redis-master", "--yes");
   await configureNewPorts();
@@ -247,7 +258,7 @@ it("takes users and TLS in the same way: who comes as before is let in, and led 
   ]);
 });
 
-it("stays down where somebody was quicker than the stand-in", async () => {
+it("does not start the cluster if down ran before the recovery process", async () => {
   await runOk("down");
   await runOk("up", "--stand-in");
   expect((await openCurrentCluster().runtime.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);

@@ -3,8 +3,8 @@ import { withJsonSerialization, defineNodeHostContract } from "../kit/host-contr
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { describeExtended } from "../kit/seldom.ts";
 
-// A fault that keeps this from passing would keep nodes from being on other machines.
-describe("a host of processes behind a wire", () =>
+// Nodes can run on remote hosts only if the contract holds when every call is serialized as JSON.
+describe("process host with JSON-serialized calls", () =>
   defineNodeHostContract(() => LiveCluster.create(), withJsonSerialization));
 
-describeExtended("a host of processes", () => defineNodeHostContract(() => LiveCluster.create()));
+describeExtended("process host", () => defineNodeHostContract(() => LiveCluster.create()));

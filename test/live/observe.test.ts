@@ -22,9 +22,15 @@ const PORTS = {
   alone: BASE_PORT + 3,
 };
 const SENTINEL_PORT = BASE_PORT + 5;
-/** A server that is slower than this on a busy machine would pass for one that hangs. */
+/**
+ * Query timeout. On a busy host, a server that replies more slowly than this would be mistaken for a hung
+ * one.
+ */
 const QUERY_TIMEOUT_MS = 1_000;
-/** The time that a busy machine may add to a look. A Sentinel that is frozen for more than 2 s does nothing for 30 s (TILT). */
+/**
+ * Extra time that an observation may take on a busy host. Keep it short: a Sentinel that is frozen for more
+ * than 2 s enters TILT mode for 30 s.
+ */
 const SLACK_MS = 800;
 
 const root = mkdtempSync(join(tmpdir(), "vedette-observe-"));
@@ -70,7 +76,7 @@ async function killProcess(name: string): Promise<void> {
   await exited;
 }
 
-/** The seed's names on this test's ports. */
+/** Returns a topology with the default node names and this test's ports. */
 function createTopology(
   builder: ReturnType<typeof createClusterBuilder>,
   ports: Record<string, number>,
@@ -80,7 +86,7 @@ function createTopology(
     Object.assign(node, { port, reach: { host: HOST, port } });
   for (const node of topology.redis.nodes) setPort(node, ports[node.id] ?? node.port);
   for (const [index, node] of topology.sentinel.nodes.entries()) setPort(node, SENTINEL_PORT + index);
-  // The settings that these servers were started with.
+  // Match the settings that the test's servers are started with.
   for (const node of topology.redis.nodes) node.appendOnly = false;
   topology.sentinel.downAfterMs = topology.sentinel.startDownAfterMs = 60_000;
   return topology;
@@ -137,7 +143,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-describe("observe, on a real pair with three Sentinels", () => {
+describe("snapshot of a master, a replica and three Sentinels", () => {
   const topology = createTopology(
     createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(3),
     PORTS,
@@ -146,15 +152,18 @@ describe("observe, on a real pair with three Sentinels", () => {
   beforeAll(async () => {
     startRedis("redis-master", PORTS["redis-master"]);
     startRedis("redis-slave-1", PORTS["redis-slave-1"], "--replicaof", `${HOST} ${PORTS["redis-master"]}`);
-    await waitFor("the replica's link", async () => {
+    await waitFor("the replication link is up", async () => {
       const snapshot = await takeSnapshot(topology);
       return getNodeStatus(snapshot, "redis-slave-1").link === "up";
     });
     for (const index of [0, 1, 2]) startSentinel(index);
-    await waitFor("agreement", async () => listProblems(topology, await takeSnapshot(topology)).length === 0);
+    await waitFor(
+      "the cluster is healthy",
+      async () => listProblems(topology, await takeSnapshot(topology)).length === 0,
+    );
   });
 
-  it("sees a healthy cluster as healthy, and its facts as they are", async () => {
+  it("reports the state of a healthy cluster without warnings", async () => {
     const connection = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 1000 });
     await connection.call("SET", "a", "1");
     await connection.call("WAIT", 1, 1000);
@@ -192,7 +201,7 @@ describe("observe, on a real pair with three Sentinels", () => {
     }
   });
 
-  it("sees the start fence and a priority of 0 as they are set", async () => {
+  it("reports a fenced master and a replica with priority 0", async () => {
     const master = await connect({ host: HOST, port: PORTS["redis-master"], timeoutMs: 1000 });
     const replica = await connect({ host: HOST, port: PORTS["redis-slave-1"], timeoutMs: 1000 });
     await master.call("CONFIG", "SET", "min-replicas-to-write", 1000);
@@ -208,7 +217,7 @@ describe("observe, on a real pair with three Sentinels", () => {
     ]);
   });
 
-  it("is not delayed beyond the deadline by a node and a Sentinel that hang, and tells the rest in full", async () => {
+  it("returns within the timeout if a node and a Sentinel hang, and reports the others in full", async () => {
     const hung = ["redis-slave-1", "redis-sentinel-3"].map((name) => running.get(name));
     for (const child of hung) child?.kill("SIGSTOP");
     try {
@@ -231,7 +240,7 @@ describe("observe, on a real pair with three Sentinels", () => {
     await waitFor("recovery", async () => listProblems(topology, await takeSnapshot(topology)).length === 0);
   });
 
-  it("tells a dead node at once, without waiting for the deadline", async () => {
+  it("reports a dead node as down without waiting for the timeout", async () => {
     await killProcess("redis-slave-1");
     const started = performance.now();
     const snapshot = await takeSnapshot(topology);
@@ -240,14 +249,14 @@ describe("observe, on a real pair with three Sentinels", () => {
   });
 });
 
-describe("observe, on a single node", () => {
+describe("snapshot of a single node", () => {
   const topology = createTopology(createClusterBuilder().master("alone").sentinel("redis-sentinel-1"), PORTS);
   Object.assign(topology.sentinel.nodes[0], {
     port: PORTS.closed,
     reach: { host: HOST, port: PORTS.closed },
   });
 
-  it("tells a password that is missing or wrong from a node that is down", async () => {
+  it("distinguishes a missing or wrong password from a node that is down", async () => {
     startRedis("alone", PORTS.alone, "--requirepass", "right");
     await waitFor(
       "start",
@@ -265,7 +274,7 @@ describe("observe, on a single node", () => {
     await killProcess("alone");
   });
 
-  it("sees a node that loads its data", async () => {
+  it("reports a node that is loading its data", async () => {
     startRedis("alone", PORTS.alone, "--enable-debug-command", "yes");
     await waitFor("start", async () => getNodeStatus(await takeSnapshot(topology), "alone").state === "up");
     const connection = await connect({ host: HOST, port: PORTS.alone, timeoutMs: 5000 });
@@ -273,7 +282,7 @@ describe("observe, on a single node", () => {
     await connection.call("SAVE");
     connection.close();
     await killProcess("alone");
-    // Redis' own test knobs: a pause for every key, and a look at clients in between.
+    // Redis' own test settings: delay the loading of each key, and serve clients while loading.
     startRedis(
       "alone",
       PORTS.alone,

@@ -16,11 +16,11 @@ import { expect, it } from "vitest";
 import { copyPackageTo } from "../kit/cli.ts";
 import { reserveTestPorts } from "../kit/live-cluster.ts";
 
-/** nobody's id on Debian and everywhere else; Redis refuses nothing to it but what root alone may do. */
+/** UID of the unprivileged user `nobody` on Debian and most other systems. */
 const NOBODY_UID = 65_534;
 
-// As an ordinary user the whole suite proves it; as root one of them is borrowed.
-it.runIf(process.getuid?.() === 0)("an ordinary user may run a cluster", async () => {
+// Only needed when the tests run as root. Otherwise the whole suite already runs as an unprivileged user.
+it.runIf(process.getuid?.() === 0)("runs a cluster as a non-root user", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-user-"));
   chmodSync(dir, 0o755);
   const home = join(dir, "home");
@@ -45,7 +45,7 @@ it.runIf(process.getuid?.() === 0)("an ordinary user may run a cluster", async (
     expect(up.status, up.stderr).toBe(0);
     expect(statSync(join(home, ".vedette")).uid).toBe(NOBODY_UID);
     expect(runAsNobody("health").status).toBe(0);
-    // One `sudo` later all files are still his own.
+    // After a command is run as root (as with `sudo`), all files must still belong to the unprivileged user.
     const asRoot = spawnSync(process.execPath, [cliPath, "restart", "redis-slave-1"], {
       cwd: home,
       encoding: "utf8",

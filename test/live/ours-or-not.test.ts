@@ -16,8 +16,8 @@ import { reserveTestPorts, LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cl
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { PAUSE_RECORD } from "../../src/runtimes/notes.ts";
 
-// Two directories with the same topology file: the default one, say, where nobody has changed a port.
-describe("beside another directory's cluster at the same addresses", () => {
+// Two directories have the same `vedette.yaml`, as happens when both use the default ports.
+describe("when another directory's cluster runs at the same addresses", () => {
   const shared = useSharedCluster(() => LiveCluster.createAndStart());
   const otherDir = mkdtempSync(join(tmpdir(), "vedette-elsewhere-"));
   let cluster: LiveCluster;
@@ -54,7 +54,7 @@ describe("beside another directory's cluster at the same addresses", () => {
       ["connect", "--role", "replica"],
       ["connect-master"],
     ].map((args) => ({ args, line: args.join(" ") })),
-  )("$line is refused, with the directory whose it is", async ({ args }) => {
+  )("refuses $line and names the directory that owns the cluster", async ({ args }) => {
     const before = await cluster.observe();
     const refused = await runVedetteInProcess(otherDir, ...args);
     expect(refused.err + refused.out).toContain(`of cluster ${cluster.topology.name} in ${cluster.dir}`);
@@ -71,7 +71,7 @@ describe("beside another directory's cluster at the same addresses", () => {
   });
 
   it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["addresses"], ["events"]])(
-    "%s says whose it is",
+    "%s names the directory that owns the cluster",
     async (command) => {
       const result = await runVedetteInProcess(otherDir, command);
       expect(result.err + result.out).toContain(`in ${cluster.dir}`);
@@ -79,7 +79,7 @@ describe("beside another directory's cluster at the same addresses", () => {
     },
   );
 
-  it("start in the place of a node that is down there does not join the other cluster", async () => {
+  it("refuses to start a node at the address of the other cluster's stopped node", async () => {
     expect((await runVedetteInProcess(cluster.dir, "stop", "redis-slave-2")).code).toBe(0);
     const refused = await runVedetteInProcess(otherDir, "start", "redis-slave-2");
     expect(refused.err).toContain(`in ${cluster.dir}`);
@@ -88,9 +88,9 @@ describe("beside another directory's cluster at the same addresses", () => {
     await cluster.waitForConvergence();
   });
 
-  it("clean deletes what this directory has, and nothing of the other", async () => {
+  it("clean deletes only this directory's state and leaves the other cluster running", async () => {
     const otherCluster = LiveCluster.open(otherDir);
-    await otherCluster.runtime.bindStateDir(); // as after an `up` while the other was down, and a pause
+    await otherCluster.runtime.bindStateDir(); // simulate an earlier `up` and `pause` while the running cluster was down
     await otherCluster.runtime.store.write(PAUSE_RECORD, {
       id: "p",
       by: "ann",
@@ -107,7 +107,7 @@ describe("beside another directory's cluster at the same addresses", () => {
   });
 });
 
-it("a copy of a directory is another one, though it has all records of the first, and can have ports of its own", async () => {
+it("treats a copied directory as a separate cluster, which can start on its own ports", async () => {
   const cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: true });
   const copy = `${cluster.dir}-copy`;
   try {
@@ -138,7 +138,7 @@ it("a copy of a directory is another one, though it has all records of the first
   }
 });
 
-it("a directory that is moved stays the owner of its cluster, and of its data", async () => {
+it("keeps ownership of the cluster and its data when the directory is moved", async () => {
   const cluster = await LiveCluster.createAndStart("", { supervisor: true });
   const dir = `${cluster.dir}-moved`;
   try {
@@ -146,7 +146,7 @@ it("a directory that is moved stays the owner of its cluster, and of its data", 
     renameSync(cluster.dir, dir);
     const status = await runVedetteInProcess(dir, "status");
     expect(status.out).toMatch(/quorum ok \(3 of 3/);
-    // Its nodes would write their configuration where the directory was.
+    // Until they restart, the nodes would rewrite their configuration files at the old path.
     const refused = await runVedetteInProcess(dir, "switchover", "--yes");
     expect(refused.err).toContain(`moved here from ${cluster.topology.stateDir} while it ran`);
     expect(refused.err).toContain("vedette restart");

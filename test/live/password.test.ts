@@ -15,7 +15,7 @@ import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
 import { itExtended } from "../kit/seldom.ts";
 import { shouldSkipForMissingBinary } from "../kit/watched-cluster.ts";
 
-describe("a password that nobody has named", () => {
+describe("generated password", () => {
   let cluster: LiveCluster;
   let secret: string;
   const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
@@ -38,7 +38,7 @@ describe("a password that nobody has named", () => {
 
   afterAll(async () => cluster?.destroy());
 
-  it("is asked for by every node and Sentinel", async () => {
+  it("is required by every node and Sentinel", async () => {
     for (const node of listAllNodes(cluster.topology)) {
       const ping = async (password: string | null) => {
         const redis = await connect({ ...getConnectTarget(node), password, timeoutMs: 2_000 });
@@ -51,7 +51,7 @@ describe("a password that nobody has named", () => {
   });
 
   it.skipIf(shouldSkipForMissingBinary("exporter"))(
-    "is told by an exporter to its own node alone, whoever asks it for what",
+    "is not sent by an exporter to a scrape target that the caller chooses",
     async () => {
       const master = cluster.topology.redis.nodes[0];
       await cluster.writeReplicated("confidential", "what nobody may read");
@@ -85,7 +85,7 @@ describe("a password that nobody has named", () => {
   );
 
   it.skipIf(isNonRoot)(
-    "is told by none of ours to another user, who takes the port of a node that is down",
+    "is not sent by Vedette to another user's process that listens on a stopped node's port",
     async () => {
       const [, another, node] = cluster.listDataNodeIds();
       const sentinel = cluster.listSentinelIds().at(-1);
@@ -104,14 +104,15 @@ describe("a password that nobody has named", () => {
         for (const command of ["doctor", `connect ${node} -- PING`])
           expect([command, run(...command.split(" ")).code]).toEqual([command, 1]);
         await cluster.kill(another);
-        await cluster.start(another); // safe start asks Sentinels, too
+        await cluster.start(another); // safe start also queries the Sentinels
         const isBack = ({ node: id, link }: { node: string; link: string | null }) =>
           id === another && link === "up";
         await cluster.waitFor(`${another} is back`, ({ nodes }) => nodes.some(isBack));
       } finally {
         await Promise.all(foreignListeners.map((listener) => listener.stop()));
       }
-      // Sentinels cannot ask who listens: docs/security.md tells what that means.
+      // Sentinels cannot check which user owns a port, so their connections are excluded. See
+      // docs/security.md.
       const sentByVedette = foreignListeners
         .flatMap((listener) => listener.getReceivedText())
         .filter((received) => !received.includes("sentinel-"));
@@ -121,7 +122,7 @@ describe("a password that nobody has named", () => {
     },
   );
 
-  itExtended("does not stand in the way of a failover, nor of the old master's return", async () => {
+  itExtended("does not prevent a failover or the old master from rejoining", async () => {
     const before = await cluster.getMaster();
     const result = run("test-failover", "--yes");
     expect(result.code, result.out + result.err).toBe(0);
@@ -130,7 +131,7 @@ describe("a password that nobody has named", () => {
     expect(run("backup").code).toBe(0);
   });
 
-  it("is in no argument list, environment of others, log, answer, or file that others may read", async () => {
+  it("does not appear in process arguments, logs, command output or files that other users can read", async () => {
     const commands = [
       ["status"],
       ["config", "show"],
@@ -158,7 +159,7 @@ describe("a password that nobody has named", () => {
     ).not.toEqual([]);
   });
 
-  it("goes with the cluster", () => {
+  it("is deleted by clean", () => {
     const path = getSecretFilePath(cluster.topology.security.password) ?? "";
     expect(run("clean", "--yes").code).toBe(0);
     expect(statSync(path, { throwIfNoEntry: false })).toBeUndefined();
@@ -169,7 +170,7 @@ function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
   } catch {
-    return ""; // it has just ended
+    return ""; // the process has just exited
   }
 }
 

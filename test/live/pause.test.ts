@@ -28,7 +28,10 @@ const isResumed = (snapshot: Snapshot) =>
 const hasFailedOver = (snapshot: Snapshot) =>
   snapshot.master !== null && snapshot.master.node !== "redis-master";
 
-/** Until the master has been silent for longer than `ms`, by its replicas' own clocks. */
+/**
+ * Returns a predicate that is true once the replicas report that the master has been unreachable for longer
+ * than `ms`.
+ */
 const isMasterDownFor = (ms: number) => (snapshot: Snapshot) => {
   const replicas = snapshot.nodes.filter((node) => node.role === "replica");
   return (
@@ -41,10 +44,10 @@ function readHistoryEntries(kind: string) {
   return readHistoryFile(cluster.runtime.paths.history).filter((entry) => entry.kind === kind);
 }
 
-describe("a paused cluster whose master dies", () => {
+describe("master failure during a pause", () => {
   afterEach(() => cluster.destroy());
 
-  it("promotes and restarts nothing when its master dies, and does both after resume", async () => {
+  it("neither promotes a replica nor restarts nodes until resume", async () => {
     cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}${SHORT_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
@@ -53,7 +56,7 @@ describe("a paused cluster whose master dies", () => {
     await cluster.runtime.injectFault("redis-slave-3", "kill");
     await cluster.runtime.injectFault("redis-master", "kill");
     const later = await cluster.waitFor(
-      "silence far beyond down-after",
+      "the master is down for three times down-after",
       isMasterDownFor(3 * cluster.topology.sentinel.downAfterMs),
     );
     expect(later.sentinels.flatMap((sentinel) => sentinel.flags)).not.toContain("s_down");
@@ -73,9 +76,9 @@ describe("a paused cluster whose master dies", () => {
   });
 
   itExtended(
-    "finds a replica to promote, without a steward, even if its master died more than ten down-afters ago",
+    "promotes a replica on resume without a supervisor, even if the master has been down for over 10 times down-after",
     async () => {
-      // With a ping every 250 ms a down-after may be as short as this.
+      // A ping period of 250 ms allows a down-after as short as 600 ms.
       const periods = "periods: { ping: 250ms, info: 500ms, ask: 250ms, publish: 300ms }";
       cluster = await LiveCluster.createAndStart(
         `sentinel: { port: SENTINELS, downAfter: 600ms, failoverTimeout: 5s, ${periods} }\n`,
@@ -83,7 +86,7 @@ describe("a paused cluster whose master dies", () => {
       await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
       await cluster.runtime.injectFault("redis-master", "kill");
       await cluster.waitFor(
-        "silence beyond ten down-afters",
+        "the master is down for over 10 times down-after",
         isMasterDownFor(10 * cluster.topology.sentinel.downAfterMs + 2_000),
       );
       expect(await resumeFailover(cluster.ctx)).toEqual([]);
@@ -94,10 +97,10 @@ describe("a paused cluster whose master dies", () => {
   );
 });
 
-describe("a paused cluster", () => {
+describe("pause without a supervisor", () => {
   useHealthySharedCluster({ supervisor: false }, (started) => (cluster = started));
 
-  it("is shown everywhere, refuses a failover test, and can be extended", async () => {
+  it("appears in status and health, blocks test-failover, and can be extended", async () => {
     expect((await runVedetteInProcess(cluster.dir, "pause")).code).toBe(2);
     expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "30")).code).toBe(2);
     expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "3d")).code).toBe(2);
@@ -133,7 +136,7 @@ describe("a paused cluster", () => {
     expect((await runVedetteInProcess(cluster.dir, "resume")).out).toContain("is not paused");
   });
 
-  it("keeps its Sentinels paused across restarts, and none of them paused for ever", async () => {
+  it("applies to Sentinels that restart during the pause, and ends for a Sentinel that was down at resume", async () => {
     await cluster.kill("redis-sentinel-1");
     const { down } = await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
     expect(down).toEqual(["redis-sentinel-1"]);
@@ -143,7 +146,7 @@ describe("a paused cluster", () => {
     await cluster.start("redis-sentinel-2");
     await cluster.waitFor("all paused", hasDownAfter(HALF_HOUR_MS));
 
-    await cluster.kill("redis-sentinel-3"); // its file says half an hour
+    await cluster.kill("redis-sentinel-3"); // its configuration file still has the 30-minute down-after
     const before = readHistoryEntries("resume").length;
     let resumeEntryCount = 0;
     const { store } = cluster.runtime;
@@ -156,12 +159,14 @@ describe("a paused cluster", () => {
       store: Object.assign(Object.create(store) as typeof store, { write }),
     });
     expect(await resumeFailover({ ...cluster.ctx, runtime })).toEqual([]);
-    expect(resumeEntryCount, "written down before others see that it is over").toBe(before + 1);
+    expect(resumeEntryCount, "the history entry is written before the pause record is deleted").toBe(
+      before + 1,
+    );
     await cluster.start("redis-sentinel-3");
-    await cluster.waitFor("all put back", isResumed);
+    await cluster.waitFor("down-after is restored on all Sentinels", isResumed);
   });
 
-  it("is refused while a Sentinel lives that does not listen, and then changes nothing", async () => {
+  it("is refused without changes if a running Sentinel does not reply", async () => {
     await cluster.runtime.injectFault("redis-sentinel-2", "hang");
     await expect(pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS))).rejects.toThrow(
       /redis-sentinel-2 cannot be told/,
@@ -170,16 +175,16 @@ describe("a paused cluster", () => {
     await cluster.waitFor("nothing changed", isResumed);
   });
 
-  describe("is put back when its time is over", () => {
-    it("by its timer, without a steward", async () => {
-      // It must still last when the command has ended.
+  describe("expiry", () => {
+    it("is handled by the pause timer when no supervisor runs", async () => {
+      // The pause must be long enough to outlast the command.
       expect((await runVedetteInProcess(cluster.dir, "pause", "--for", "6s")).code).toBe(0);
       expect(hasDownAfter(6_000)(await cluster.observe())).toBe(true);
-      await cluster.waitFor("put back", isResumed);
+      await cluster.waitFor("down-after is restored", isResumed);
       expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "the pause's timer" });
     });
 
-    it("also when it was noted by a clock that was two hours ahead", async () => {
+    it("ends a pause that was recorded by a clock two hours ahead", async () => {
       await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
       const record = await cluster.runtime.store.read(PAUSE_RECORD);
       if (record === null) throw new Error("nothing is noted");
@@ -190,23 +195,24 @@ describe("a paused cluster", () => {
         until: record.until + clockSkewMs,
       });
       expect((await cluster.observe()).pause).toBeNull();
-      await cluster.waitFor("put back", isResumed);
+      await cluster.waitFor("down-after is restored", isResumed);
     });
 
-    it("by the next command, where nobody is left", async () => {
+    it("is handled by the next command when neither a timer nor a supervisor runs", async () => {
       await recordPauseWithoutTimer(1_000);
       await setDownAfter(cluster.ctx, 60_000);
-      await cluster.waitFor("over", (snapshot) => snapshot.pause === null);
+      await cluster.waitFor("the pause has expired", (snapshot) => snapshot.pause === null);
       expect(hasDownAfter(60_000)(await cluster.observe())).toBe(true);
       expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
       expect(isResumed(await cluster.observe())).toBe(true);
     });
 
-    it("when the command was killed at any moment", async () => {
+    it("restores down-after even if the pause command was killed halfway", async () => {
       for (const killDelayMs of [0, 10]) {
         const cli = spawnVedette(cluster.dir, "pause", "--for", "3s");
         const exited = new Promise((resolve) => cli.once("exit", resolve));
-        // Later from round to round: just noted, some told, all told.
+        // Each round kills the command later, so it is interrupted at a different stage: after recording the
+        // pause, or after updating some or all Sentinels.
         const recorded = { at: 0 };
         await pollUntil(
           async () => {
@@ -219,31 +225,32 @@ describe("a paused cluster", () => {
         );
         cli.kill("SIGKILL");
         await exited;
-        await cluster.waitFor("over", (snapshot) => snapshot.pause === null);
+        await cluster.waitFor("the pause has expired", (snapshot) => snapshot.pause === null);
         await pollUntil(async () => !isPauseRecorded(), { timeoutMs: 3_000 });
-        // Before its timer was started nobody is left but the next command, which a late timer may keep waiting.
+        // If the command was killed before it started the timer, only the next command can end the pause.
+        // Retry, because a late timer can block that command.
         const tryEndPause = async () =>
           !isPauseRecorded() || (await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code === 0;
         expect(await pollUntil(tryEndPause, { timeoutMs: 20_000 }), `killed ${killDelayMs} ms later`).toBe(
           true,
         );
-        await cluster.waitFor("put back", isResumed);
+        await cluster.waitFor("down-after is restored", isResumed);
       }
     });
   });
 });
 
-describe("a steward", () => {
+describe("pause with a supervisor", () => {
   useHealthySharedCluster({ supervisor: true }, (started) => (cluster = started));
 
-  it("puts back a pause that is over, where no timer is left", async () => {
+  it("ends an expired pause that has no timer", async () => {
     await recordPauseWithoutTimer(2_000);
     await setDownAfter(cluster.ctx, 2_000);
-    await cluster.waitFor("put back", isResumed);
+    await cluster.waitFor("down-after is restored", isResumed);
     expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "steward" });
   });
 
-  it("that finds a wrong down-after corrects it, in a pause and outside", async () => {
+  it("corrects a wrong down-after, both during and outside a pause", async () => {
     await overrideDownAfter("77000");
     await cluster.waitFor("corrected", isResumed);
     await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
@@ -254,7 +261,7 @@ describe("a steward", () => {
   });
 });
 
-/** Somebody gives one Sentinel another down-after: ms. */
+/** Changes `down-after-milliseconds` on one Sentinel directly, bypassing Vedette. */
 async function overrideDownAfter(ms: string): Promise<void> {
   const { name } = cluster.topology;
   await cluster.call("redis-sentinel-1", "SENTINEL", "SET", name, "down-after-milliseconds", ms);

@@ -21,14 +21,17 @@ import { ARCHIVE_RECORD } from "../../src/runtimes/notes.ts";
 const getUnixTime = () => Math.floor(Date.now() / 1000);
 const formatTime = (time: number) => `${new Date(time * 1000).toISOString().slice(0, 19)}Z`;
 
-/** Times are told by the second: what is to be on one side of one waits for the next. */
+/**
+ * Waits until the next second starts and returns the one that just ended (Unix time). Recovery has a
+ * resolution of one second, so this separates earlier writes from later ones.
+ */
 async function waitForNextSecond(): Promise<number> {
   const now = getUnixTime();
   await pollUntil(async () => getUnixTime() > now, { timeoutMs: 3_000, intervalMs: 20 });
   return now;
 }
 
-describe("a steward that archives", () => {
+describe("archiving by the supervisor", () => {
   const shared = useSharedCluster(() =>
     LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true, archiveEvery: 1s }\n`, {
       supervisor: true,
@@ -56,9 +59,10 @@ describe("a steward that archives", () => {
     return keysPerNode[0];
   };
 
-  it("undoes a FLUSHALL: the last command before it is there again, and none after it", async () => {
+  it("undoes a FLUSHALL by restoring all writes before it and none after it", async () => {
     const master = await cluster.getMaster();
-    // It reaches back no further than its first base, and its times are those at which a replica has had a write.
+    // The archive starts at its first base file. Its timestamps are the times at which the replica received
+    // each write.
     expect(await waitUntilArchived(getUnixTime())).toBe(true);
     for (const name of ["a", "b", "c"]) await cluster.writeReplicated(name, name);
     const before = await waitForNextSecond();
@@ -72,7 +76,7 @@ describe("a steward that archives", () => {
     expect((await run("restore", "--commit", "--yes")).code).toBe(0);
   });
 
-  it("goes on after that, and lists what it reaches", async () => {
+  it("continues archiving after a restore and lists the recoverable time range", async () => {
     // A restore ends the chain, and the time until the next base is a gap. Choose a time after the gap.
     expect(await waitUntilArchived(getUnixTime() + 1)).toBe(true);
     await cluster.call(await cluster.getMaster(), "SET", "later", "1");
@@ -96,7 +100,7 @@ describe("a steward that archives", () => {
     expect(found.map(({ code }) => code)).not.toContain("ARCHIVE_BEHIND");
   });
 
-  it("is missed when it is gone", async () => {
+  it("reports ARCHIVE_BEHIND when the supervisor is stopped", async () => {
     await cluster.runtime.stopSupervisor(5_000);
     const getFindingsAt = (time: number) =>
       cluster
@@ -106,7 +110,7 @@ describe("a steward that archives", () => {
     expect(finding?.message).toMatch(/nobody adds to it/);
   });
 
-  it("says what it cannot reach", async () => {
+  it("rejects a time outside the archive, an invalid time, and a time combined with a backup name", async () => {
     const early = await run("restore", "--to-time", "2020-01-01T00:00:00Z", "--yes");
     expect([early.code, early.err]).toEqual([
       1,
@@ -120,7 +124,7 @@ describe("a steward that archives", () => {
   });
 });
 
-describe("an archive", () => {
+describe("AOF archive", () => {
   let cluster: LiveCluster;
   let store: DirectoryStore;
   let testIndex = 0;
@@ -138,7 +142,7 @@ describe("an archive", () => {
     return created;
   });
 
-  /** Each test has an archive of its own, and a cluster without keys. */
+  /** Each test starts with a new archive and an empty cluster. */
   beforeEach(async () => {
     cluster = shared();
     store = new DirectoryStore(join(cluster.dir, `archive-${testIndex++}`));
@@ -151,7 +155,7 @@ describe("an archive", () => {
   const restore = (time: number, ...extraArgs: string[]) =>
     runVedetteSync(cluster.dir, "restore", "--to", store.place, "--to-time", formatTime(time), ...extraArgs);
 
-  /** Keys of that time, from the archive alone. */
+  /** Returns the keys that existed at `time` (Unix time), using only the archive. */
   function listKeysAt(time: number): string[] {
     const preview = restore(time, "--look", "--", "--raw", "KEYS", "*");
     expect(preview.code, preview.err).toBe(0);
@@ -167,8 +171,11 @@ describe("an archive", () => {
   }
 
   /**
-   * Writes a key, and returns the second in which every replica had it and nothing after it. One that has just copied its master has its
-   * link up for up to a second before it is sent anything (replication.c, replicaStartCommandStream).
+   * Writes a key, waits until every replica has it, and returns a Unix time that includes this write and no
+   * later one.
+   *
+   * The wait is needed because, after a full resync, a replica's link can be up for up to a second before it
+   * receives any commands (replication.c, replicaStartCommandStream).
    */
   async function writeKeyAndGetTime(name: string): Promise<number> {
     await cluster.writeReplicated(name, "1");
@@ -203,7 +210,7 @@ describe("an archive", () => {
     expect(await listChains()).toHaveLength(1);
   });
 
-  it("begins with a new base of a replica, grows by what is new, and goes on when the server rewrites its file", async () => {
+  it("starts from a new base file on a replica, appends new writes, and continues across an AOF rewrite", async () => {
     const first = await runArchiver();
     expect(first).toMatchObject({ began: "there was none before" });
     expect((await cluster.observe()).master?.node).not.toBe(first.node);
@@ -231,7 +238,7 @@ describe("an archive", () => {
     expect(nodesWithHardLinks).toEqual([first.node]);
   });
 
-  it("goes on beside a chain that names files of others, and when a link stands for its own", async () => {
+  it("ignores a manifest that refers to a file outside the archive, and does not write through a symlinked manifest", async () => {
     const { chain } = await runArchiver();
     const outsideFile = join(cluster.dir, "theirs");
     writeFileSync(outsideFile, "theirs");
@@ -255,7 +262,7 @@ describe("an archive", () => {
     expect(listKeysAt(one)).toEqual(["one"]);
   });
 
-  itExtended("tells what is missing when two bases came and went between two looks", async () => {
+  itExtended("reports a gap if the AOF is rewritten twice between two archiver runs", async () => {
     const { node } = await runArchiver();
     await waitForNextSecond();
     await rewriteAof(node);
@@ -273,7 +280,7 @@ describe("an archive", () => {
     expect(listKeysAt(after)).toEqual(["after", "between"]);
   });
 
-  itExtended("replaces what a pass has left that was killed, and tells nothing of it", async () => {
+  itExtended("overwrites a partial segment that a killed run left behind", async () => {
     const { chain } = await runArchiver();
     const manifest = (await listChains()).find(({ id }) => id === chain);
     const number = String((manifest?.segments.length ?? 0) + 1).padStart(6, "0");
@@ -283,7 +290,7 @@ describe("an archive", () => {
     expect(listKeysAt(one)).toEqual(["one"]);
   });
 
-  it("begins anew when its node copies all data from the master, or was started again", async () => {
+  it("starts a new chain after a full resync or a restart of the archived node", async () => {
     const { node, chain } = await runArchiver();
     const master = await cluster.getMaster();
     const limits = (await cluster.call(master, "CONFIG", "GET", "client-output-buffer-limit")) as string[];
@@ -307,7 +314,7 @@ describe("an archive", () => {
     const next = await runArchiver();
     expect(next.began).toMatch(/copied its master anew/);
     expect(next.chain).not.toBe(chain);
-    // The data that the copy brought is in the new base, and what comes after it in the new chain.
+    // The new base file holds the data from the full resync, and the new chain holds the writes after it.
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     expect(listKeysAt(one)).toEqual(["big", "one"]);
@@ -322,17 +329,17 @@ describe("an archive", () => {
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
   });
 
-  itExtended("goes through a failover", async () => {
+  itExtended("continues across a failover", async () => {
     const { node } = await runArchiver();
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     const master = await cluster.getMaster();
-    // The archived node itself is to be the next master: only it may be promoted.
+    // Make the archived node the only replica that can be promoted.
     const others = cluster.listDataNodeIds().filter((id) => id !== node && id !== master);
     const setPriorityOfOthers = (priority: string) =>
       Promise.all(others.map((id) => cluster.call(id, "CONFIG", "SET", "replica-priority", priority)));
     await setPriorityOfOthers("0");
-    await cluster.waitFor("the Sentinels know", ({ sentinels }) =>
+    await cluster.waitFor("the Sentinels see the new priorities", ({ sentinels }) =>
       sentinels.every(
         ({ replicas }) => replicas.filter((replica) => replica.priority === 0).length === others.length,
       ),
@@ -345,14 +352,14 @@ describe("an archive", () => {
     await setPriorityOfOthers("100");
     await cluster.start(master);
     await cluster.waitForConvergence();
-    // Between the chain that ends now and the next one's base is a time that neither reaches.
+    // There is a gap between the end of the current chain and the base file of the next one.
     expect((await runArchiver()).node).not.toBe(await cluster.getMaster());
     const two = await writeKeyAndGetTime("two");
     await archiveUpTo(two);
     expect([listKeysAt(one), listKeysAt(two)]).toEqual([["one"], ["one", "two"]]);
   });
 
-  itExtended("leaves a backup alone that is under way", async () => {
+  itExtended("does not disturb a backup that is in progress", async () => {
     await writeKeyAndGetTime("one");
     const replicas = (await cluster.observe()).nodes.filter(({ role }) => role === "replica");
     const setSaveDelay = (delay: string) =>
@@ -370,7 +377,7 @@ describe("an archive", () => {
     expect((await archiving).began).toBe("there was none before");
   });
 
-  it("refuses a file that is not what was stored, and another key", async () => {
+  it("refuses to restore from a corrupted file or with the wrong decryption key", async () => {
     const { chain } = await runArchiver();
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);

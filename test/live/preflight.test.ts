@@ -149,7 +149,10 @@ describe("on a cluster with ACL users", () => {
   });
 });
 
-/** Returns a binary that reports a compatible version, but writes an RDB header that no server accepts. */
+/**
+ * Installs a `redis-server` that reports a compatible version but writes an RDB header that no server
+ * accepts. Returns its path.
+ */
 function installUnreadableServer(dir: string): string {
   const binary = join(dir, "redis-server");
   const original = readFileSync(requireBinary("redis-server", process.env), "latin1");
@@ -204,7 +207,7 @@ describe.each(CURRENT_SERVERS)("adoption into $name", (server) => {
     { from: "the Redis on PATH", binary: "redis-server", rollback: "uncertain" },
     { from: "the same release", binary: getServerBinary(server), rollback: "yes" },
   ])(
-    "from $from keeps every data type and reports the rollback as $rollback",
+    "keeps every data type when adopting from $from, and reports the rollback as $rollback",
     async ({ binary, rollback }) => {
       const cluster = await startCluster(TWO_NODES + ONE_SENTINEL_YAML + NO_AUTH_YAML + server.yaml);
       const source = await startSource([], binary);

@@ -24,7 +24,7 @@ import { LiveCluster } from "../kit/live-cluster.ts";
 import { IS_EXTENDED_RUN } from "../kit/seldom.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-/** One cluster with a password; each test leaves it whole. */
+/** All tests share one password-protected cluster, and each must leave it healthy. */
 const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
 const PASSWORD = "not-to-be-seen-in-any-process-list";
 const shared = useSharedCluster(() => {
@@ -43,7 +43,7 @@ afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
 const neverAborted = new AbortController().signal;
 
-/** Keys of all nodes that begin with what Vedette's tests write, and how many others there are. */
+/** Returns, for each node, the keys with the `vedette:` prefix and the number of other keys. */
 async function listKeysPerNode(): Promise<{ vedetteKeys: string[]; userKeyCount: number }[]> {
   return Promise.all(
     cluster.listDataNodeIds().map(async (node) => {
@@ -68,7 +68,7 @@ async function writeUserKeys(count: number): Promise<void> {
   await cluster.call(await cluster.getMaster(), "MSET", ...pairs);
 }
 
-/** The process is there and not frozen. */
+/** Returns true if the node's process exists and is not stopped by a signal. */
 async function isProcessRunning(node: NodeId): Promise<boolean> {
   const pid = (await cluster.runtime.inspect()).find((each) => each.node === node)?.pid;
   if (pid === null || pid === undefined) return false;
@@ -82,7 +82,7 @@ beforeEach(async () => {
 });
 
 describe("test-replication", () => {
-  it("finds the write on every replica, in the time it took, and cleans up", async () => {
+  it("finds the test key on every replica, reports the latency, and deletes the key", async () => {
     const test = await testReplication(cluster.ctx);
     expect(test).toMatchObject({ ok: true, deleted: true, wait: { asked: 3, acknowledged: 3 } });
     expect(test.replicas.map((read) => read.node).toSorted()).toEqual(
@@ -95,11 +95,11 @@ describe("test-replication", () => {
     await expectOnlyUserKeys(10);
   });
 
-  it("says which replica did not get it", async () => {
+  it("reports which replica did not receive the write", async () => {
     const master = await cluster.getMaster();
     const [dead = "", ...others] = cluster.listDataNodeIds().filter((node) => node !== master);
     await cluster.kill(dead);
-    await cluster.waitFor("the master misses it", (snapshot) =>
+    await cluster.waitFor("the master has two connected replicas", (snapshot) =>
       snapshot.nodes.some((node) => node.connectedReplicas === 2),
     );
     const test = await testReplication(cluster.ctx);
@@ -115,7 +115,7 @@ describe("test-replication", () => {
     ).toEqual(others.toSorted());
   });
 
-  it("writes nothing where its key could push out another", async () => {
+  it("refuses to write if the test key could evict another key", async () => {
     const master = await cluster.getMaster();
     await cluster.call(master, "CONFIG", "SET", "maxmemory", "1mb");
     try {
@@ -129,9 +129,9 @@ describe("test-replication", () => {
 });
 
 describe("test-failover", () => {
-  // The drills, which are the same engine, freeze it and stop it politely.
+  // The drill tests use the same engine, and cover a frozen master and a graceful stop.
   it.for<ProcessFault>(["kill", "hang"])(
-    "moves the master after a %s, loses nothing but what was on its way, and cleans up",
+    "fails over after a %s, loses at most the write in flight, and cleans up",
     async (fault, { skip }) => {
       skip(fault === "hang" && !IS_EXTENDED_RUN);
       const { master, voters } = await prepareFailoverTest(cluster.ctx);
@@ -147,7 +147,7 @@ describe("test-failover", () => {
       expect(test).toMatchObject({ ok: true, before: master, missing: [], fault });
       expect(test.after).not.toBe(master);
       expect(test.epochAfter).toBeGreaterThan(test.epochBefore ?? Infinity);
-      // A master answers a moment before its replicas have the write, and there is one client.
+      // The master replies just before its replicas receive a write, so the single client can lose one write.
       expect(test.writes.lost).toBeLessThanOrEqual(1);
       expect(test.writes.acknowledged).toBeGreaterThan(30);
       const {
@@ -188,7 +188,7 @@ describe("test-failover", () => {
     },
   );
 
-  it("waits for nobody who was not well before", async () => {
+  it("does not wait for nodes that were already down", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
     const dead = [
       cluster.listDataNodeIds().find((node) => node !== master) ?? "",
@@ -201,7 +201,7 @@ describe("test-failover", () => {
     expect(test.timings.reconfiguredMs).not.toBeNull();
   });
 
-  it("brings the master back when it is interrupted", async () => {
+  it("restarts the master if the test is interrupted", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
     const controller = new AbortController();
     const running = testFailover(
@@ -217,7 +217,7 @@ describe("test-failover", () => {
     await expectOnlyUserKeys(10);
   });
 
-  it("touches nothing when the master is not the one that was shown, or nobody could take over", async () => {
+  it("changes nothing if the master differs from the confirmed one or no replica can be promoted", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
     const pids = JSON.stringify((await cluster.runtime.inspect()).map((each) => each.pid));
     const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
@@ -234,7 +234,7 @@ describe("test-failover", () => {
     }
   });
 
-  it("says so when no failover comes, and brings the master back as master", async () => {
+  it("reports a failure and restarts the old master if no failover occurs", async () => {
     const { master } = await prepareFailoverTest(cluster.ctx);
     const setDownAfter = async (ms: string) => {
       for (const sentinel of cluster.listSentinelIds()) {
@@ -244,7 +244,7 @@ describe("test-failover", () => {
     await setDownAfter("600000");
     let test: FailoverTestResult;
     try {
-      // Its patience follows the topology's failover timeout.
+      // Shorten the wait for the failover, which is derived from the topology's failover timeout.
       const { topology } = cluster.ctx;
       const sentinel = { ...topology.sentinel, failoverTimeoutMs: 500 };
       const ctx = { ...cluster.ctx, topology: { ...topology, sentinel } };
@@ -263,7 +263,10 @@ describe("test-failover", () => {
   });
 });
 
-/** The Sentinels' periods, which the test hurries, are the topology's again. */
+/**
+ * Asserts that the Sentinel timer periods, which `test-failover` shortens, are back at their configured
+ * values.
+ */
 async function expectPeriodsRestored(): Promise<void> {
   const expected = toSentinelDebugArgs(cluster.topology.sentinel.periods);
   for (const sentinel of cluster.listSentinelIds()) {
@@ -280,7 +283,7 @@ async function expectPeriodsRestored(): Promise<void> {
 describe("benchmark", () => {
   const smallRun = { requests: "2000", clients: "5" };
 
-  it("measures master and replicas, and leaves nothing but what was there", async () => {
+  it("measures the master and the replicas, and leaves no keys or ACL users behind", async () => {
     const tests = "set,get,incr,lpush,rpush,hset,sadd,ping";
     const result = await runBenchmark(
       cluster.ctx,
@@ -297,7 +300,7 @@ describe("benchmark", () => {
       expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
   });
 
-  it("never shows the password, and cleans up when it is interrupted", async () => {
+  it("keeps the password out of the process arguments, and cleans up if interrupted", async () => {
     const controller = new AbortController();
     const settings = parseBenchmarkSettings({ requests: "10000000", clients: "2", tests: "set" });
     const running = runBenchmark(cluster.ctx, settings, controller.signal);
@@ -317,7 +320,7 @@ describe("benchmark", () => {
       expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);
   });
 
-  it("refuses what could evict, with the numbers", async () => {
+  it("refuses a run that could evict keys, and reports the memory sizes", async () => {
     const large = parseBenchmarkSettings({ requests: "200000", dataSize: "1000", tests: "lpush" });
     await expect(runBenchmark(cluster.ctx, large, neverAborted)).rejects.toThrow(
       /it may write \d{3} MiB and .* of maxmemory 256 MiB are in use: allkeys-lru would evict keys of others/,
@@ -325,7 +328,7 @@ describe("benchmark", () => {
     await expectOnlyUserKeys(10);
   });
 
-  it("is one at a time", async () => {
+  it("refuses to run while another benchmark is running", async () => {
     const lock = await cluster.runtime.store.acquireLock("benchmark");
     try {
       await expect(runBenchmark(cluster.ctx, parseBenchmarkSettings(smallRun), neverAborted)).rejects.toThrow(
@@ -337,19 +340,19 @@ describe("benchmark", () => {
   });
 });
 
-/** The command line of every process, in words. */
+/** Returns the argv of every process on the host. */
 function listProcessArgv(): string[][] {
   const pids = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
     try {
       return [readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0")];
     } catch {
-      return []; // it has ended meanwhile
+      return []; // the process has exited in the meantime
     }
   });
 }
 
-/** The command lines of the redis-benchmark processes that drive this cluster. */
+/** Returns the command lines of the `redis-benchmark` processes that target this cluster, one per line. */
 function getBenchmarkCommandLines(): string {
   const ports = cluster.topology.redis.nodes.map((node) => String(node.port));
   return listProcessArgv()
@@ -358,14 +361,14 @@ function getBenchmarkCommandLines(): string {
     .join("\n");
 }
 
-it("backup gets in with the password", async () => {
+it("backup authenticates with the password", async () => {
   const store = new DirectoryStore(cluster.topology.backupDir);
   const manifest = await createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
   expect(manifest.verified).toMatchObject({ ok: true, keys: { db0: 10 } });
 });
 
 describe("flush-all", () => {
-  it("empties every database on every node, through the master", async () => {
+  it("empties every database on every node through the master", async () => {
     const master = await cluster.getMaster();
     await cluster.call(master, "EVAL", "redis.call('SELECT', 3) redis.call('SET', 'user:x', 1)", "0");
     const preview = await previewFlush(cluster.ctx);
@@ -381,7 +384,7 @@ describe("flush-all", () => {
     expect((await previewFlush(cluster.ctx)).keys).toEqual({});
   });
 
-  it("deletes nothing when the master has moved since it was shown", async () => {
+  it("deletes nothing if the master has changed since the confirmation", async () => {
     const master = await cluster.getMaster();
     const other = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
     await expect(flushAll(cluster.ctx, other)).rejects.toThrow(/nothing was deleted/);

@@ -28,7 +28,10 @@ let port: number;
 let masterId = "";
 const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-/** Its tests share a cluster with this `security`, and begin when the proxy leads to the master. */
+/**
+ * Registers hooks that start a shared cluster with the given `security` setting. Each test starts once the
+ * proxy routes to the master.
+ */
 function setUpProxyCluster(security: string, moreYaml = ""): void {
   beforeAll(async () => {
     port = await reserveTestPorts(2);
@@ -52,7 +55,10 @@ async function waitForProxyRouting(): Promise<void> {
   expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
 }
 
-/** As an application, which may do no more than it needs. */
+/**
+ * Connects to a local port. By default, connects to the proxy's write port as the least-privileged
+ * application user.
+ */
 function connectTo(
   targetPort = port,
   access: ConnectionCredentials = cluster.ctx.getAccess("application"),
@@ -60,7 +66,7 @@ function connectTo(
   return connect({ host: "127.0.0.1", port: targetPort, ...access, timeoutMs: 2_000 });
 }
 
-/** The port of whoever answers. */
+/** Returns the port of the Redis node that serves a connection to the given proxy port. */
 async function getBackendPort(proxyPort = port): Promise<number> {
   const redis = await connectTo(proxyPort, cluster.ctx.access);
   try {
@@ -85,10 +91,10 @@ async function getProxyPid(): Promise<number> {
   return status?.pid ?? 0;
 }
 
-describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster with users and TLS", () => {
+describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and TLS", () => {
   setUpProxyCluster(TLS_SECURITY);
 
-  it("leads to the master, and for reading to a replica", async () => {
+  it("routes the write port to the master and the read port to a replica", async () => {
     expect(await getBackendPort()).toBe(await getMasterPort());
     expect(
       await pollUntil(async () => (await getBackendPort(port + 1)) !== (await getMasterPort()), POLL_OPTIONS),
@@ -99,7 +105,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     expect(await cluster.call(masterId, "GET", "through")).toBe("the proxy");
   });
 
-  it("lets nobody in whom the nodes would not", async () => {
+  it("rejects the same clients that the nodes reject", async () => {
     const { tls, username } = cluster.ctx.getAccess("application");
     const ping = async (access: ConnectionCredentials) => {
       const redis = await connectTo(port, access);
@@ -118,20 +124,21 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     await expect(ping({ ...cluster.ctx.getAccess("application"), tls: null })).rejects.toThrow();
   });
 
-  it("keeps no place for those who do not say who they are", async () => {
+  it("closes connections that do not authenticate", async () => {
     const idle = await connectTo();
     const plainSocket = createConnection(port, "127.0.0.1").on("error", () => {});
-    // Through the handshake, and then nothing: a certificate is no name.
+    // Complete the TLS handshake and then send nothing. A client certificate does not count as
+    // authentication.
     const { tls } = cluster.ctx.access;
     const tlsSocket = tlsConnect({ port, host: "127.0.0.1", ...tls, checkServerIdentity: () => undefined });
     tlsSocket.on("error", () => {});
     expect(await pollUntil(async () => plainSocket.closed && tlsSocket.closed, POLL_OPTIONS)).toBe(true);
-    // A client that has said who it is may be silent for as long as it likes.
+    // An authenticated client may stay idle indefinitely.
     expect(await idle.call("PING")).toBe("PONG");
     idle.close();
   });
 
-  it("comes back when strangers have had all places of the master and of a Sentinel, which the steward ends", async () => {
+  it("recovers after the supervisor closes unauthenticated connections that fill all slots of the master and a Sentinel", async () => {
     const { port: redisPort = 0 } = cluster.topology.redis.nodes.find(({ id }) => id === masterId) ?? {};
     const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
@@ -144,7 +151,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     await waitForProxyRouting();
   });
 
-  it("keeps secrets to its owner", async () => {
+  it("makes its files accessible only to their owner and keeps secrets out of its command line", async () => {
     const dir = join(cluster.topology.stateDir, "proxy");
     const modes = readdirSync(dir).map((name) => [
       name,
@@ -162,7 +169,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     }
   });
 
-  it("moves with the master, shows nobody a node that only reads, and leaves nobody behind", async () => {
+  it("follows a switchover, closes connections to the old master, and never returns READONLY errors", async () => {
     const idle = await connectTo();
     const errors: string[] = [];
     let writeCount = 0;
@@ -199,7 +206,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     expect(errors.filter((message) => /READONLY|NOREPLICAS/.test(message))).toEqual([]);
   });
 
-  it("ends the connections to a frozen master, and leads to its successor", async () => {
+  it("closes connections to a frozen master and routes to the new master", async () => {
     const [idle, reading] = [await connectTo(), await connectTo(port + 1)];
     const pid = (await cluster.runtime.inspect()).find(({ node }) => node === masterId)?.pid ?? 0;
     process.kill(pid, "SIGSTOP");
@@ -214,20 +221,22 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
   });
 });
 
-// These are not about TLS, with which each check is a handshake with every node and Sentinel: most of what they would cost.
-describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster with users", () => {
+// These tests do not depend on TLS, so only the full suite enables it. With TLS, each health check needs a
+// handshake with every node and Sentinel, which would dominate their cost.
+describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () => {
   setUpProxyCluster(
     IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }",
     "supervise: { restrictApplication: on }\n",
   );
 
-  it("leaves places to whoever runs the cluster when an application takes all of a node", async () => {
+  it("frees connection slots for operators when an application uses all slots of a node", async () => {
     const [, before = ""] = (await cluster.call(masterId, "CONFIG", "GET", "maxclients")) as string[];
     await cluster.call(masterId, "CONFIG", "SET", "maxclients", "60");
     const redisPort = await getMasterPort();
     const attempts = await Promise.allSettled(Array.from({ length: 60 }, () => connectTo(redisPort)));
     expect(attempts.map(({ status }) => status)).toContain("rejected");
-    // A check of the proxy that ends leaves a place, too, which is not what is promised.
+    // Wait for the supervisor's log line. A finished proxy health check also frees a slot, but that is not
+    // the behavior under test.
     const hasFreedSlots = async () =>
       /ended \d+ connections that took the places of others/.test(cluster.collectLogs());
     expect(await pollUntil(hasFreedSlots, POLL_OPTIONS)).toBe(true);
@@ -240,9 +249,9 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     for (const attempt of attempts) if (attempt.status === "fulfilled") attempt.value.close();
   });
 
-  it("turns away newcomers alone when it has no files left, and its checks go on", async () => {
+  it("rejects only new connections at its file descriptor limit, and keeps running health checks", async () => {
     const { pid: supervisorPid } = await cluster.runtime.getSupervisorStatus();
-    // A process that the steward starts has the steward's limits.
+    // The restarted proxy inherits the supervisor's resource limits.
     expect(spawnSync("prlimit", ["--pid", String(supervisorPid), "--nofile=256:256"]).status).toBe(0);
     const before = await getProxyPid();
     process.kill(before, "SIGKILL");
@@ -260,7 +269,8 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
       expect(connections.length).toBeLessThan(80);
       let closedCount = 0;
       for (const redis of connections) redis.onClose(() => (closedCount += 1));
-      // Two checks that find no place, each as patient as a check may be.
+      // Wait long enough for two health checks to time out, as they would if they had no file descriptors
+      // left.
       const hasLostConnection = async () => closedCount > 0;
       expect(
         await pollUntil(hasLostConnection, {
@@ -275,7 +285,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     }
   });
 
-  it("leaves its clients where they are while nodes take other ports, and leads to those afterwards", async () => {
+  it("keeps client connections open during a port migration, and routes to the new ports afterward", async () => {
     const idle = await connectTo();
     const base = await reserveTestPorts(10);
     const file = join(cluster.dir, "vedette.yaml");
@@ -298,14 +308,14 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     idle.close();
   });
 
-  it("does not keep a move from its end when a Sentinel has told the old master first", async () => {
+  it("does not block a switchover if a Sentinel reconfigures the old master first", async () => {
     const request = { to: null, reason: "a test", by: "test" };
     const isAllowed = () =>
       prepareSwitchover(cluster.ctx, null).then(
         () => true,
         () => false,
       );
-    expect(await pollUntil(isAllowed, POLL_OPTIONS)).toBe(true); // the last move may have been a moment ago
+    expect(await pollUntil(isAllowed, POLL_OPTIONS)).toBe(true); // the previous switchover may be too recent
     const pendingSwitchover = switchover(cluster.ctx, request, AbortSignal.timeout(30_000));
     const others = cluster.listDataNodeIds().filter((id) => id !== masterId);
     const isReplicaPromoted = async () =>
@@ -313,27 +323,29 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
         String(role).startsWith("master"),
       );
     expect(await pollUntil(isReplicaPromoted, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
-    // As it does at the end of what it tells one (sentinelSendSlaveOf); the proxy needs longer than this for its next checks.
+    // Kill the clients, as Sentinel does when it reconfigures a node (sentinelSendSlaveOf). This happens
+    // before the proxy's next health checks.
     const tryKillClients = () =>
       cluster.call(masterId, "CLIENT", "KILL", "TYPE", "normal").then(
         () => true,
-        () => false, // the move ends clients, too, us among them
+        () => false, // the switchover also closes client connections, including this one
       );
     expect(await pollUntil(tryKillClients, { ...POLL_OPTIONS, intervalMs: 1 })).toBe(true);
     expect((await pendingSwitchover).to).not.toBe(masterId);
     expect(await cluster.getMaster()).not.toBe(masterId);
   });
 
-  it("passes a drill", async () => {
+  it("passes the kill drill without losing writes", async () => {
     const result = await run("drill", "kill", "--through", "proxy", "--yes", "--json", "-");
     expect(result.code, result.err).toBe(0);
     const suite = JSON.parse(result.out) as { through: string; scenarios: { runs: { writes: object }[] }[] };
     expect(suite.through).toBe("proxy");
-    // A write that the dead master took and did not answer is written again: that may be twice, and is not lost.
+    // A write that the killed master applied but did not acknowledge is retried. It may be duplicated, but it
+    // is not lost.
     expect(suite.scenarios[0]?.runs[0]?.writes).toMatchObject({ lost: 0 });
   });
 
-  it("goes on as it was while somebody else has its new port", async () => {
+  it("keeps running on its old port if the new port is in use", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     const foreignListener = createServer().listen(0, "127.0.0.1");
@@ -344,7 +356,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     const up = await run("up");
     const health = await run("health");
     foreignListener.close();
-    writeFileSync(file, text); // what a person does who reads that
+    writeFileSync(file, text); // revert the change, as a user would after the warning
     expect((await run("up")).code).toBe(0);
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain(`redis-proxy goes on as it was: port ${busyPort} is taken by`);
@@ -358,7 +370,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     await waitForProxyRouting();
   });
 
-  it("is found out when it hangs, and started again once it is killed", async () => {
+  it("is reported by doctor when it hangs, and is restarted after it is killed", async () => {
     const pid = await getProxyPid();
     process.kill(pid, "SIGSTOP");
     const found = (
@@ -370,10 +382,11 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     expect((await run("doctor", "--json")).out).not.toContain("PROXY_LEADS_NOWHERE");
   });
 
-  it("is started again by the steward, and led nobody to a master that the Sentinels do not name", async () => {
+  it("is restarted by the supervisor and never routes to a master that the Sentinels do not report", async () => {
     const falseMaster = cluster.listDataNodeIds().find((id) => id !== masterId) ?? "";
     const getRole = async () => ((await cluster.call(falseMaster, "ROLE")) as unknown[])[0];
-    // Sentinels would make it follow again within seconds, which may be too soon.
+    // Deny `SLAVEOF` to the Sentinels. They would otherwise demote the node within seconds, possibly before
+    // the test ends.
     await cluster.call(falseMaster, "ACL", "SETUSER", "sentinel", "-slaveof");
     await cluster.call(falseMaster, "REPLICAOF", "NO", "ONE");
     try {
@@ -388,7 +401,10 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
     }
   });
 
-  /** Kills the proxy, and writes through it until it is there again and some writes longer: which keys were written. */
+  /**
+   * Kills the proxy and writes through it until it has restarted and 40 writes have succeeded. Returns the
+   * keys written.
+   */
   async function writeDuringProxyRestart(): Promise<string[]> {
     const before = await getProxyPid();
     process.kill(before, "SIGKILL");
@@ -408,7 +424,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("the proxy of a cluster wit
 });
 
 it.skipIf(shouldSkipForMissingBinary("proxy"))(
-  "a proxy moves with the master without waiting for its next checks",
+  "routes to the new master after a switchover without waiting for the next health check",
   async () => {
     const port = await reserveTestPorts(1);
     const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
@@ -420,7 +436,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
       (await cluster.waitForConvergence()).nodes.find(({ node }) => node === id)?.runId ?? "";
     await cluster.waitForConvergence();
     expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
-    // Its first check finds no replica, as happens by chance where both are started at once.
+    // Make the proxy's first health check find no replica, which can happen when both start at the same time.
     await cluster.kill("redis-slave-1");
     await cluster.kill(PROXY_ID);
     await cluster.runtime.companions.start(PROXY_ID);
@@ -430,7 +446,8 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     for (const next of ["redis-slave-1", "redis-master"]) {
       const moved = await runVedetteInProcess(cluster.dir, "switchover", "--to", next, "--yes");
       expect(moved.code, moved.err).toBe(0);
-      // A Sentinel may end the connection of one who asks (sentinelSendSlaveOf), but the first answer is the new master's.
+      // Retry, because a Sentinel may close the connection (sentinelSendSlaveOf). The first reply must come
+      // from the new master.
       const first = await pollUntil(() => identifyProxyBackend(cluster.ctx), { timeoutMs: 1_500 });
       expect(first?.runId).toBe(await getRunId(next));
     }
@@ -438,7 +455,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
 );
 
 it.skipIf(shouldSkipForMissingBinary("proxy"))(
-  "of two who start the proxy at once, one does: nobody would ever end the other",
+  "starts only one proxy process on concurrent start requests",
   async () => {
     const cluster = await LiveCluster.create(
       `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,

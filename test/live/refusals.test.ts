@@ -6,7 +6,7 @@ import { listProcessesUsingDir } from "../kit/processes.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-// Changes that must not be made to a running cluster without a word. Nothing is touched, so one cluster does for all.
+// These commands must be refused on a running cluster. They change nothing, so all tests share one cluster.
 const shared = useSharedCluster(() => LiveCluster.createAndStart());
 let cluster: LiveCluster;
 beforeEach(() => {
@@ -17,20 +17,20 @@ async function listRunningNodes(): Promise<string[]> {
   return (await cluster.runtime.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
 }
 
-it("a cluster for tests is its nodes and nothing beside them: on two processors each process more makes all others late", () => {
+it("runs only Redis and Sentinel processes in a test cluster, to limit CPU load", () => {
   const running = listProcessesUsingDir(cluster.dir);
   expect(running).toHaveLength(6);
   for (const command of running) expect(command).toMatch(/redis-(server|sentinel) /);
 });
 
-it("stopping the master asks first: without a terminal it is refused", async () => {
+it("refuses to stop the master without a terminal or --yes", async () => {
   const refused = await runVedetteInProcess(cluster.dir, "stop", "redis-master");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain("--yes");
   expect(await listRunningNodes()).toContain("redis-master");
 });
 
-it("with addresses that moved under a living cluster nothing begins but what takes them over", async () => {
+it("refuses a switchover while a port change has not been applied", async () => {
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
   const moved = text.replace(
@@ -44,7 +44,7 @@ it("with addresses that moved under a living cluster nothing begins but what tak
   expect(refused.err).toMatch(/redis-sentinel-1 \d+ → \d+[^]*vedette up applies the change/);
 });
 
-it("another topology file may not touch the state", async () => {
+it("refuses to use the state directory with a different configuration file", async () => {
   writeFileSync(join(cluster.dir, "other.yaml"), readFileSync(join(cluster.dir, "vedette.yaml")));
   const refused = await runVedetteInProcess(cluster.dir, "-f", "other.yaml", "down");
   expect(refused.code).toBe(2);
@@ -52,7 +52,7 @@ it("another topology file may not touch the state", async () => {
   expect(await listRunningNodes()).toHaveLength(6);
 });
 
-it("clean shows what it deletes, and refuses without a yes", async () => {
+it("clean lists what it would delete and refuses without confirmation", async () => {
   const refused = await runVedetteInProcess(cluster.dir, "clean");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain(cluster.topology.stateDir);

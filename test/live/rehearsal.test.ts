@@ -22,7 +22,10 @@ function writeFixture(name: string, text: string, mode = 0o600): string {
   return path;
 }
 
-/** The problems that real servers find in a topology file, with DIR for the directory of `file`. */
+/**
+ * Runs the config dry run on the given YAML and returns the formatted problems. In both, `DIR` stands for the
+ * fixture directory.
+ */
 async function findProblems(
   yaml: string,
   overrides: Partial<ValidationSandbox> = { readCache: () => null },
@@ -49,7 +52,7 @@ writeFixture("alone.acl", "user default on >hunter2 ~* &* +@all -psync\n");
 writeFixture("no-scripts.acl", "user default on >hunter2 ~* &* +@all -eval\n");
 writeFixture("whole.acl", "user default on >hunter2 ~* &* +@all\nuser app on nopass ~* +@all\n");
 
-describe("a configuration that servers bear", () => {
+describe("valid configuration", () => {
   it.each([
     "",
     "profile: cache\nsize: small\nfailover: fast\n",
@@ -64,7 +67,7 @@ describe("a configuration that servers bear", () => {
     expect(await findProblems(yaml)).toEqual([]);
   });
 
-  it("is tried without the cluster's ports, without calling anybody's script, and leaves nothing behind", async () => {
+  it("is tested without binding the cluster's ports, running user scripts or leaving files behind", async () => {
     let files: readonly string[] = [];
     const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
     const sandbox = createLocalSandbox(topology, requireRedisBinaries(process.env));
@@ -73,7 +76,7 @@ describe("a configuration that servers bear", () => {
       return sandbox.run(sandboxFiles);
     };
     const sandboxTmpDir = mkdtempSync(join(tmpdir(), "vedette-tried-"));
-    vi.stubEnv("TMPDIR", sandboxTmpDir); // other tests try configurations at the same time
+    vi.stubEnv("TMPDIR", sandboxTmpDir); // other tests run config dry runs concurrently
     onTestFinished(() => {
       vi.unstubAllEnvs();
       rmSync(sandboxTmpDir, { recursive: true });
@@ -84,7 +87,7 @@ describe("a configuration that servers bear", () => {
         readCache: () => null,
       }),
     ).toEqual([]);
-    expect(files).toHaveLength(2); // one of Redis and one of Sentinel, for seven nodes
+    expect(files).toHaveLength(2); // one Redis and one Sentinel configuration cover all seven nodes
     for (const text of files) expect(text).toMatch(/^port 0$/m);
     expect(files.join("")).not.toMatch(/6379|page\.sh "?DIR/);
     expect(readdirSync(dir)).not.toContain("called");
@@ -92,9 +95,9 @@ describe("a configuration that servers bear", () => {
   });
 });
 
-describe("a configuration that would fail later", () => {
+describe("configuration that would fail at runtime", () => {
   it.each<[yaml: string, ...problems: string[]]>([
-    // The cases that public bug reports told of.
+    // Cases from public bug reports.
     [
       "sentinel: { config: { rename-command: CONFIG x } }",
       "sentinel.config.rename-command: keeps * unknown command 'x'",
@@ -111,7 +114,7 @@ describe("a configuration that would fail later", () => {
       "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/weak.acl } }",
       "redis.config.aclfile: keeps Vedette, replicas or Sentinels from what they must do: NOPERM",
     ],
-    // Of the same kinds.
+    // Similar cases.
     [
       "redis: { config: { include: wrong.conf } }",
       "redis.config.include: DIR/wrong.conf:2 maxmemory: the server does not start with it: argument must be a memory value",
@@ -128,7 +131,7 @@ describe("a configuration that would fail later", () => {
       "redis: { config: { appendonly: no, shutdown-on-sigterm: nosave } }",
       "redis.config.shutdown-on-sigterm: loses what was written",
     ],
-    // The cluster runs, and commands of ours do not work.
+    // The cluster would run, but some Vedette commands would fail.
     [
       `redis: { config: { rename-command: ['EVAL ""', 'BGSAVE ""', 'FLUSHALL wipe'] } }`,
       "redis.config.rename-command: keeps these from working: vedette backup (BGSAVE), the comparison of values by vedette backup (EVAL), vedette flush-all (FLUSHALL), vedette lost-writes (EVAL) (found",
@@ -147,7 +150,7 @@ describe("a configuration that would fail later", () => {
       "sentinel: { config: { client-reconfig-script: /no/such.sh } }",
       "sentinel.config.client-reconfig-script: * non existing",
     ],
-    // Values: no table of ours knows them.
+    // Invalid values, which only the server can detect: Vedette has no table of valid values.
     [
       'redis:\n  config:\n    appendfsync: "no  # max"\n    maxmemory: 1.5gb\n    appndonly: true\n    save: hourly\n  nodes:\n    redis-slave-1: { config: { io-threads: 0 } }',
       "redis.config.appendfsync: the server does not start with it: *must be one of*",
@@ -171,7 +174,7 @@ describe("a configuration that would fail later", () => {
   });
 });
 
-it("what went well is remembered until something changes, files that it names included", async () => {
+it("caches a passed dry run until the configuration or a file that it refers to changes", async () => {
   const cache = new Map<string, string>();
   let runCount = 0;
   const { topology } = parseTopology("", join(dir, "vedette.yaml"), "vedette.yaml");
@@ -188,7 +191,7 @@ it("what went well is remembered until something changes, files that it names in
   expect(runCount).toBe(1);
   writeFixture("changing.conf", "maxclients none\n");
   expect(await findProblems(yaml, sandbox)).toHaveLength(1);
-  expect(await findProblems(yaml, sandbox)).toHaveLength(1); // a failure is not remembered
+  expect(await findProblems(yaml, sandbox)).toHaveLength(1); // a failure is not cached
   expect(runCount).toBeGreaterThan(2);
 
   runCount = 0;
@@ -196,5 +199,6 @@ it("what went well is remembered until something changes, files that it names in
   const first = await findProblems(monitorDisabledYaml, sandbox);
   const firstRunCount = runCount;
   expect(first).toEqual([expect.stringContaining("keeps these from working: vedette monitor (MONITOR)")]);
-  expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]); // told again, and not tried
+  // reported again from the cache, without another run
+  expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]);
 });

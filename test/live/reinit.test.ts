@@ -19,7 +19,9 @@ async function getDataId() {
   return (await cluster.runtime.readRecords()).redis.find((record) => record.node === NODE)?.dataId;
 }
 
-/** A cluster in which one replica holds a key that its master does not: what only a full copy takes away. */
+/**
+ * Starts a cluster in which one replica has a key that the master lacks. Only a full resync removes that key.
+ */
 async function startDivergedCluster(steward = false) {
   cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: steward });
   await cluster.writeReplicated("a", "1");
@@ -30,14 +32,14 @@ async function startDivergedCluster(steward = false) {
 }
 
 describe("reinit", () => {
-  it("gives a replica a fresh copy of its master's data, and its priority back", async () => {
+  it("replaces a replica's data with the master's and restores its priority", async () => {
     await startDivergedCluster();
     const before = await getDataId();
     const dryRun = await runVedetteInProcess(cluster.dir, "reinit", NODE, "--dry-run");
     expect(dryRun.out).toMatch(/deletes the data of redis-slave-1[\s\S]*set the data of redis-slave-1 aside/);
     expect(await getDataId()).toBe(before);
     const refused = await runVedetteInProcess(cluster.dir, "reinit", NODE);
-    expect(refused.code, "nobody to ask").toBe(2);
+    expect(refused.code, "no terminal for the confirmation").toBe(2);
 
     expect(runVedetteSync(cluster.dir, "reinit", NODE, "--yes")).toMatchObject({ code: 0 });
     expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
@@ -51,7 +53,7 @@ describe("reinit", () => {
     expect(snapshot.epoch).toBe(0);
   });
 
-  it("is refused on the master, by whatever name it goes", async () => {
+  it("refuses the master and any other node that reports the master role", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const request = { node: "redis-master", keepOldData: true };
     await expect(reinitReplica(cluster.ctx, request)).rejects.toThrow(/redis-master is the master/);
@@ -62,7 +64,7 @@ describe("reinit", () => {
     expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
   });
 
-  it("is refused when the last other replica has gone since its plan was shown", async () => {
+  it("refuses if the only other replica went down after the plan was shown", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const request = { node: NODE, keepOldData: true };
     const { plan } = await reinitOperation.propose(cluster.ctx, request, true);
@@ -75,7 +77,7 @@ describe("reinit", () => {
     expect(await getDataId()).toBe(before);
   });
 
-  it("keeps the old data when it fails, says where, and deletes it when it succeeds the next time", async () => {
+  it("keeps the old data and reports its path on failure, and deletes it after a successful retry", async () => {
     await startDivergedCluster();
     const failingRuntime = Object.create(cluster.runtime, {
       start: { value: () => Promise.reject(new Error("no memory")) },
@@ -89,12 +91,12 @@ describe("reinit", () => {
     expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
   });
 
-  it("gives all nodes files again whose directories were deleted while they run, and no key is lost", async () => {
+  it("recreates data directories that were deleted under running nodes, without losing keys", async () => {
     cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 1 }\n`);
     await cluster.writeReplicated("a", "1");
     for (const { dataDir: dir } of cluster.topology.redis.nodes) rmSync(dir, { recursive: true });
     const refused = await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes");
-    await cluster.runtime.injectFault(NODE, "hang"); // now the master is the last one that has it
+    await cluster.runtime.injectFault(NODE, "hang"); // now only the master has the data available
     const stopped = await runVedetteInProcess(cluster.dir, "stop", "redis-master", "--yes");
     await cluster.runtime.injectFault(NODE, "continue");
     for (const result of [refused, stopped])
@@ -117,7 +119,7 @@ describe("reinit", () => {
     expect(await cluster.call(await cluster.getMaster(), "GET", "a")).toBe("1");
   });
 
-  it("killed half way it leaves a node that the steward brings back", async () => {
+  it("leaves a node that the supervisor restarts if the command is killed halfway", async () => {
     await startDivergedCluster(true);
     const cli = spawnVedette(cluster.dir, "reinit", NODE, "--yes");
     await pollUntil(async () => listSetAsideDirs().length > 0, { timeoutMs: 30_000, intervalMs: 1 });

@@ -82,7 +82,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     expect(out).toMatch(/2 writes are back, 6 stay kept\n.*: ACL, EVAL, FLUSHALL/);
   });
 
-  test("lost-writes --export writes only data commands, and names the others", async () => {
+  test("lost-writes --export writes only data commands and reports the commands that it skipped", async () => {
     const aof = toAof(
       "SET a 1",
       "PUBLISH __sentinel__:hello x",

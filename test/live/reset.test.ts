@@ -25,11 +25,11 @@ function listStaleEntries(snapshot: Snapshot) {
 }
 
 describe("reset", () => {
-  it("forgets a replica and a Sentinel that were taken out, one Sentinel at a time", async () => {
+  it("removes the stale entries of a removed replica and Sentinel, one Sentinel at a time", async () => {
     cluster = await LiveCluster.createAndStart(YAML);
     expect((await previewSentinelReset(cluster.ctx, { all: false })).steps).toEqual([]);
 
-    // `up` would have the Sentinels forget them.
+    // Kill the nodes directly, because `up` would also remove their entries from the Sentinels.
     await cluster.kill("redis-slave-3", "redis-sentinel-4");
     editConfigFile("replicas: 3", "replicas: 2");
     editConfigFile("count: 4", "count: 3");
@@ -40,7 +40,7 @@ describe("reset", () => {
     expect(listFindingCodes(before)).toContain("SENTINEL_STALE_ENTRY");
     expect(runVedetteSync(cluster.dir, "reset", "--dry-run").out).toContain("wait 30s");
 
-    // As if the others had had nothing to forget when a person was asked.
+    // Simulates a plan that the user confirmed when only the first Sentinel had stale entries.
     const request = { all: false, spacingMs: 300 };
     const confirmedPlan = {
       ...(await resetOperation.propose(cluster.ctx, request, true)).plan,
@@ -64,19 +64,19 @@ describe("reset", () => {
     expect(after.sentinels.map((sentinel) => sentinel.downAfterMs)).toEqual([1500, 1500, 1500]);
     await cluster.runtime.injectFault("redis-master", "kill");
     await cluster.waitFor(
-      "a failover still comes",
+      "a failover still works after the reset",
       (snapshot) => snapshot.master?.node?.startsWith("redis-slave") === true,
     );
   });
 
   itExtended(
-    "has one that finds nobody forget for good: its next start would remember them all",
+    "removes the last replica from sentinel.conf too, so that a Sentinel restart does not restore the entry",
     async () => {
       cluster = await LiveCluster.createAndStart(
         "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n",
       );
       const file = join(cluster.runtime.paths.sentinel("redis-sentinel-1"), "sentinel.conf");
-      await cluster.waitFor("it knows the replica", () =>
+      await cluster.waitFor("sentinel.conf lists the replica", () =>
         readFileSync(file, "utf8").includes("known-replica"),
       );
       editConfigFile("replicas: 1", "replicas: 0");
@@ -85,7 +85,7 @@ describe("reset", () => {
     },
   );
 
-  itExtended("is refused while a replica is down, and while the cluster is paused", async () => {
+  itExtended("refuses to reset while a replica is down or the cluster is paused", async () => {
     cluster = await LiveCluster.createAndStart();
     await cluster.kill("redis-slave-1");
     await expect(previewSentinelReset(cluster.ctx, { all: true })).rejects.toThrow(

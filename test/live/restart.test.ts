@@ -21,7 +21,7 @@ afterAll(async () => cluster?.destroy());
 
 const listPids = async () => (await cluster.runtime.inspect()).map(({ pid }) => pid);
 
-it("hands the master over though what one look has allowed the next one refuses", async () => {
+it("retries the switchover when its preconditions pass before the lease is acquired and fail afterward", async () => {
   await cluster.waitForConvergence();
   const { runtime } = cluster;
   const from = await cluster.getMaster();
@@ -42,7 +42,7 @@ it("hands the master over though what one look has allowed the next one refuses"
   expect(await cluster.getMaster()).not.toBe(from);
 });
 
-it("restarts every node while clients write, the master last and after another one took over, and loses nothing", async () => {
+it("restarts every node without losing writes, and restarts the master last, after a switchover", async () => {
   await cluster.waitForConvergence();
   const [before, oldMaster] = [await listPids(), await cluster.getMaster()];
   const planned = await runVedetteInProcess(cluster.dir, "restart", "--dry-run", "--json");
@@ -70,7 +70,7 @@ it("restarts every node while clients write, the master last and after another o
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-it("asks before a smaller maxmemory has the nodes delete keys, and touches nothing", async () => {
+it("requires confirmation and changes nothing when a lower maxmemory would evict keys", async () => {
   const master = await cluster.getMaster();
   await cluster.call(master, "SET", "large", "x".repeat(8 * 1024 * 1024));
   const file = join(cluster.dir, "vedette.yaml");
@@ -87,7 +87,7 @@ it("asks before a smaller maxmemory has the nodes delete keys, and touches nothi
   expect(await cluster.call(master, "EXISTS", "large")).toBe(1);
 });
 
-it("stops nothing at once that could not be started again: somebody has the new port", async () => {
+it("refuses --all-at-once without stopping any node when another process uses a new port", async () => {
   await cluster.waitForConvergence();
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
@@ -103,9 +103,9 @@ it("stops nothing at once that could not be started again: somebody has the new 
   expect(await listPids()).toEqual(before);
 });
 
-it("has another node take over before a master is restarted, and returns when it is in sync", async () => {
+it("switches over before restarting the master, and returns once the restarted node is in sync", async () => {
   await cluster.waitForConvergence();
-  // So soon after one move the Sentinels allow no other: the restart has to wait for that.
+  // The Sentinels do not allow another failover immediately after this switchover, so the restart must wait.
   expect(await runVedetteInProcess(cluster.dir, "switchover", "--yes")).toMatchObject({ code: 0 });
   const master = await cluster.getMaster();
   const writer = new TrackingWriter(cluster).start();
@@ -123,7 +123,7 @@ it("has another node take over before a master is restarted, and returns when it
   expect(await writer.findLostWrites(true)).toEqual([]);
 });
 
-it("goes by who is master now, and not by a plan from before another one took over", async () => {
+it("uses the current master when a switchover happened after the restart was planned", async () => {
   await cluster.waitForConvergence();
   const [oldMaster, signal] = [await cluster.getMaster(), new AbortController().signal];
   const createRequest = (node: string) => ({ node, allAtOnce: false, waitMs: null });
@@ -142,7 +142,7 @@ it("goes by who is master now, and not by a plan from before another one took ov
   expect(await runPlannedRestart(oldMaster)).toMatchObject({ restarted: [oldMaster], master });
 });
 
-it("has a replica hand over first that was promoted while its turn waited for the lease", async () => {
+it("switches over first when the replica to restart was promoted while the restart waited for the lease", async () => {
   await cluster.waitForConvergence();
   const [master, signal, { runtime }] = [await cluster.getMaster(), new AbortController().signal, cluster];
   const replica = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
@@ -157,7 +157,7 @@ it("has a replica hand over first that was promoted while its turn waited for th
   expect(leases.join()).toMatch(new RegExp(`^restart ${replica},switchover.*,restart ${replica}$`));
 });
 
-it("hands the master over once no node writes its append-only file anew", async () => {
+it("delays the switchover until no node is rewriting its AOF", async () => {
   await cluster.waitForConvergence();
   await cluster.writeReplicated("slow", "1");
   const master = await cluster.getMaster();
@@ -174,13 +174,14 @@ it("hands the master over once no node writes its append-only file anew", async 
   await expect
     .poll(() => messages, { timeout: 20_000 })
     .toEqual([`waiting: ${replica} writes its append-only file anew`]);
-  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no"); // which ends the rewrite
+  // Disabling `appendonly` aborts the AOF rewrite.
+  await cluster.call(replica, "CONFIG", "SET", "rdb-key-save-delay", "0", "appendonly", "no");
   await cluster.call(replica, "CONFIG", "SET", "appendonly", "yes");
   await pendingSwitchover;
   expect(await cluster.getMaster()).not.toBe(master);
 });
 
-it("fails for a node that is not in sync within the time that it was given", async () => {
+it("fails when the restarted node is not in sync within the --wait timeout", async () => {
   await cluster.waitForConvergence();
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
@@ -189,12 +190,12 @@ it("fails for a node that is not in sync within the time that it was given", asy
   const timedOut = await runVedetteInProcess(cluster.dir, "restart", replica, "--wait", "1ms");
   await cluster.call(master, "ACL", "SETUSER", user, "+psync", "+sync");
   expect(timedOut).toMatchObject({ code: 1, err: expect.stringContaining("it runs again, but") });
-  expect(timedOut.err).not.toContain("waiting:"); // as it says of any longer wait
+  expect(timedOut.err).not.toContain("waiting:"); // Only a longer wait prints this progress message.
   expect(await runVedetteInProcess(cluster.dir, "restart", "--wait", "1s")).toMatchObject({ code: 2 });
   await cluster.waitForConvergence();
 });
 
-it("is refused while a node is down, and touches nothing", async () => {
+it("refuses a rolling restart and changes nothing while a node is down", async () => {
   await cluster.waitForConvergence();
   const master = await cluster.getMaster();
   const [replica = ""] = cluster.listDataNodeIds().filter((id) => id !== master);

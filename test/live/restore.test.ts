@@ -28,7 +28,7 @@ import { RESTORE_RECORD } from "../../src/runtimes/restore-record.ts";
 
 const shared = useSharedCluster(() => LiveCluster.createAndStart("", { supervisor: true }));
 let cluster: LiveCluster;
-/** Of a backup that has the keys `kept`. */
+/** ID of the backup that contains the `kept:*` keys. */
 let backupId = "";
 
 beforeEach(async () => {
@@ -47,7 +47,7 @@ beforeEach(async () => {
 
 const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-/** As `run`, and it has to end well. */
+/** Runs a CLI command and asserts that it exits with code 0. */
 async function runSuccessfully(...args: string[]): Promise<{ out: string; err: string }> {
   const result = await run(...args);
   expect(result.code, result.err).toBe(0);
@@ -57,12 +57,12 @@ async function runSuccessfully(...args: string[]): Promise<{ out: string; err: s
 async function writeKeys(prefix: string, count: number): Promise<void> {
   const script = "for i=1,tonumber(ARGV[2]) do redis.call('SET',ARGV[1]..i,i) end";
   await cluster.call(await cluster.getMaster(), "EVAL", script, "0", prefix, String(count));
-  await cluster.waitFor("every replica has it", ({ nodes }) =>
+  await cluster.waitFor("every replica has caught up", ({ nodes }) =>
     nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
   );
 }
 
-/** The keys that every node holds, which must be the same. */
+/** Returns the sorted keys of the cluster, and asserts that all Redis nodes have the same keys. */
 async function readClusterKeys(): Promise<string[]> {
   await cluster.waitForConvergence();
   const keysPerNode = await Promise.all(
@@ -86,7 +86,7 @@ async function listSetAsideData(): Promise<string[]> {
 
 const neverAborted = new AbortController().signal;
 
-/** A file with what the backup holds and with what some commands add. */
+/** Creates an RDB file in the cluster directory that contains the backup's data with `commands` applied. */
 async function createModifiedRdb(
   name: string,
   ...commands: [command: string, ...args: string[]][]
@@ -96,7 +96,7 @@ async function createModifiedRdb(
   const scratchOptions = { rdb, databases: 32, action: `making ${name}`, signal: neverAborted };
   await withScratchServer(cluster.ctx, scratchOptions, async (redis) => {
     await redis.call("REPLICAOF", "NO", "ONE");
-    // Only a replica keeps what has run out: nothing may come between.
+    // Only a replica retains expired keys, so the writes and `REPLICAOF` must run in one transaction.
     const replies = await redis.callPipelined([
       ["MULTI"],
       ...commands,
@@ -108,8 +108,8 @@ async function createModifiedRdb(
   });
 }
 
-describe("a restore", () => {
-  it("shows its steps, and touches nothing without a yes", async () => {
+describe("restore", () => {
+  it("prints its steps with --dry-run, and changes nothing without confirmation", async () => {
     expect((await runSuccessfully("restore", backupId, "--dry-run")).out).toContain(
       "appendonlydir/appendonly.aof.1.base.rdb",
     );
@@ -120,7 +120,7 @@ describe("a restore", () => {
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });
 
-  it("brings every key back on every node, for good, and can be undone all the same", async () => {
+  it("restores every key on every node, persists across restarts, and can still be rolled back", async () => {
     const epochBefore = (await cluster.observe()).epoch ?? 0;
     const { out } = await runSuccessfully("restore", "latest", "--yes", "--json");
     expect(JSON.parse(out)).toMatchObject({
@@ -152,7 +152,7 @@ describe("a restore", () => {
     const configFile = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(configFile, "utf8");
     writeFileSync(configFile, text.replace("replicas: 2", "replicas: 2, config: { appendonly: no }"));
-    await runSuccessfully("up"); // the old data is an append-only file
+    await runSuccessfully("up"); // The data from before the restore is stored as an AOF.
     expect(await run("restore", "--rollback", "--yes")).toMatchObject({
       code: 2,
       err: expect.stringMatching(/data is in appendonlydir\/appendonly.aof, and it would read dump.rdb/),
@@ -168,14 +168,14 @@ describe("a restore", () => {
     });
   });
 
-  it("makes any node master, takes anybody's dump.rdb, copies one by one, and ends with --commit", async () => {
+  it("restores an external RDB file to the node given by --node, syncs replicas one at a time, and finishes with --commit", async () => {
     const file = join(cluster.dir, "other.rdb");
     writeFileSync(file, gunzipSync(readFileSync(join(cluster.topology.backupDir, `${backupId}.rdb.gz`))));
     const node = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
     await runSuccessfully("restore", "./other.rdb", "--node", node, "--parallel", "1", "--yes");
     expect(await cluster.getMaster()).toBe(node);
     expect(await readClusterKeys()).toEqual(backupKeys);
-    // All at once they share one.
+    // Replicas that sync at the same time would share a single fork.
     const info = String(await cluster.call(node, "INFO", "stats"));
     expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
     expect((await cluster.runtime.inspect()).filter(({ wanted }) => !wanted)).toEqual([]);
@@ -187,7 +187,7 @@ describe("a restore", () => {
     );
   });
 
-  it("notes the master of now for the way back, though another one was master at its question", async () => {
+  it("records the current master for rollback when the master changed after the restore was planned", async () => {
     const size = { memoryBytes: 1, rdbBytes: 1, databases: 1 };
     const data = {
       source: "/never-read.rdb",
@@ -267,7 +267,7 @@ describe("a restore", () => {
     await expect(planOversizedRestore(true, 99)).rejects.toThrow("keys in db98");
   });
 
-  it("looks into a backup or somebody's append-only directory without touching the cluster", async () => {
+  it("queries a backup or an external AOF directory with --look without changing the cluster", async () => {
     const readKeyCount = (what: string) =>
       runVedetteSync(cluster.dir, "restore", what, "--look", "--", "DBSIZE").out.trim();
     expect(readKeyCount("latest")).toBe("200");
@@ -276,7 +276,8 @@ describe("a restore", () => {
     cpSync(join(node.dataDir, "appendonlydir"), join(cluster.dir, "theirs"), { recursive: true });
     expect(readKeyCount("./theirs")).toBe("7");
     const [increment = ""] = readdirSync(join(cluster.dir, "theirs")).filter((name) => /incr/.test(name));
-    // The server cuts off a command that is half, and whoever has made the directory may have put links there.
+    // Redis truncates an incomplete last command, and an external directory may contain symlinks. The
+    // original files must not change.
     const file = join(cluster.dir, "theirs", increment);
     appendFileSync(file, "*3\r\n$3\r\nSET\r\n$1");
     const incompleteAof = readFileSync(file);
@@ -289,7 +290,7 @@ describe("a restore", () => {
     expect(readFileSync(file)).toEqual(incompleteAof);
     renameSync(join(cluster.dir, "elsewhere"), file);
     writeFileSync(file, incompleteAof.subarray(0, incompleteAof.lastIndexOf("*3")));
-    // A server carries out whatever stands in such a file, and this would run somebody's code.
+    // Redis executes every command in an AOF, so this `MODULE LOAD` would run an attacker's code.
     appendFileSync(
       join(cluster.dir, "theirs", increment),
       "*3\r\n$6\r\nMODULE\r\n$4\r\nLOAD\r\n$5\r\n/x.so\r\n",
@@ -301,7 +302,7 @@ describe("a restore", () => {
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   });
 
-  it("loads data with what its own nodes load it with", async () => {
+  it("loads the data with the same settings as the cluster's nodes", async () => {
     const configFile = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(configFile, "utf8");
     const customSettings = "replicas: 2, config: { set-max-intset-entries: 77, databases: 20 }";
@@ -315,7 +316,7 @@ describe("a restore", () => {
     }
   });
 
-  it("has the server that tries data go first where memory runs out, and end with whoever started it", async () => {
+  it("starts the scratch server with the highest OOM score, and kills it when its parent exits", async () => {
     await createModifiedRdb("other.rdb");
     const scratchOptions = {
       rdb: join(cluster.dir, "other.rdb"),
@@ -334,11 +335,11 @@ describe("a restore", () => {
     const server = spawn(path, [...args, "--port", "0", "--unixsocket", socket], { cwd: cluster.dir });
     const exited = once(server, "exit");
     expect(await pollUntil(async () => existsSync(socket), { timeoutMs: 10_000 })).toBe(true);
-    server.stdin.end(); // as when we are killed
+    server.stdin.end(); // Stdin also closes when the parent process is killed.
     expect(await exited).toEqual([null, "SIGKILL"]);
   });
 
-  it("takes what was proved before where there is no memory to try it beside the cluster", async () => {
+  it("relies on an earlier verification when there is not enough free memory to verify the backup again", async () => {
     const path = join(cluster.topology.backupDir, `${backupId}.json`);
     const text = readFileSync(path, "utf8");
     const queryWithManifest = (change: Partial<BackupManifest>) => {
@@ -357,7 +358,7 @@ describe("a restore", () => {
     }
   });
 
-  it("tells of keys that have run out since, and brings them back if wished", async () => {
+  it("reports keys that have expired since the backup, and restores them with --keep-expired", async () => {
     await createModifiedRdb(
       "brief.rdb",
       ["SET", "brief", "a", "PX", "1"],
@@ -381,7 +382,7 @@ describe("a restore", () => {
     ).toMatch(/^-1\s+9\d\d\d$/);
   });
 
-  it("makes a new cluster of a backup", async () => {
+  it("creates a new cluster from a backup with --into", async () => {
     const other = await LiveCluster.create();
     try {
       await runSuccessfully("restore", backupId, "--into", join(other.dir, "vedette.yaml"), "--yes");
@@ -393,28 +394,31 @@ describe("a restore", () => {
     }
   });
 
-  itExtended("makes the cluster on a new machine, which has its file and the backups alone", async () => {
-    const newHost = await LiveCluster.create();
-    const text = readFileSync(join(newHost.dir, "vedette.yaml"), "utf8");
-    writeFileSync(
-      join(newHost.dir, "vedette.yaml"),
-      text.replace(/^name: .*/, `name: ${cluster.topology.name}`),
-    );
-    cpSync(cluster.topology.backupDir, join(newHost.dir, "backups"), { recursive: true });
-    const moved = LiveCluster.open(newHost.dir);
-    try {
-      const restored = await runVedetteInProcess(newHost.dir, "restore", backupId, "--yes");
-      expect(restored.code, restored.err).toBe(0);
-      await moved.waitForConvergence();
-      expect(await moved.call(await moved.getMaster(), "DBSIZE")).toBe(200);
-    } finally {
-      await moved.destroy();
-    }
-  });
+  itExtended(
+    "recreates the cluster on a new host that has only the configuration file and the backups",
+    async () => {
+      const newHost = await LiveCluster.create();
+      const text = readFileSync(join(newHost.dir, "vedette.yaml"), "utf8");
+      writeFileSync(
+        join(newHost.dir, "vedette.yaml"),
+        text.replace(/^name: .*/, `name: ${cluster.topology.name}`),
+      );
+      cpSync(cluster.topology.backupDir, join(newHost.dir, "backups"), { recursive: true });
+      const moved = LiveCluster.open(newHost.dir);
+      try {
+        const restored = await runVedetteInProcess(newHost.dir, "restore", backupId, "--yes");
+        expect(restored.code, restored.err).toBe(0);
+        await moved.waitForConvergence();
+        expect(await moved.call(await moved.getMaster(), "DBSIZE")).toBe(200);
+      } finally {
+        await moved.destroy();
+      }
+    },
+  );
 });
 
-describe("a restore refuses with its reason, and with nothing touched,", () => {
-  it("ways that exclude each other, and a node without data", async () => {
+describe("restore with invalid input", () => {
+  it("rejects mutually exclusive options, and a Sentinel as the target node", async () => {
     const expectUsageError = async (...args: string[]) => {
       const { code, err } = await run("restore", ...args, "--yes");
       expect(code, err).toBe(2);
@@ -435,7 +439,7 @@ describe("a restore refuses with its reason, and with nothing touched,", () => {
     expect(await readClusterKeys()).toEqual(keysAfterBackup);
   };
 
-  it("what is not there or damaged", async () => {
+  it("rejects a missing or corrupt backup and changes nothing", async () => {
     await expectRefusal(/none called dump-1/, "dump-1");
     await expectRefusal(/no such file/i, "./nothing.rdb");
     const stored = join(cluster.topology.backupDir, `${backupId}.rdb.gz`);
@@ -452,12 +456,12 @@ describe("a restore refuses with its reason, and with nothing touched,", () => {
     await expectRefusal(/a server cannot load it/, "./garbage.rdb");
   });
 
-  it("keys in a database that its nodes do not have", async () => {
+  it("rejects keys in a database that the nodes do not have and changes nothing", async () => {
     await createModifiedRdb("many.rdb", ["SELECT", "20"], ["SET", "far", "away"]);
     await expectRefusal(/keys in db20, and the last database of redis-master.* is db15/, "./many.rdb");
   });
 
-  it("a file of a newer Redis", async () => {
+  it("rejects an RDB file from a newer Redis version and changes nothing", async () => {
     const rdb = gunzipSync(readFileSync(join(cluster.topology.backupDir, `${backupId}.rdb.gz`)));
     rdb.write("REDIS0099", 0, "latin1");
     writeFileSync(join(cluster.dir, "newer.rdb"), rdb);
@@ -465,8 +469,8 @@ describe("a restore refuses with its reason, and with nothing touched,", () => {
   });
 });
 
-describe("a restore that is killed", () => {
-  /** Starts a restore and kills it as soon as it has come to a phase. */
+describe("interrupted restore", () => {
+  /** Starts a restore and kills it with SIGKILL as soon as it reaches the given phase. */
   async function killRestoreInPhase(phase: RestoreRecord["phase"]): Promise<void> {
     const child = spawnVedette(cluster.dir, "restore", backupId, "--yes");
     const exited = once(child, "exit");
@@ -485,7 +489,10 @@ describe("a restore that is killed", () => {
     await runSuccessfully("restore", "--commit", "--yes");
   }
 
-  /** Also when it is killed itself. */
+  /**
+   * Kills a restore in the given phase, kills the first rollback too, and asserts that a second rollback
+   * succeeds.
+   */
   async function expectRollbackAfterKill(phase: RestoreRecord["phase"]): Promise<void> {
     await killRestoreInPhase(phase);
     const rollback = spawnVedette(cluster.dir, "restore", "--rollback", "--yes");
@@ -499,10 +506,14 @@ describe("a restore that is killed", () => {
     expect(await listSetAsideData()).toEqual([]);
   }
 
-  it("while it moves old data aside goes back", () => expectRollbackAfterKill("aside"));
-  it("while it brings the new data goes on", () => expectResumeAfterKill("install"));
-  it("while it starts the cluster goes back", () => expectRollbackAfterKill("start"));
-  itExtended("while it moves old data aside goes on", () => expectResumeAfterKill("aside"));
-  itExtended("while it brings the new data goes back", () => expectRollbackAfterKill("install"));
-  itExtended("while it starts the cluster goes on", () => expectResumeAfterKill("start"));
+  it("rolls back after being killed while moving the old data aside", () => expectRollbackAfterKill("aside"));
+  it("resumes after being killed while installing the new data", () => expectResumeAfterKill("install"));
+  it("rolls back after being killed while starting the cluster", () => expectRollbackAfterKill("start"));
+  itExtended("resumes after being killed while moving the old data aside", () =>
+    expectResumeAfterKill("aside"),
+  );
+  itExtended("rolls back after being killed while installing the new data", () =>
+    expectRollbackAfterKill("install"),
+  );
+  itExtended("resumes after being killed while starting the cluster", () => expectResumeAfterKill("start"));
 });

@@ -18,13 +18,16 @@ import {
 import { EXPECTED_PERMISSIONS, type CommandPermissions } from "../kit/rights.ts";
 import { createUniformPasswords } from "../kit/secrets.ts";
 
-/** Every command of a real server, tried as every user, against the list that people have thought about. */
+/**
+ * Checks every command of a real server for every ACL user, and compares the result with the reviewed
+ * permission list.
+ */
 
 const { topology } = parseTopology("security: { auth: acl }", "vedette.yaml", tmpdir());
 const { application } = topology.security;
 const SECRET = "a-secret";
 
-/** Where the first argument decides: one of those that a user is given. */
+/** Arguments that a user is allowed to pass, for commands whose permission depends on the first argument. */
 const ALLOWED_ARGUMENTS: Record<string, string[]> = { replconf: ["capa", "eof"] };
 
 const dirs: string[] = [];
@@ -39,7 +42,10 @@ afterEach(async () => {
   for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true });
 });
 
-/** A server of its own with the users of the topology, behind a socket. */
+/**
+ * Starts a standalone server with the topology's ACL users on a Unix socket, and returns a connection as
+ * `operator`.
+ */
 async function startServer(kind: CommandPermissions["serverKind"]): Promise<RedisConnection> {
   const [node] = topology[kind].nodes;
   if (node === undefined) throw new Error("a topology has nodes");
@@ -64,7 +70,10 @@ async function startServer(kind: CommandPermissions["serverKind"]): Promise<Redi
   return connection;
 }
 
-/** Names of all commands that can be sent, and how many words each takes at least. */
+/**
+ * Returns every command and subcommand of the server, with its minimum number of arguments (including the
+ * name).
+ */
 async function listCommandArities(server: RedisConnection): Promise<Map<string, number>> {
   const arities = new Map<string, number>();
   const walk = (command: unknown): void => {
@@ -76,7 +85,7 @@ async function listCommandArities(server: RedisConnection): Promise<Map<string, 
   return arities;
 }
 
-/** The users who may send each command, as the server itself says it. */
+/** Returns, for each command, the space-separated users that may run it according to `ACL DRYRUN`. */
 async function listAllowedUsers(
   server: RedisConnection,
   kind: CommandPermissions["serverKind"],
@@ -110,8 +119,8 @@ async function listAllowedUsers(
   return usersByCommand;
 }
 
-describe.each(["redis", "sentinel"] as const)("at a %s node", (kind) => {
-  it("each user may send the commands that its task takes, and no other", async () => {
+describe.each(["redis", "sentinel"] as const)("ACL permissions on a %s node", (kind) => {
+  it("allows each user exactly the commands that its role requires", async () => {
     const server = await startServer(kind);
     const version = /redis_version:(\S+)/.exec(String(await server.call("INFO", "server")))?.[1];
     const actualUsers = await listAllowedUsers(server, kind);

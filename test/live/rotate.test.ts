@@ -20,7 +20,7 @@ let cluster: LiveCluster;
 afterEach(async () => cluster?.destroy());
 
 const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
-/** The cluster as somebody sees it who reads the secrets now. */
+/** Opens the cluster again so that it uses the current secrets on disk. */
 const reopenCluster = () => LiveCluster.open(cluster.dir);
 const readAccessByUser = () => {
   const { ctx } = reopenCluster();
@@ -40,7 +40,10 @@ async function startSecuredCluster(security: string): Promise<void> {
   await cluster.waitForConvergence();
 }
 
-/** Whether each node lets somebody in: with the user's own first command, for a PING is not everybody's. */
+/**
+ * Returns, for each node, whether it accepts the credentials. Only `WRONGPASS` counts as a rejection, because
+ * not every user may run `PING`.
+ */
 async function tryAuthenticate(
   access: ConnectionCredentials,
   targets: readonly ClusterNode[] = listNodes(),
@@ -49,7 +52,7 @@ async function tryAuthenticate(
   return replies.map((reply) => !/WRONGPASS/.test(reply));
 }
 
-/** Kills a rotation as soon as it has come so far, and has it finished. */
+/** Kills a rotation as soon as it reaches the given phase, and asserts that `rotate finish` completes it. */
 async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<void> {
   await startSecuredCluster("{ auth: acl }");
   const old = readAccessByUser();
@@ -64,7 +67,8 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   child.kill("SIGKILL");
   await exited;
   expect((await cluster.runtime.store.read(ROTATION_RECORD))?.phase).toBe(phase);
-  // The steward is the one from before: what it brings back now has to know both passwords, as all others do.
+  // The supervisor started before the rotation. A node that it restarts now must accept both passwords, like
+  // all other nodes.
   cluster = reopenCluster();
   const { operator } = cluster.ctx.secrets.also;
   await cluster.kill("redis-slave-1");
@@ -72,7 +76,8 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   const restarted = listNodes().filter(({ id }) => id === "redis-slave-1");
   for (const password of [cluster.ctx.access.password, operator ?? null])
     expect(await tryAuthenticate({ ...cluster.ctx.access, password }, restarted)).toEqual([true]);
-  // A node that is down now comes back before it goes on, or it never could.
+  // `up` must be able to start a stopped node during an unfinished rotation. Otherwise the rotation could
+  // never finish.
   expect(run("stop", "redis-slave-2").code).toBe(0);
   const up = run("up");
   expect(up.code, up.err).toBe(0);
@@ -87,7 +92,8 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   expect((await tryAuthenticate(old.operator)).some(Boolean)).toBe(false);
   expect((await tryAuthenticate(fresh.operator)).every(Boolean)).toBe(true);
   cluster = reopenCluster();
-  // The steward brings a node back with what it knows: the old password must not come back with it.
+  // The supervisor restarts the node with the secrets that it has loaded. The restart must not enable the old
+  // password again.
   await cluster.kill("redis-slave-1");
   await cluster.waitForConvergence();
   expect((await tryAuthenticate(old.operator)).some(Boolean)).toBe(false);
@@ -96,76 +102,80 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   expect(epoch).toBeGreaterThan(0);
 }
 
-describe("new passwords of Vedette's own users", () => {
-  itExtended(
-    "are in force everywhere, the old ones nowhere, and a writing client notices nothing",
-    async () => {
-      await startSecuredCluster("{ auth: acl, tls: on }");
-      const old = readAccessByUser();
-      const writer = new TrackingWriter(cluster).start();
-      await writer.waitForWrite();
-      const failures = writer.failureCount;
-      const result = run("rotate", "password");
-      expect(result.code, result.err).toBe(0);
-      expect(result.out).toContain("in force everywhere");
-      await writer.waitForWrite();
-      expect(writer.failureCount).toBe(failures);
-      const fresh = readAccessByUser();
-      for (const user of ACL_USERS) {
-        const isUnchanged = user === "application";
-        expect(fresh[user].password === old[user].password, user).toBe(isUnchanged);
-        expect(await tryAuthenticate(old[user], cluster.topology.redis.nodes), user).toEqual(
-          cluster.topology.redis.nodes.map(() => isUnchanged),
-        );
-        expect((await tryAuthenticate(fresh[user], cluster.topology.redis.nodes)).every(Boolean), user).toBe(
-          true,
-        );
-      }
-      cluster = reopenCluster();
-      await waitForHealthSuccess(cluster.dir);
-      expect(existsSync(join(cluster.topology.stateDir, "secrets", "operator.previous"))).toBe(false);
-      // Links that are made from now on: a failover, the old master as a replica, and a start of everything.
-      const failover = run("test-failover", "--yes");
-      expect(failover.code, failover.out + failover.err).toBe(0);
-      await cluster.waitForConvergence();
-      await writer.stop();
-      expect(await writer.findLostWrites(false, cluster)).toEqual([]);
-      expect(run("down").code).toBe(0);
-      const up = run("up");
-      expect(up.code, up.err).toBe(0);
-      await cluster.waitForConvergence();
-    },
-  );
+describe("password rotation for Vedette's internal users", () => {
+  itExtended("replaces the passwords on every node without errors for a writing client", async () => {
+    await startSecuredCluster("{ auth: acl, tls: on }");
+    const old = readAccessByUser();
+    const writer = new TrackingWriter(cluster).start();
+    await writer.waitForWrite();
+    const failures = writer.failureCount;
+    const result = run("rotate", "password");
+    expect(result.code, result.err).toBe(0);
+    expect(result.out).toContain("in force everywhere");
+    await writer.waitForWrite();
+    expect(writer.failureCount).toBe(failures);
+    const fresh = readAccessByUser();
+    for (const user of ACL_USERS) {
+      const isUnchanged = user === "application";
+      expect(fresh[user].password === old[user].password, user).toBe(isUnchanged);
+      expect(await tryAuthenticate(old[user], cluster.topology.redis.nodes), user).toEqual(
+        cluster.topology.redis.nodes.map(() => isUnchanged),
+      );
+      expect((await tryAuthenticate(fresh[user], cluster.topology.redis.nodes)).every(Boolean), user).toBe(
+        true,
+      );
+    }
+    cluster = reopenCluster();
+    await waitForHealthSuccess(cluster.dir);
+    expect(existsSync(join(cluster.topology.stateDir, "secrets", "operator.previous"))).toBe(false);
+    // New connections must work too: test a failover, the old master rejoining as a replica, and a full
+    // restart.
+    const failover = run("test-failover", "--yes");
+    expect(failover.code, failover.out + failover.err).toBe(0);
+    await cluster.waitForConvergence();
+    await writer.stop();
+    expect(await writer.findLostWrites(false, cluster)).toEqual([]);
+    expect(run("down").code).toBe(0);
+    const up = run("up");
+    expect(up.code, up.err).toBe(0);
+    await cluster.waitForConvergence();
+  });
 
-  itExtended("come to their end after a kill -9 while nodes go over to them", () =>
+  itExtended("finishes after a kill -9 while the nodes switch to the new passwords", () =>
     expectFinishAfterKill("use"),
   );
-  itExtended("come to their end after a kill -9 while nodes learn them", () =>
+  itExtended("finishes after a kill -9 while the new passwords are added to the nodes", () =>
     expectFinishAfterKill("accept"),
   );
-  itExtended("come to their end after a kill -9 while the old ones are taken away", () =>
+  itExtended("finishes after a kill -9 while the old passwords are removed", () =>
     expectFinishAfterKill("retire"),
   );
 
-  itExtended("are refused while a node is down, which would come back with the old ones", async () => {
-    await startSecuredCluster("{ auth: acl }");
-    expect(run("stop", "redis-slave-1").code).toBe(0);
-    const refused = run("rotate", "password");
-    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("redis-slave-1 does not answer") });
-    expect(await cluster.runtime.store.read(ROTATION_RECORD)).toBeNull();
-    expect(run("rotate", "password", "--user", "somebody")).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("the users are app, operator"),
-    });
-    expect(run("rotate", "password", "--from", "x")).toMatchObject({
-      code: 2,
-      err: expect.stringContaining("add --user app"),
-    });
-    expect(run("rotate", "finish")).toMatchObject({
-      code: 1,
-      err: expect.stringContaining("none is under way"),
-    });
-  });
+  itExtended(
+    "refuses to rotate while a node is down, because it would restart with the old passwords",
+    async () => {
+      await startSecuredCluster("{ auth: acl }");
+      expect(run("stop", "redis-slave-1").code).toBe(0);
+      const refused = run("rotate", "password");
+      expect(refused).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("redis-slave-1 does not answer"),
+      });
+      expect(await cluster.runtime.store.read(ROTATION_RECORD)).toBeNull();
+      expect(run("rotate", "password", "--user", "somebody")).toMatchObject({
+        code: 2,
+        err: expect.stringContaining("the users are app, operator"),
+      });
+      expect(run("rotate", "password", "--from", "x")).toMatchObject({
+        code: 2,
+        err: expect.stringContaining("add --user app"),
+      });
+      expect(run("rotate", "finish")).toMatchObject({
+        code: 1,
+        err: expect.stringContaining("none is under way"),
+      });
+    },
+  );
 });
 
 async function expectOverlappingPasswords(security: string): Promise<void> {
@@ -188,12 +198,13 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   expect(early).toMatchObject({ code: 1, err: expect.stringContaining("(shop) at redis-master") });
   expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
   client.close();
-  cluster.disconnect(); // with one password for all nobody can tell us from an application
+  // With a single shared password, the test's own connections are indistinguishable from an application's.
+  cluster.disconnect();
 
   const finishing = spawnVedette(cluster.dir, "rotate", "finish");
   let stderr = "";
   finishing.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
-  // Not "exit": what it wrote last may still be on its way then.
+  // Wait for `close`, not `exit`: the last output may not have been read yet when `exit` fires.
   const closed = once(finishing, "close");
   while (finishing.exitCode === null) await tryNodeCommand(master, old);
   await closed;
@@ -215,14 +226,15 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   expect((await tryAuthenticate(old)).some(Boolean)).toBe(false);
 }
 
-describe("a new password of clients is valid beside the old one until nobody has that any more", () => {
-  it("of the application's user", () => expectOverlappingPasswords("{ auth: acl, tls: on }"));
-  itExtended("of everybody, with one password for all", () =>
+describe("client password rotation", () => {
+  it("accepts both passwords of the application user until no client uses the old one", () =>
+    expectOverlappingPasswords("{ auth: acl, tls: on }"));
+  itExtended("accepts both shared passwords with auth: password until no client uses the old one", () =>
     expectOverlappingPasswords("{ auth: password }"),
   );
 });
 
-itExtended("one that somebody has written into its file before the end is in force afterwards", async () => {
+itExtended("applies a password that was written to the secret file before rotate finish", async () => {
   await startSecuredCluster("{ auth: acl }");
   expect(run("rotate", "password", "--user", "app").code).toBe(0);
   const rotated = readAccessByUser().application;
@@ -233,7 +245,7 @@ itExtended("one that somebody has written into its file before the end is in for
   expect((await tryAuthenticate(readAccessByUser().application)).every(Boolean)).toBe(true);
 });
 
-itExtended("a password that somebody else keeps is not Vedette's to change; one in a file is", async () => {
+itExtended("rotates a password in passwordFile, but refuses to rotate one from passwordCommand", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-own-"));
   try {
     writeFileSync(join(dir, "own"), "first-password\n", { mode: 0o600 });

@@ -20,7 +20,7 @@ import { shouldSkipSwiftTests, SWIFT_PAGE_SIZE, startSwift, type SwiftServer } f
 const MIB = 1024 * 1024;
 const PART_BYTES = 5 * MIB;
 
-/** `mib` MiB, then what `then` does: by default it ends. */
+/** Returns a stream of `mib` MiB of random data that awaits `beforeEnd` before it ends. */
 function createRandomStream(mib: number, beforeEnd: () => Promise<unknown> = async () => {}): Readable {
   async function* chunks() {
     for (let sent = 0; sent < mib * 16; sent++) yield randomBytes(MIB / 16);
@@ -32,7 +32,7 @@ function createRandomStream(mib: number, beforeEnd: () => Promise<unknown> = asy
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
+describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
   let swift: SwiftServer;
   let store: BackupStore;
 
@@ -58,7 +58,7 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
   const expectEmptyBucket = async () =>
     expect([await store.list(), await swift.listIncompleteUploads(TEST_BUCKET)]).toEqual([[], []]);
 
-  test("stores, lists, reads, replaces and deletes", async () => {
+  test("stores, lists, reads, replaces and deletes files", async () => {
     await store.prepare("shop");
     await expectEmptyBucket();
     expect([store.place, await store.getFreeBytes()]).toEqual([`s3://${TEST_BUCKET}/redis/shop`, null]);
@@ -85,13 +85,16 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect((await expectVedetteError(store.open("b.rdb"))).message).toContain("there is no such file");
   });
 
-  test.each([1, 1024, PART_BYTES, 2 * PART_BYTES])("a file of %i bytes", async (bytes) => {
-    const content = randomBytes(bytes);
-    expect(await store.create("dump.rdb", Readable.from([content]), BACKUP_CREATE_OPTIONS)).toBe(true);
-    expect((await buffer(await store.open("dump.rdb"))).equals(content)).toBe(true);
-  });
+  test.each([1, 1024, PART_BYTES, 2 * PART_BYTES])(
+    "stores and reads back a file of %i bytes",
+    async (bytes) => {
+      const content = randomBytes(bytes);
+      expect(await store.create("dump.rdb", Readable.from([content]), BACKUP_CREATE_OPTIONS)).toBe(true);
+      expect((await buffer(await store.open("dump.rdb"))).equals(content)).toBe(true);
+    },
+  );
 
-  test("sees its own folder only, and a bucket may be used without one", async () => {
+  test("lists only the files directly under its prefix, and supports an empty prefix", async () => {
     const [parent, child, sibling] = [
       await openStore({ prefix: "" }),
       await openStore({ prefix: "redis/shop/old" }),
@@ -102,13 +105,13 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect(await parent.list()).toEqual([{ name: "theirs", bytes: 1 }]);
   });
 
-  test("lists more than one page", async () => {
+  test("lists all files when the listing has more than one page", async () => {
     const names = Array.from({ length: 2 * SWIFT_PAGE_SIZE + 3 }, (_, i) => `f${String(i).padStart(4, "0")}`);
     await Promise.all(names.map((name) => store.replace(name, "")));
     expect((await store.list()).map(({ name }) => name)).toEqual(names);
   });
 
-  test("a name that is taken stays what it was", async () => {
+  test("does not overwrite an existing file", async () => {
     await store.replace("dump.rdb", "theirs");
     const content = createRandomStream(1);
     expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(false);
@@ -117,14 +120,14 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
   });
 
-  test("a name that somebody takes meanwhile", async () => {
+  test("does not overwrite a file that another writer creates during the upload", async () => {
     const content = createRandomStream(1, () => store.replace("dump.rdb", "theirs"));
     expect(await store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).toBe(false);
     expect(await store.read("dump.rdb")).toBe("theirs");
     expect(await swift.listIncompleteUploads(TEST_BUCKET)).toEqual([]);
   });
 
-  test("a file is there only when it is whole", async () => {
+  test("lists a file only after its upload is complete", async () => {
     let during: unknown;
     const content = createRandomStream(12, async () => {
       await pollUntil(async () => (await swift.listIncompleteUploads(TEST_BUCKET)).length > 0, {
@@ -137,14 +140,14 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect(await store.list()).toEqual([{ name: "dump.rdb", bytes: 12 * MIB }]);
   });
 
-  test("content that fails midway leaves nothing, and its error is passed on", async () => {
+  test("removes the partial upload and rethrows the error when the source stream fails midway", async () => {
     const sourceError = new VedetteError("the source is gone");
     const content = createRandomStream(12, () => Promise.reject(sourceError));
     await expect(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS)).rejects.toBe(sourceError);
     await expectEmptyBucket();
   });
 
-  test("content that has failed before it is read", async () => {
+  test("stores nothing and rethrows the error when the source stream failed before the upload", async () => {
     const sourceError = new Error("gone before");
     const content = createRandomStream(1);
     content.once("error", () => {});
@@ -154,9 +157,9 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
   });
 
   test.each([
-    ["while its content is silent", 6],
-    ["while parts are on their way", 200],
-  ])("an abort %s leaves nothing", async (_, mib) => {
+    ["while the source stream is stalled", 6],
+    ["while parts are being uploaded", 200],
+  ])("removes the partial upload when aborted %s", async (_, mib) => {
     const controller = new AbortController();
     let isStalled = false;
     const content = createRandomStream(mib, () => new Promise(() => (isStalled = true)));
@@ -171,7 +174,7 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     await expectEmptyBucket();
   });
 
-  test("a bucket that is deleted while it is written to", async () => {
+  test("reports an error when the bucket is deleted during an upload", async () => {
     const content = createRandomStream(12, () => swift.deleteBucket(TEST_BUCKET));
     const error = await expectVedetteError(store.create("dump.rdb", content, BACKUP_CREATE_OPTIONS));
     expect(error.message).toMatch(
@@ -180,7 +183,7 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect([error.next, error.cause]).toEqual([expect.any(String), expect.any(Error)]);
   });
 
-  test("an upload that a killed backup has left is deleted after a day", async () => {
+  test("deletes the incomplete upload of a killed backup after one day", async () => {
     const killed = new AbortController();
     const hanging = store.create(
       "killed.rdb",
@@ -208,7 +211,7 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
   test.each([
     ["secret", "AWS_SECRET_ACCESS_KEY", "wrong-secret"],
     ["key", "AWS_ACCESS_KEY_ID", "vedette:nobody"],
-  ])("a wrong %s", async (_, variable, value) => {
+  ])("reports a wrong %s without revealing the secret", async (_, variable, value) => {
     vi.stubEnv(variable, value);
     const error = await expectVedetteError((await openStore()).prepare("shop"));
     expect(error.message).toBe(`listing (s3://${TEST_BUCKET}/redis/shop): the credentials were refused`);
@@ -216,7 +219,7 @@ describe.skipIf(shouldSkipSwiftTests())("a bucket of Swift", () => {
     expect(describeError(error) + String(error.next)).not.toMatch(/(wrong|vedette)-secret/);
   });
 
-  test("a bucket that does not exist", async () => {
+  test("reports a bucket that does not exist", async () => {
     const missing = await openStore({ bucket: "nobodys" });
     for (const operation of [
       missing.prepare("shop"),

@@ -16,22 +16,22 @@ import {
 beforeEach(stubAwsCredentials);
 afterEach(() => vi.unstubAllEnvs());
 
-describe("no bucket", () => {
-  test("without credentials", async () => {
+describe("S3 store without a working bucket", () => {
+  test("reports missing credentials", async () => {
     vi.stubEnv("AWS_ACCESS_KEY_ID", undefined);
     const error = await expectVedetteError((await openS3Store(createS3Settings())).prepare("shop"));
     expect(error.message).toContain("no credentials found");
     expect(error.next).toContain("AWS_PROFILE");
   });
 
-  test("behind a port where nobody listens", async () => {
+  test("fails within 5 s when the connection is refused", async () => {
     const startedAt = performance.now();
     const error = await expectVedetteError((await openS3Store(createS3Settings())).prepare("shop"));
     expect(error.message).toContain("http://127.0.0.1:1 does not answer");
     expect(performance.now() - startedAt).toBeLessThan(5_000);
   });
 
-  describe("behind a server that", () => {
+  describe("with a fake server", () => {
     let server: Server;
     let rawResponse: string | null;
     const sockets = new Set<Socket>();
@@ -55,7 +55,7 @@ describe("no bucket", () => {
       return `http://127.0.0.1:${typeof address === "object" ? address?.port : ""}`;
     };
 
-    test("locks what it has, and wants a checksum with each file", async () => {
+    test("sends Content-MD5 with each upload, and reports a deletion that Object Lock denies", async () => {
       const checksums: string[] = [];
       const objectLockServer = createHttpServer((request, response) => {
         const { method = "", url = "", headers } = request;
@@ -93,12 +93,12 @@ describe("no bucket", () => {
 
     test.each([
       [
-        "a list that begins again and again",
+        "a listing that repeats forever",
         "<IsTruncated>true</IsTruncated><NextContinuationToken>x</NextContinuationToken>",
         0,
       ],
-      ["one page that is as long as a disk", "", 2 * 1024 ** 3],
-    ])("gives %s", async (_, text, padding) => {
+      ["a 2 GiB listing page", "", 2 * 1024 ** 3],
+    ])("fails after a bounded read when the server returns %s", async (_, text, padding) => {
       let sent = 0;
       const maliciousServer = createHttpServer((_request, response) => {
         const blanks = Buffer.alloc(1024 * 1024, " ");
@@ -130,7 +130,7 @@ describe("no bucket", () => {
       }
     });
 
-    test("accepts and says nothing", async () => {
+    test("times out when the server accepts the connection but never responds", async () => {
       rawResponse = null;
       const store = await openS3Store(createS3Settings({ endpoint: getEndpoint() }), {
         requestTimeoutMs: 500,
@@ -139,7 +139,7 @@ describe("no bucket", () => {
       expect(error.message).toContain(`${getEndpoint()} does not answer`);
     });
 
-    test("has the bucket in another region", async () => {
+    test("reports the correct region when the bucket is in another region", async () => {
       const body = "<Error><Code>PermanentRedirect</Code><Message>Elsewhere</Message></Error>";
       rawResponse = `HTTP/1.1 301 Moved\r\nx-amz-bucket-region: eu-west-1\r\nContent-Length: ${body.length}\r\n\r\n${body}`;
       const error = await expectVedetteError(

@@ -17,7 +17,7 @@ import { useHealthySharedCluster } from "../kit/shared-cluster.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 import { forcePromotion } from "../../src/operations/actions/promotion/force-promotion.ts";
 
-/** With everysec a write may be in the memory of those that are killed, and nowhere else. */
+/** With `appendfsync everysec`, a write may exist only in the memory of the processes that a test kills. */
 const FSYNC_ALWAYS_YAML = "redis: { port: BASE, replicas: 2, config: { appendfsync: always } }\n";
 
 let cluster: LiveCluster;
@@ -31,33 +31,37 @@ function wipeData(node: string): void {
   if (found) rmSync(join(found.dataDir), { recursive: true, force: true });
 }
 
-/** While an fsync goes on, everysec keeps writes in memory for up to 2 s (flushAppendOnlyFile): a kill would lose them. */
+/**
+ * Waits until the key `precious` is in the node's AOF. While an fsync is in progress, `everysec` buffers
+ * writes in memory for up to 2 s (`flushAppendOnlyFile`), and a kill would lose them.
+ */
 async function waitForKeyInAof(node: string): Promise<void> {
   const dir = cluster.topology.redis.nodes.find(({ id }) => id === node)?.dataDir ?? "";
   const aofDir = `${dir}/appendonlydir`;
-  // Those that a start reads: while the append-only file is made anew, writes go to another one.
+  // Check only the files in the manifest, which Redis loads at startup. While the AOF is being recreated,
+  // writes go to another file.
   const isKeyWritten = async () => {
     try {
       const manifest = readFileSync(`${aofDir}/appendonly.aof.manifest`, "utf8");
       const files = [...manifest.matchAll(/^file (\S+) /gm)].map(([, file = ""]) => `${aofDir}/${file}`);
       return files.some((file) => readFileSync(file).includes("precious"));
     } catch {
-      return null; // a file was replaced between the two looks
+      return null; // A file was replaced after the manifest was read.
     }
   };
   expect(await pollUntil(isKeyWritten, { timeoutMs: 10_000 })).not.toBeNull();
 }
 
-describe("a cluster that goes on, whoever is its master,", () => {
+describe("safe start around a failover", () => {
   useHealthySharedCluster({ supervisor: false, yaml: FSYNC_ALWAYS_YAML }, (started) => (cluster = started));
 
-  // `make soak` does it 20 times.
-  it("an old master that returns in the middle of a failover is never a second writable master, and no confirmed write is lost, twice", async () => {
+  // `make soak` runs this scenario 20 times.
+  it("never has two writable masters or loses a confirmed write when the old master restarts during a failover (two rounds)", async () => {
     const confirmed = await restartMasterDuringFailover(cluster, 2);
     expect(confirmed).toBeGreaterThan(20);
   });
 
-  it("down and up keep the promoted node as master, and every write", async () => {
+  it("keeps the promoted node as master and preserves every write across down and up", async () => {
     const writer = new TrackingWriter(cluster, "down:").start();
     await writer.waitForWrite();
     const promoted = await cluster.forceFailover();
@@ -71,7 +75,7 @@ describe("a cluster that goes on, whoever is its master,", () => {
     expect(await writer.findLostWrites(true)).toEqual([]);
   });
 
-  it("the old master returns unwritable and becomes a replica", async () => {
+  it("keeps the restarted old master from accepting writes until it becomes a replica", async () => {
     const oldMaster = await cluster.getMaster();
     await cluster.forceFailover();
     const prober = new WriteProber(cluster).start([oldMaster]);
@@ -83,7 +87,7 @@ describe("a cluster that goes on, whoever is its master,", () => {
     expect(prober.accepted).toEqual([]);
   });
 
-  it("a start in any order after everything was killed at once ends with the master that the Sentinels name", async () => {
+  it("restores the master that the Sentinels report, in any start order, after all processes were killed", async () => {
     const oldMaster = await cluster.getMaster();
     const promoted = await cluster.forceFailover();
     await cluster.start(oldMaster);
@@ -114,12 +118,14 @@ describe("a cluster that goes on, whoever is its master,", () => {
     expect(await writer.findLostWrites()).toEqual([]);
   });
 
-  it("a wiped master does not empty its replicas: one that has the data is promoted", async () => {
+  it("promotes a replica with data instead of emptying the replicas when the master's data is wiped", async () => {
     const master = await cluster.getMaster();
     await cluster.writeReplicated("precious", "1");
     await cluster.kill(master);
     wipeData(master);
-    await cluster.start(master); // at once: without a guard it would be back before down-after
+    // Restart immediately: without safe start, the empty master would be back before
+    // `down-after-milliseconds` elapses.
+    await cluster.start(master);
     const after = await cluster.waitForNewMaster(master);
     expect(await cluster.call(after.master?.node ?? "", "GET", "precious")).toBe("1");
     await cluster.speedUpSentinels();
@@ -128,18 +134,18 @@ describe("a cluster that goes on, whoever is its master,", () => {
       expect(await cluster.call(node, "GET", "precious"), node).toBe("1");
   });
 
-  it("a replica whose forced promotion is cut short does not stay the first choice", async () => {
+  it("resets replica-priority when a forced promotion is interrupted", async () => {
     const [replica = ""] = listOtherRedisNodes(await cluster.getMaster());
     const report = () => {
       throw new Error("cut short");
     };
     await expect(forcePromotion({ ...cluster.ctx, report }, replica)).rejects.toThrow("cut short");
-    // A promotion ends every connection.
+    // A promotion closes all client connections, so poll until the query succeeds.
     const readPriority = () => cluster.call(replica, "CONFIG", "GET", "replica-priority");
     await expect.poll(readPriority).toEqual(["replica-priority", "100"]);
   });
 
-  it("a forced promotion that cannot give the priority back fails, and says what to type", async () => {
+  it("fails a forced promotion and suggests a command when replica-priority cannot be reset", async () => {
     const master = await cluster.getMaster();
     const applyAclRule = (aclRule: string) =>
       cluster.call(master, "ACL", "SETUSER", cluster.ctx.access.username ?? "default", aclRule);
@@ -155,7 +161,7 @@ describe("a cluster that goes on, whoever is its master,", () => {
     }
   });
 
-  it("one that fails before that fails for its own reason, and tells of the priority beside it", async () => {
+  it("throws the original error of a failed forced promotion, and warns that replica-priority was not reset", async () => {
     const [replica = ""] = listOtherRedisNodes((await cluster.waitForConvergence()).master?.node ?? "");
     const applyAclRule = (aclRule: string) =>
       cluster.call(replica, "ACL", "SETUSER", cluster.ctx.access.username ?? "default", aclRule);
@@ -169,18 +175,19 @@ describe("a cluster that goes on, whoever is its master,", () => {
   });
 });
 
-describe("a master that is back before anybody has missed it", () => {
+describe("master that restarts before the Sentinels mark it as down", () => {
   useHealthySharedCluster(
     { supervisor: false, yaml: LONG_DOWN_AFTER_YAML },
     (started) => (cluster = started),
   );
 
-  it("a master that returns refuses writes from its first accepted connection until the Sentinels confirm it", async () => {
+  it("rejects writes from the first accepted connection until the Sentinels confirm the restarted master", async () => {
     const master = await cluster.getMaster();
     await cluster.kill(master);
     const prober = new WriteProber(cluster).start([master]);
     const startedAt = performance.now();
-    await cluster.start(master); // well before down-after: it comes back as master
+    // The restart is well within `down-after-milliseconds`, so the node remains the master.
+    await cluster.start(master);
     await cluster.waitForConvergence();
     expect(await pollUntil(async () => prober.accepted.length > 0, { timeoutMs: 30_000 })).toBe(true);
     await prober.stop();
@@ -190,26 +197,26 @@ describe("a master that is back before anybody has missed it", () => {
     expect(await cluster.getMaster()).toBe(master);
   });
 
-  it("a restart hold keeps a named master down until it is released", async () => {
+  it("keeps the master down until its restart hold is released", async () => {
     const master = await cluster.getMaster();
     const findMasterStatus = (snapshot: Snapshot) => snapshot.nodes.find(({ node }) => node === master);
     await cluster.runtime.hold(master, Date.now() + 60_000, "a failover is about to be asked for");
     await cluster.kill(master);
     await cluster.start(master);
     const snapshot = await cluster.waitFor(
-      "it waits",
+      "the master waits to start",
       (observed) => findMasterStatus(observed)?.state === "waiting",
     );
     expect(findMasterStatus(snapshot)?.reason).toContain("a failover is about to be asked for");
     await cluster.runtime.releaseHold(master);
-    await cluster.waitFor("it is back", (observed) => findMasterStatus(observed)?.state === "up");
+    await cluster.waitFor("the master is up again", (observed) => findMasterStatus(observed)?.state === "up");
   });
 });
 
-describe("lost data", () => {
+describe("safe start after data loss", () => {
   afterEach(() => cluster.destroy());
 
-  it("an empty restarted replica is never promoted while the data is elsewhere", async () => {
+  it("never promotes an empty restarted replica while another node has the data", async () => {
     cluster = await LiveCluster.createAndStart(
       `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 2s, periods: { info: 500ms } }\n`,
     );
@@ -219,10 +226,10 @@ describe("lost data", () => {
     wipeData("redis-slave-1");
     wipeData("redis-slave-3");
     await cluster.start("redis-slave-1", "redis-slave-2", "redis-slave-3");
-    await cluster.waitFor("the Sentinels give the master up", (snapshot) =>
+    await cluster.waitFor("all Sentinels mark the master as objectively down", (snapshot) =>
       snapshot.sentinels.every((sentinel) => sentinel.flags.includes("o_down")),
     );
-    // An attempt and the next one, which comes after 2 x failover-timeout, find nobody fit to be promoted.
+    // Wait for two failover attempts, 2 x `failover-timeout` apart. Neither may find an eligible replica.
     const countAbortedFailovers = async () =>
       (await cluster.countInSentinelLogs("-failover-abort-no-good-slave")).reduce(
         (sum, count) => sum + count,
@@ -239,7 +246,7 @@ describe("lost data", () => {
   });
 
   it(
-    "the steward lets the replica be promoted whose recorded position proves it the freshest",
+    "promotes the replica with the newest recorded replication offset when the supervisor is running",
     { timeout: 180_000 },
     async () => {
       cluster = await LiveCluster.createAndStart(`${THREE_REPLICAS_YAML}${SHORT_DOWN_AFTER_YAML}`, {
@@ -252,7 +259,7 @@ describe("lost data", () => {
       };
       expect(
         await pollUntil(areAllPositionsRecorded, { timeoutMs: 30_000 }),
-        "all positions, with the key",
+        "the recorded positions of all nodes include the key",
       ).toBe(true);
       await waitForKeyInAof("redis-slave-2");
       await cluster.runtime.setDesiredState({
@@ -276,13 +283,13 @@ describe("lost data", () => {
   );
 });
 
-describe("lost Sentinel state", () => {
+describe("safe start after the Sentinel state is lost", () => {
   afterEach(() => cluster.destroy());
 
-  it("does not bring back the initial master: the nodes' own records decide", async () => {
+  it("selects the master from the nodes' start records instead of reverting to the initial master", async () => {
     cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
     const promoted = await cluster.forceFailover();
-    await cluster.waitFor("the other replica follows it", (snapshot) =>
+    await cluster.waitFor("the other replica replicates from the new master", (snapshot) =>
       snapshot.nodes.some((each) => each.link === "up"),
     );
     await cluster.call(promoted, "SET", "after", "failover");
@@ -293,7 +300,7 @@ describe("lost Sentinel state", () => {
     expect(await cluster.call(promoted, "GET", "after")).toBe("failover");
   });
 
-  it("refuses to start, with the command to type, when the records leave more than one answer", async () => {
+  it("refuses to start and suggests --force-master when the nodes' records disagree on the master", async () => {
     cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
     const promoted = await cluster.forceFailover();
     await cluster.call(promoted, "SET", "after", "failover");
@@ -316,15 +323,15 @@ describe("lost Sentinel state", () => {
     expect(await cluster.call(promoted, "GET", "after")).toBe("failover");
   });
 
-  it("nodes refuse Sentinels that know less than they have lived through", async () => {
+  it("keeps the nodes waiting when the Sentinels' config epoch is older than the nodes' records", async () => {
     cluster = await LiveCluster.createAndStart();
     await cluster.forceFailover();
-    await cluster.waitFor("the other replica follows it", (snapshot) =>
+    await cluster.waitFor("the other replica replicates from the new master", (snapshot) =>
       snapshot.nodes.some((each) => each.link === "up"),
     );
     await cluster.killAll();
     rmSync(join(cluster.topology.stateDir, "sentinel"), { recursive: true });
-    // Blind seeds, as a plain template would make them: the initial master at epoch 0.
+    // Configure the Sentinels as a static template would: with the initial master at config epoch 0.
     const master = cluster.topology.redis.nodes[0];
     for (const sentinel of cluster.listSentinelIds())
       await cluster.runtime.prepare(sentinel, { master, epoch: 0 });
@@ -336,19 +343,22 @@ describe("lost Sentinel state", () => {
   });
 });
 
-describe("unreachable Sentinels", () => {
+describe("safe start with unreachable Sentinels", () => {
   afterEach(() => cluster.destroy());
 
-  it("a node waits unwritable and says why; --force-master is the only override", async () => {
+  it("keeps the master waiting and reports the reason until the start is forced", async () => {
     cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
     await cluster.call("redis-master", "SET", "precious", "1");
     await cluster.killAll();
     await cluster.start("redis-master");
-    const snapshot = await cluster.waitFor("it waits", (observed) => observed.nodes[0]?.state === "waiting");
+    const snapshot = await cluster.waitFor(
+      "the master waits to start",
+      (observed) => observed.nodes[0]?.state === "waiting",
+    );
     expect(snapshot.nodes[0]?.reason).toMatch(/only 0 of 3 Sentinels answer/);
     await cluster.runtime.start("redis-master", { force: true });
     await cluster.waitFor(
-      "it serves",
+      "the master is up and not fenced",
       (observed) => observed.nodes[0]?.role === "master" && !observed.nodes[0].fenced,
     );
     expect(await cluster.call("redis-master", "GET", "precious")).toBe("1");
@@ -364,7 +374,9 @@ describe("safe start after a second fault", () => {
     async () => {
       cluster = await LiveCluster.createAndStart("", { supervisor: true });
       await cluster.runtime.injectFault("redis-sentinel-3", "hang");
-      await cluster.waitFor("it is unreachable", ({ sentinels }) => sentinels.some(({ up }) => !up));
+      await cluster.waitFor("the frozen Sentinel is unreachable", ({ sentinels }) =>
+        sentinels.some(({ up }) => !up),
+      );
       const fencedAt = performance.now();
       // The state that remains if the start script dies before it lifts the fence.
       await cluster.call("redis-master", "CONFIG", "SET", "min-replicas-to-write", "1000");
@@ -375,14 +387,16 @@ describe("safe start after a second fault", () => {
     },
   );
 
-  itExtended("a master with an empty start record waits until it is forced", async () => {
+  itExtended("keeps a master with an empty start record waiting until the start is forced", async () => {
     cluster = await LiveCluster.createAndStart(FSYNC_ALWAYS_YAML);
     await cluster.call("redis-master", "SET", "precious", "1");
     await cluster.killAll();
     for (const node of cluster.listDataNodeIds())
       writeFileSync(join(cluster.topology.stateDir, "redis", node, "started"), "");
     await cluster.start(...cluster.listSentinelIds(), ...cluster.listDataNodeIds());
-    await cluster.waitFor("it waits", ({ nodes }) => /empty or damaged/.test(nodes[0]?.reason ?? ""));
+    await cluster.waitFor("the master waits because of its start record", ({ nodes }) =>
+      /empty or damaged/.test(nodes[0]?.reason ?? ""),
+    );
     await cluster.up({ force: "redis-master" });
     await cluster.waitForConvergence();
     expect(await cluster.call("redis-master", "GET", "precious")).toBe("1");

@@ -9,7 +9,8 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { getScheduledRunRecord } from "../../src/runtimes/notes.ts";
 
-// Once a year: whatever happens here is made up for, and nothing begins by itself.
+// The schedule is yearly, so no backup becomes due during the tests. Every scheduled backup here is a
+// catch-up run.
 const YEARLY_SCHEDULE_YAML =
   'backup: { schedule: "0 0 1 1 *", jitter: 1ms, keep: { hourly: 1, daily: 0, weekly: 0, monthly: 0 } }\n';
 
@@ -27,11 +28,12 @@ const readScheduleRecord = () => cluster.runtime.store.read(getScheduledRunRecor
 function listBackupIds(): string[] {
   const { backupDir } = cluster.topology;
   const names = readdirSync(backupDir).filter((name) => name.endsWith(".json"));
-  const texts = names.flatMap((name) => readText(join(backupDir, name)) ?? []); // one may be pruned meanwhile
+  // A manifest may be pruned between listing and reading.
+  const texts = names.flatMap((name) => readText(join(backupDir, name)) ?? []);
   return texts.map((text) => parseBackupManifest(text)?.id ?? text);
 }
 
-it("a steward makes none for what was due before it knew of the schedule", async () => {
+it("does not run a backup that was due before the supervisor first loaded the schedule", async () => {
   const record = await pollUntil(readScheduleRecord, { timeoutMs: 20_000 });
   expect(record).toMatchObject({ running: false, tries: 0, failed: null });
   expect(record?.handled).toBeGreaterThan(Date.now() - 367 * 86_400_000);
@@ -40,7 +42,7 @@ it("a steward makes none for what was due before it knew of the schedule", async
 
 const missedRunRecord = { handled: 0, at: 0, running: false, tries: 0, failed: null };
 
-it("it makes up for one that was missed, which goes on should the steward end", async () => {
+it("catches up on a missed backup, and completes it even if the supervisor is killed", async () => {
   for (const node of cluster.listDataNodeIds())
     await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", "30000");
   const script = "for i=1,40 do redis.call('SET',i,i) end";
@@ -62,7 +64,7 @@ it("it makes up for one that was missed, which goes on should the steward end", 
     await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", "0");
 });
 
-it("one by hand does not make good what the schedule could not do, and the steward is asked to try again", async () => {
+it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --scheduled retries through the supervisor", async () => {
   const isFailureReported = async () =>
     (await runVedetteInProcess(cluster.dir, "status")).out.includes("BACKUP_FAILED");
   const failedRunRecord = {
@@ -88,7 +90,7 @@ it("one by hand does not make good what the schedule could not do, and the stewa
   expect(withoutSupervisor).toMatchObject({ code: 1, err: expect.stringContaining("does not run") });
 });
 
-it("it lets old ones go then, and keeps as many as wished", async () => {
+it("prunes old backups according to the retention policy after a scheduled backup", async () => {
   const first = await runVedetteInProcess(cluster.dir, "backup", "--json");
   expect(first.code, first.err).toBe(0);
   const previousIds = listBackupIds();

@@ -15,7 +15,7 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 
 const DUAL_CHANNEL = "dual-channel-replication-enabled: yes";
 
-/** The application permissions that docs/security.md gives for arrays and vector sets. */
+/** Returns the application permissions that `docs/security.md` lists for arrays and vector sets. */
 function readDocumentedCommands(): string {
   return (
     /commands:\s*(\[\s*"\+@default",\s*"\+@array"[^\]]*\])/.exec(

@@ -21,7 +21,7 @@ import { TrackingWriter } from "../kit/writer.ts";
 const DAY_MS = 86_400_000;
 const now = Date.now();
 
-describe("a cluster with users and TLS", () => {
+describe("cluster with ACL users and TLS", () => {
   let cluster: LiveCluster;
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const listNodes = () => listAllNodes(cluster.topology);
@@ -29,7 +29,8 @@ describe("a cluster with users and TLS", () => {
 
   beforeAll(async () => {
     const consoleYaml = `console: { bind: 0.0.0.0, port: ${await reserveTestPorts(1)} }`;
-    // The test with the oversized reply blocks the master, for more than 5 s on a busy machine. That must not start a failover.
+    // The oversized-reply test blocks the master for more than 5 s on a busy host. A long `downAfter`
+    // prevents a failover.
     const created = await LiveCluster.create(
       `${LONG_DOWN_AFTER_YAML}security: { auth: acl, tls: on, clientCertificates: required }\n${consoleYaml}`,
     );
@@ -46,7 +47,7 @@ describe("a cluster with users and TLS", () => {
     await Promise.all(listNodes().map(action));
   }
 
-  it("shows its console to other machines over TLS, and only by the link or the password that it prints", async () => {
+  it("serves the console to other hosts only over TLS, and requires the printed login link or password", async () => {
     const ca = readFileSync(join(cluster.topology.stateDir, "tls", "ca.crt"));
     const httpsGet = (url: string, cookie = "") =>
       new Promise<{ code?: number; cookie: string }>((resolve, reject) => {
@@ -68,15 +69,15 @@ describe("a cluster with users and TLS", () => {
     await expect(fetch(url.replace("https", "http"))).rejects.toThrow();
   });
 
-  describe("lets nobody in", () => {
-    it("who speaks plain text", async () => {
+  describe("authentication", () => {
+    it("rejects plaintext connections", async () => {
       await forEachNode(async (node) => {
         expect(await sendPlaintextProbe(node)).not.toMatch(/PONG|redis_version|NOAUTH/);
         expect(await tryNodeCommand(node, NO_CREDENTIALS)).toMatch(/refused/);
       });
     });
 
-    it("who does not say who he is, or says it wrongly", async () => {
+    it("rejects missing or wrong credentials", async () => {
       const { tls, username } = getAccess();
       await forEachNode(async (node) => {
         expect(await tryNodeCommand(node, { tls })).toMatch(/NOAUTH/);
@@ -87,7 +88,7 @@ describe("a cluster with users and TLS", () => {
       });
     });
 
-    it("who shows no certificate, one of another authority, or one that has run out", async () => {
+    it("rejects a client certificate that is missing, expired or signed by another CA", async () => {
       const { tls } = getAccess();
       const [ca, key] = ["ca.crt", "ca.key"].map((name) =>
         readFileSync(join(cluster.topology.stateDir, "tls", name), "utf8"),
@@ -117,10 +118,10 @@ describe("a cluster with users and TLS", () => {
     });
   });
 
-  describe("lets the application", () => {
+  describe("application user", () => {
     const getAppAccess = () => cluster.ctx.getAccess("application");
 
-    it("do what applications do", async () => {
+    it("allows typical application commands", async () => {
       const master = listNodes().find(({ id }) => id === "redis-master") as ClusterNode;
       for (const [command, reply] of [
         [["SET", "k", "v"], "OK"],
@@ -141,19 +142,21 @@ describe("a cluster with users and TLS", () => {
       }
     });
 
-    it("never an answer that fills the memory", async () => {
+    it("closes the connection when a reply would exhaust the memory", async () => {
       const master = listNodes().find(({ id }) => id === "redis-master") as ClusterNode;
       await tryNodeCommand(master, getAppAccess(), ["SADD", "few", "a", "b"]);
       expect(
         await tryNodeCommand(master, getAppAccess(), ["SRANDMEMBER", "few", "-4000000000000000000"]),
       ).toMatch(/refused/);
-      // Its connection ends a moment after its limit was reached.
+      // Redis closes the connection shortly after the output buffer limit is reached, so poll until the
+      // memory is freed.
       const isMemoryFreed = async () =>
         /^used_memory:\d{1,7}\r$/m.test(await tryNodeCommand(master, getAccess(), ["INFO", "memory"]));
       expect(await pollUntil(isMemoryFreed, { timeoutMs: 20_000 })).toBe(true);
     });
 
-    // rights.test.ts tries every command; these must have no effect either, and some depend on more than their names.
+    // `rights.test.ts` checks the permissions of every command. This test also checks that these commands
+    // have no effect, and covers cases that depend on the arguments.
     it.each([
       ["FLUSHALL"],
       ["CONFIG", "GET", "masterauth"],
@@ -163,7 +166,7 @@ describe("a cluster with users and TLS", () => {
       ["SCRIPT", "DEBUG", "SYNC"],
       ["EVAL", "return redis.call('FLUSHALL')", "0"],
       ["PUBLISH", "__sentinel__:hello", "127.0.0.1,1,x,99,mymaster,127.0.0.1,1,99"],
-    ] as [string, ...string[]][])("never %s %s", async (...command) => {
+    ] as [string, ...string[]][])("denies %s %s", async (...command) => {
       const before = await cluster.observe();
       for (const node of listNodes())
         expect(
@@ -174,11 +177,12 @@ describe("a cluster with users and TLS", () => {
       expect([after.master, after.epoch]).toEqual([before.master, before.epoch]);
     });
 
-    // At Sentinels it may: they tell nothing else than events, and clients subscribe to patterns of their own.
+    // Sentinels allow these subscriptions, because they publish only events and client libraries subscribe to
+    // their own patterns.
     it.each([
       ["SUBSCRIBE", "__sentinel__:hello"],
       ["PSUBSCRIBE", "*"],
-    ] as [string, ...string[]][])("never %s %s at a data node", async (...command) => {
+    ] as [string, ...string[]][])("denies %s %s on a data node", async (...command) => {
       for (const node of cluster.topology.redis.nodes)
         expect(await tryNodeCommand(node, getAppAccess(), command)).toMatch(/refused: .*NOPERM/);
     });
@@ -191,7 +195,7 @@ describe("a cluster with users and TLS", () => {
       ["SENTINEL", "CONFIG", "GET", "sentinel-pass"],
       ["SENTINEL", "MONITOR", "x", "127.0.0.1", "1", "1"],
       ["SENTINEL", "SIMULATE-FAILURE", "crash-after-election"],
-    ] as [string, ...string[]][])("never %s %s of a Sentinel", async (...command) => {
+    ] as [string, ...string[]][])("denies %s %s on a Sentinel", async (...command) => {
       const argv = command.map((arg) => (arg === "NAME" ? cluster.topology.name : arg));
       for (const sentinel of cluster.topology.sentinel.nodes)
         expect(await tryNodeCommand(sentinel, getAppAccess(), argv as [string, ...string[]])).toMatch(
@@ -200,7 +204,7 @@ describe("a cluster with users and TLS", () => {
     });
   });
 
-  it("shows who may do what, as the nodes have it", async () => {
+  it("reports each user's effective permissions with vedette acl", async () => {
     const result = await run("acl", "--json");
     expect(result.code, result.err).toBe(0);
     const { users } = JSON.parse(result.out) as { users: AclUserReport[] };
@@ -219,10 +223,11 @@ describe("a cluster with users and TLS", () => {
     expect(allowedCommands["backup"]).toEqual(["GET key", "KEYS *", "PSYNC ? -1"]);
   });
 
-  it("lets who makes backups copy all data, and never pass for a replica", async () => {
+  it("allows the backup user to download the dataset but not to register as a replica", async () => {
     const node = listNodes().find(({ id }) => id === "redis-slave-1") as ClusterNode;
     const backup = cluster.ctx.getAccess("backup");
-    // One REPLCONF takes many pairs, so what is allowed for its first word is allowed for all.
+    // `REPLCONF` accepts several option pairs, so an ACL rule that allows one first argument would allow
+    // every option after it.
     for (const args of ["listening-port 1", "capa eof listening-port 1", "rdb-only 1 listening-port 1"])
       expect(await tryNodeCommand(node, backup, ["REPLCONF", ...args.split(" ")])).toMatch(/NOPERM/);
     expect(await tryNodeCommand(node, backup, ["CONFIG", "GET", "masterauth"])).toMatch(/NOPERM/);
@@ -246,7 +251,7 @@ describe("a cluster with users and TLS", () => {
     expect(readFileSync(file, "latin1").startsWith("REDIS")).toBe(true);
   });
 
-  it("keeps transactions and scripts through a restart, which a plain `user default off` would lose", async () => {
+  it("preserves writes from transactions and scripts across a restart, which a plain `user default off` would lose", async () => {
     const master = await cluster.getMaster();
     const node = listNodes().find(({ id }) => id === master) as ClusterNode;
     const app = cluster.ctx.getAccess("application");
@@ -261,7 +266,7 @@ describe("a cluster with users and TLS", () => {
     expect(existingCount).toBe(2);
   });
 
-  it("fails over, takes the old master back and backs up, and nobody of its own is refused anything", async () => {
+  it("fails over, rejoins the old master and backs up without any ACL denial", async () => {
     for (const node of listNodes()) await cluster.call(node.id, "ACL", "LOG", "RESET");
     const before = await cluster.getMaster();
     const result = await run("test-failover", "--yes");
@@ -273,9 +278,9 @@ describe("a cluster with users and TLS", () => {
       expect([node.id, await cluster.call(node.id, "ACL", "LOG")]).toEqual([node.id, []]);
   });
 
-  it("tells no secret: in no argument list, log, answer, or file that others may read", async () => {
+  it("does not leak secrets in process arguments, logs, command output or files that other users can read", async () => {
     const secrets = [...listClusterSecrets(cluster), getConsolePassword(cluster.topology.stateDir)];
-    // Keys: of each node, the client, the console and the authority.
+    // The private keys are one per node, plus those of the client, the console and the CA.
     expect(secrets.length).toBe(ACL_USERS.length + listNodes().length + 3 + 1);
     const containsSecret = (text: string) => secrets.some((secret) => text.includes(secret));
     for (const args of [
@@ -304,8 +309,8 @@ describe("a cluster with users and TLS", () => {
     }
   });
 
-  describe("has certificates", () => {
-    it("that are renewed while a client writes, which sees no error", async () => {
+  describe("certificates", () => {
+    it("renews certificates without errors for a writing client", async () => {
       const before = await buildCertificateReports(cluster.ctx);
       const writer = new TrackingWriter(cluster).start();
       await writer.waitForWrite();
@@ -317,7 +322,8 @@ describe("a cluster with users and TLS", () => {
       expect(writer.failureCount).toBe(failures);
       const after = await buildCertificateReports(LiveCluster.open(cluster.dir).ctx);
       for (const [index, { who, notAfter, servedUntil }] of after.entries()) {
-        if (who === "authority" || who === "client" || who === CONSOLE_ID) continue; // none of them is a node
+        // These certificates do not belong to a node.
+        if (who === "authority" || who === "client" || who === CONSOLE_ID) continue;
         expect([who, servedUntil]).toEqual([who, notAfter]);
         expect(notAfter).toBeGreaterThanOrEqual(before[index]?.notAfter ?? Infinity);
       }
@@ -325,10 +331,12 @@ describe("a cluster with users and TLS", () => {
       expect(await writer.findLostWrites(true)).toEqual([]);
     });
 
-    it("that tell when they run out, and are renewed by the steward while a client writes", async () => {
-      // An operator who pauses the steward is told, and has to do it himself.
+    it("reports an expiring certificate, which the supervisor renews without errors for a writing client", async () => {
+      // While the supervisor is paused, the expiry is only reported and the operator must renew the
+      // certificate manually.
       expect((await run("pause", "--for", "10m")).code).toBe(0);
-      // Whose connections are ended must not be the writer's master.
+      // Use a replica, because the test kills this node's client connections and must not disconnect the
+      // writer.
       const replica =
         (await cluster.waitForConvergence()).nodes.find(({ role }) => role === "replica")?.node ?? "";
       const { stateDir } = cluster.topology;
@@ -360,7 +368,7 @@ describe("a cluster with users and TLS", () => {
       await writer.waitForWrite();
       const failures = writer.failureCount;
       expect((await run("resume")).code).toBe(0);
-      // The steward keeps its connections, which have seen the former one.
+      // The supervisor's open connections still show the previous certificate, so force it to reconnect.
       await cluster.call(replica, "CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes");
       expect(
         await pollUntil(async () => (await run("certs", "show")).code === 0, {
@@ -368,7 +376,7 @@ describe("a cluster with users and TLS", () => {
           intervalMs: 500,
         }),
       ).toBe(true);
-      // Its last step is a steward that has read them, too.
+      // Wait for the last step of the renewal, in which the supervisor also reloads the certificates.
       await pollUntil(async () => (await cluster.observe()).operation === null, { timeoutMs: 60_000 });
       await writer.waitForWrite();
       await writer.stop();
@@ -377,7 +385,7 @@ describe("a cluster with users and TLS", () => {
       await waitForHealthSuccess(cluster.dir);
     });
 
-    it("that `up` makes anew where one has run out or is damaged", async () => {
+    it("regenerates an expired or corrupt certificate on `up`", async () => {
       const replica =
         (await cluster.waitForConvergence()).nodes.find(({ role }) => role === "replica")?.node ?? "";
       const file = join(cluster.topology.stateDir, "tls", `${replica}.crt`);
@@ -401,6 +409,6 @@ function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
   } catch {
-    return ""; // it has ended
+    return ""; // The process has exited.
   }
 }

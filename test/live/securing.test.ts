@@ -14,8 +14,8 @@ import { tryNodeCommand, sendPlaintextProbe } from "../kit/secured.ts";
 import { shouldSkipForMissingBinary, createMonitoredCluster } from "../kit/watched-cluster.ts";
 import { itExtended } from "../kit/seldom.ts";
 
-describe("a cluster that runs", () => {
-  it("gets users and TLS by one restart, and loses them by another; up asks first whom that shuts out", async () => {
+describe("changing the security settings of a running cluster", () => {
+  it("enables and disables ACL users and TLS with one restart each, while up requires confirmation before locking out clients", async () => {
     const cluster = await LiveCluster.create("security: { auth: off }");
     const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
     const file = join(cluster.dir, "vedette.yaml");
@@ -63,37 +63,34 @@ describe("a cluster that runs", () => {
     }
   });
 
-  itExtended(
-    "takes another password everywhere, and the old one as well until it is told otherwise",
-    async () => {
-      const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
-        writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
-      );
-      const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
-      try {
-        await cluster.up();
-        writeFileSync(join(cluster.dir, "secret"), "second\n");
-        const refused = run("restart", "redis-slave-1");
-        expect(refused.err).toMatch(/`security` has changed[^]*vedette up applies the change/);
-        expect(refused.code).toBe(1);
-        const [node] = cluster.topology.redis.nodes;
-        const pingWithPassword = (password: string) =>
-          tryNodeCommand(node, { ...cluster.ctx.access, password });
-        expect(run("up", "--no-steward").code).toBe(0);
-        await LiveCluster.open(cluster.dir).waitForConvergence();
-        expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual(["PONG", "PONG"]);
-        expect(run("up", "--no-steward", "--finish").code).toBe(0);
-        expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
-          expect.stringMatching(/refused/),
-          "PONG",
-        ]);
-      } finally {
-        await cluster.destroy();
-      }
-    },
-  );
+  itExtended("applies a new password and accepts the old one too until up --finish", async () => {
+    const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
+      writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
+    );
+    const run = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
+    try {
+      await cluster.up();
+      writeFileSync(join(cluster.dir, "secret"), "second\n");
+      const refused = run("restart", "redis-slave-1");
+      expect(refused.err).toMatch(/`security` has changed[^]*vedette up applies the change/);
+      expect(refused.code).toBe(1);
+      const [node] = cluster.topology.redis.nodes;
+      const pingWithPassword = (password: string) =>
+        tryNodeCommand(node, { ...cluster.ctx.access, password });
+      expect(run("up", "--no-steward").code).toBe(0);
+      await LiveCluster.open(cluster.dir).waitForConvergence();
+      expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual(["PONG", "PONG"]);
+      expect(run("up", "--no-steward", "--finish").code).toBe(0);
+      expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
+        expect.stringMatching(/refused/),
+        "PONG",
+      ]);
+    } finally {
+      await cluster.destroy();
+    }
+  });
 
-  it("takes over what the application may do, without a restart", async () => {
+  it("applies changed application permissions without a restart", async () => {
     const cluster = await LiveCluster.create("security: { auth: acl, application: { keys: ['app:*'] } }");
     const file = join(cluster.dir, "vedette.yaml");
     try {
@@ -115,7 +112,7 @@ describe("a cluster that runs", () => {
   });
 });
 
-it("an application gets in as docs/security.md says", async () => {
+it("accepts a client that connects with the example code in docs/security.md", async () => {
   const cluster = await LiveCluster.create("security: { auth: acl, tls: on }");
   try {
     await cluster.up();
@@ -125,7 +122,7 @@ it("an application gets in as docs/security.md says", async () => {
     expect(code).toContain("enableTLSForSentinelMode");
     const ports = sentinel.nodes.map(({ port }) => port).join(", ");
     const snippet = code.replace("26379, 26380, 26381", ports).replace('"mymaster"', JSON.stringify(name));
-    // Beside our own packages, where its import finds ioredis.
+    // Write the script into the project's `node_modules` so that it can import ioredis.
     const script = join(resolve("node_modules"), `.vedette-snippet-${process.pid}.mjs`);
     const verification =
       'console.log(await redis.set("from", "the docs"), await redis.get("from")); redis.disconnect();';
@@ -151,7 +148,7 @@ const lanAddress = Object.values(networkInterfaces())
   .find((iface) => iface?.family === "IPv4" && !iface.internal)?.address;
 
 it.skipIf(lanAddress === undefined || shouldSkipForMissingBinary("exporter", "prometheus"))(
-  "on an address that others reach nothing answers without credentials, and what only tells figures not at all",
+  "requires credentials on an external address, and binds the monitoring ports only to loopback",
   async () => {
     const yaml = `bind: [127.0.0.1, ${lanAddress}]\nannounce: ${lanAddress}\nsecurity: { auth: acl, tls: on }`;
     const cluster = await createMonitoredCluster(1, "", yaml);

@@ -2,8 +2,9 @@
 import { expect, it } from "vitest";
 import { runFaultSoak } from "../kit/soak.ts";
 
-// The beginning of `make soak`: with this seed a replica, the master, a Sentinel and the steward are killed.
-it("survives the death of any process", async () => {
+// Runs the first four faults of `make soak`. With this random seed, it kills a replica, the master, a
+// Sentinel and the supervisor.
+it("survives a kill of a replica, the master, a Sentinel and the supervisor", async () => {
   const result = await runFaultSoak({ seed: 12, limit: { faults: 4 }, faults: "any", log: () => {} });
   expect(result.faults).toEqual([
     "killed redis-slave-2",

@@ -9,7 +9,8 @@ import { itExtended } from "../kit/seldom.ts";
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
 
-// With a long failover-timeout a replica that was forgotten would stay where it is, and settle nothing.
+// With a long `failover-timeout`, Sentinel does not soon reconfigure a replica that the propagation missed,
+// so the test would fail.
 const LONG_FAILOVER_TIMEOUT_YAML =
   "redis: { port: BASE }\nsentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 30s, periods: { info: 500ms, publish: 300ms } }";
 
@@ -17,7 +18,10 @@ function listFailovers() {
   return readHistoryFile(cluster.runtime.paths.history).filter((entry) => entry.kind === "failover");
 }
 
-/** Freezes the master until all Sentinels that run name another one and it is followed; then lets it go on. */
+/**
+ * Freezes the master until all Sentinels report a new master and the replicas replicate from it, then resumes
+ * it. Returns the Sentinel events received during the failover.
+ */
 async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
   const oldMaster = await cluster.getMaster();
   const failoversBefore = await cluster.countMasterChanges();
@@ -42,20 +46,28 @@ async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
     await cluster.runtime.injectFault(oldMaster, "continue");
     stop();
   }
-  await cluster.waitFor("the old master follows", (snapshot) =>
+  await cluster.waitFor("the old master replicates from the new master", (snapshot) =>
     snapshot.nodes.every((status) => status.link === (status.node === snapshot.master?.node ? null : "up")),
   );
-  expect(await cluster.countMasterChanges(), "one failover for one hang").toBe(failoversBefore + 1);
+  expect(await cluster.countMasterChanges(), "one freeze causes exactly one failover").toBe(
+    failoversBefore + 1,
+  );
   return events;
 }
 
-/** The Sentinel that was first to know: another one, or the leader at its next INFO poll. */
+/**
+ * Returns the first event that shows a Sentinel learning of the promotion: `+config-update-from` for a
+ * Sentinel that received the new configuration, or `+promoted-slave` for the leader at its next `INFO` poll.
+ */
 function findFirstPromotionEvent(events: ReceivedSentinelEvent[]): string | undefined {
   const promotionChannels = ["+config-update-from", "+promoted-slave"];
   return events.find(({ event }) => promotionChannels.includes(event.channel))?.event.channel;
 }
 
-/** Nobody but the steward subscribes to a pattern at the Sentinels while no test listens. */
+/**
+ * Returns true if the supervisor is subscribed to every Sentinel. While no test is listening, it is the only
+ * client with a pattern subscription.
+ */
 async function isSupervisorSubscribed(): Promise<boolean> {
   const lists = await Promise.all(
     cluster.listSentinelIds().map((sentinel) => cluster.call(sentinel, "CLIENT", "LIST")),
@@ -63,15 +75,15 @@ async function isSupervisorSubscribed(): Promise<boolean> {
   return lists.every((list) => /\bpsub=1\b/.test(String(list)));
 }
 
-describe("a failover that the Sentinels begin by themselves", () => {
-  it("is spread by the steward the moment the replica is promoted, also after all Sentinels were lost", async () => {
+describe("automatic Sentinel failover", () => {
+  it("propagates the decision as soon as the replica is promoted, even after all Sentinels were restarted", async () => {
     cluster = await LiveCluster.createAndStart(LONG_FAILOVER_TIMEOUT_YAML, { supervisor: true });
     const firstEvents = [findFirstPromotionEvent(await hangMaster())];
     expect(listFailovers()).toHaveLength(1);
     expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "steward" });
     expect(listFailovers()[0]?.cause).toContain("spread");
 
-    // All three come back with nobody listening to them yet.
+    // All three Sentinels restart without subscribers, so the supervisor must subscribe again.
     const oldRunIds = (await cluster.observe()).sentinels.map((sentinel) => sentinel.runId);
     for (const sentinel of cluster.listSentinelIds()) await cluster.runtime.injectFault(sentinel, "kill");
     await cluster.waitFor("the Sentinels are back", ({ sentinels }) =>
@@ -83,16 +95,17 @@ describe("a failover that the Sentinels begin by themselves", () => {
     firstEvents.push(findFirstPromotionEvent(await hangMaster()));
     expect(listFailovers()).toHaveLength(2);
     expect(listFailovers().every(({ cause }) => cause?.includes("spread"))).toBe(true);
-    // It has 100 to 250 ms until the leader asks the promoted node itself; without spreading it is never the first.
+    // The supervisor has 100 to 250 ms before the leader polls the promoted node. Without propagation,
+    // `+config-update-from` is never the first event.
     expect(firstEvents).toContain("+config-update-from");
   });
 
-  itExtended("is left to Sentinel with spreadDecision off, and ends in the same place", async () => {
+  itExtended("completes the failover without propagation when `spreadDecision` is off", async () => {
     cluster = await LiveCluster.createAndStart(`spreadDecision: off\n${LONG_FAILOVER_TIMEOUT_YAML}`, {
       supervisor: true,
     });
     expect(findFirstPromotionEvent(await hangMaster())).toBe("+promoted-slave");
-    await cluster.waitFor("it is in the history", () => listFailovers().length > 0);
+    await cluster.waitFor("the failover is recorded in the history", () => listFailovers().length > 0);
     expect(listFailovers()).toHaveLength(1);
     expect(listFailovers()[0]?.cause).not.toContain("spread");
   });

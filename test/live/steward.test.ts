@@ -36,7 +36,7 @@ function listHistoryLines(): string[] {
   );
 }
 
-/** The steward writes down what it saw at its next pass. */
+/** Waits for a history entry. The supervisor records an event only in its next pass. */
 async function waitForHistoryLine(line: string): Promise<void> {
   const isRecorded = async () => listHistoryLines().includes(line);
   expect(
@@ -67,11 +67,11 @@ async function killSupervisor(): Promise<number> {
   return pid;
 }
 
-describe("a steward", () => {
-  // One node is killed a dozen times here, and would be one that keeps ending.
+describe("supervisor on a shared cluster", () => {
+  // These tests kill one node about a dozen times. The short window keeps that from counting as a crash loop.
   useHealthySharedCluster({ supervisor: true, yaml: "supervise: { window: 2s }\n" }, (it) => (cluster = it));
 
-  it("brings back a replica and a Sentinel, and writes it down", async () => {
+  it("restarts a killed replica and Sentinel, and records both in the history", async () => {
     const before = await getNodePids();
     for (const node of ["redis-slave-2", "redis-sentinel-3"]) {
       await cluster.runtime.injectFault(node, "kill");
@@ -87,7 +87,7 @@ describe("a steward", () => {
     }
   });
 
-  it("tells how a node has ended that it had started itself", async () => {
+  it("records the exit signal of a node that it started", async () => {
     const node = "redis-slave-2";
     for (let kills = 0; kills < 2; kills++) {
       const before = (await getNodePids())[node];
@@ -101,21 +101,22 @@ describe("a steward", () => {
     expect(nodeDownEvents.at(-1)).toMatchObject({ node, cause: expect.stringContaining("ended by SIGKILL") });
   });
 
-  it("leaves alone what was stopped on purpose", async () => {
+  it("does not restart a node that was stopped on purpose", async () => {
     const { stopNode } = await import("../../src/operations/one-node.ts");
     await stopNode(cluster.ctx, "redis-slave-1", false);
     const { "redis-slave-2": pid } = await getNodePids();
     await cluster.runtime.injectFault("redis-slave-2", "kill");
-    await waitForRestart("redis-slave-2", pid); // the steward has been round: it saw both
+    await waitForRestart("redis-slave-2", pid); // proves that the supervisor has checked both nodes
     expect((await getNodePids())["redis-slave-1"]).toBeNull();
     await startNode(cluster.ctx, "redis-slave-1", false);
   });
 
-  it("goes on when it can read again what was closed to it", async () => {
+  it("resumes restarting nodes once the lock directory is readable again", async () => {
     const { pid } = await cluster.runtime.getSupervisorStatus();
     const lockDir = cluster.runtime.paths.lockDir("operation");
     const before = (await getNodePids())["redis-slave-2"];
-    // As files of another user would be: root may read everything.
+    // Simulate a permission error by replacing the directory with a file, because root ignores file
+    // permissions.
     renameSync(lockDir, `${lockDir}.away`);
     writeFileSync(lockDir, "");
     process.kill(before ?? NaN, "SIGKILL");
@@ -126,7 +127,7 @@ describe("a steward", () => {
     expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
   });
 
-  itExtended("survives the loss of each of its files, one after the other", async () => {
+  itExtended("keeps running while each of its state files in turn is inaccessible", async () => {
     const { pid } = await cluster.runtime.getSupervisorStatus();
     const { paths } = cluster.runtime;
     const files = [
@@ -141,14 +142,15 @@ describe("a steward", () => {
       const before = (await getNodePids())["redis-slave-2"];
       const stats = statSync(file, { throwIfNoEntry: false });
       if (stats !== undefined) renameSync(file, `${file}.away`);
-      // Neither to be read nor to be written.
+      // Swap a directory for a file, or a file for a directory, so that the path can be neither read nor
+      // written.
       if (stats?.isDirectory() === true) writeFileSync(file, "");
       else mkdirSync(file);
       process.kill(before ?? NaN, "SIGKILL");
-      // Nor can we read it.
+      // The test cannot read the blocked path either, so ignore errors from inspecting the nodes.
       const hasRestarted = async () =>
         ![null, undefined, before].includes((await getNodePids().catch(() => null))?.["redis-slave-2"]);
-      await pollUntil(hasRestarted, { timeoutMs: 3_000 }); // some of them it can do without
+      await pollUntil(hasRestarted, { timeoutMs: 3_000 }); // a restart does not need all of these files
       rmSync(file, { recursive: true });
       if (stats !== undefined) renameSync(`${file}.away`, file);
       expect(await pollUntil(hasRestarted, { timeoutMs: 20_000 }), `without ${file}`).toBe(true);
@@ -157,7 +159,7 @@ describe("a steward", () => {
     }
   });
 
-  it("has one steward per cluster", async () => {
+  it("exits if the cluster already has a supervisor", async () => {
     const { pid } = await cluster.runtime.getSupervisorStatus();
     const second = spawnSync(process.execPath, ["dist/steward.js", "-f", join(cluster.dir, "vedette.yaml")], {
       encoding: "utf8",
@@ -167,7 +169,7 @@ describe("a steward", () => {
     expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
   });
 
-  it("sets Sentinel's periods again after its restart", { timeout: 60_000 }, async () => {
+  it("reapplies the Sentinel periods after a Sentinel restarts", { timeout: 60_000 }, async () => {
     const { "redis-sentinel-1": pid } = await getNodePids();
     await cluster.runtime.injectFault("redis-sentinel-1", "kill");
     await waitForRestart("redis-sentinel-1", pid);
@@ -183,7 +185,7 @@ describe("a steward", () => {
     expect(reapplied).toBe(true);
   });
 
-  it("kill -9 of the steward changes nothing, and the next up adopts what runs", async () => {
+  it("leaves the nodes running when it is killed, and adopts them after the next up", async () => {
     const writer = new TrackingWriter(cluster).start();
     await writer.waitForWrite();
     const before = await getNodePids();
@@ -195,7 +197,7 @@ describe("a steward", () => {
     await cluster.up({ supervisor: true });
     expect(await getNodePids()).toEqual(before);
     expect((await cluster.runtime.getSupervisorStatus()).pid).not.toBe(supervisorPid);
-    await cluster.runtime.injectFault("redis-slave-1", "kill"); // adopted, not its child
+    await cluster.runtime.injectFault("redis-slave-1", "kill"); // an adopted node, not a child of the supervisor
     await waitForRestart("redis-slave-1", before["redis-slave-1"]);
     await cluster.waitForConvergence();
     await writer.stop();
@@ -203,10 +205,10 @@ describe("a steward", () => {
   });
 });
 
-describe("a steward on a cluster of its own", () => {
+describe("supervisor on a new cluster for each test", () => {
   afterEach(() => cluster.destroy());
 
-  it("leaves a crashed master to the Sentinels and then brings it back as a replica", async () => {
+  it("waits for the failover of a crashed master, then restarts it as a replica", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
     const writer = new TrackingWriter(cluster).start();
     await writer.waitForWrite();
@@ -236,7 +238,7 @@ describe("a steward on a cluster of its own", () => {
     expect(restartIndex).toBeGreaterThan(-1);
   });
 
-  it("tells loudly of a node that keeps ending, and brings it back all the same", async () => {
+  it("reports a crash-looping node as an error and still restarts it", async () => {
     cluster = await LiveCluster.createAndStart(
       `${ONE_SENTINEL_YAML}supervise: { restarts: 2, window: 60s }`,
       {
@@ -250,30 +252,33 @@ describe("a steward on a cluster of its own", () => {
     }
     const findCrashLoopFinding = (snapshot: Snapshot) =>
       evaluateFindings(cluster.topology, snapshot).find((each) => each.code === "NODE_GAVE_UP");
-    const crashLooping = await cluster.waitFor("it is told", (now) => now.nodes.some((each) => each.gaveUp));
+    const crashLooping = await cluster.waitFor("the crash loop is reported", (now) =>
+      now.nodes.some((each) => each.gaveUp),
+    );
     expect(findCrashLoopFinding(crashLooping)).toMatchObject({ severity: "error", node: "redis-slave-1" });
     expect(findCrashLoopFinding(crashLooping)?.message).toMatch(
       /ended 3 times within 60 s.*; the steward tries again (in \d+s|now)/,
     );
-    expect(listHistoryLines()).toContain("gave-up redis-slave-1"); // written down before it shows
+    expect(listHistoryLines()).toContain("gave-up redis-slave-1"); // recorded before it appears in a snapshot
     const recovered = await cluster.waitForConvergence();
     expect(findCrashLoopFinding(recovered)?.message).toContain(
       "redis-slave-1 runs again, and did not stay up before",
     );
-    await restartNode(cluster.ctx, "redis-slave-1"); // by hand: a new beginning
+    await restartNode(cluster.ctx, "redis-slave-1"); // a manual restart resets the crash count
     expect(findCrashLoopFinding(await cluster.waitForConvergence())).toBeUndefined();
   });
 
-  it("whose cluster's state was deleted ends by itself", async () => {
+  it("exits when the cluster's state directory is deleted", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: true });
     const { pid } = await cluster.runtime.getSupervisorStatus();
     const { bringClusterDown } = await import("../../src/operations/down.ts");
-    // Not wanted any more, or the steward would first react to the master's death.
+    // Set the desired state of all nodes to stopped. Otherwise the supervisor would first react to the
+    // master's exit.
     const all = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()];
     await cluster.runtime.setDesiredState(Object.fromEntries(all.map((node) => [node, false])));
     await cluster.killAll();
     const { rmSync } = await import("node:fs");
-    // A file that the steward writes in this very moment may be in the way of a deletion, which is then tried again.
+    // Retry the deletion: it can fail if the supervisor writes a file at the same moment.
     const tryDeleteStateDir = async () => {
       try {
         rmSync(cluster.topology.stateDir, { recursive: true, force: true });
@@ -292,7 +297,7 @@ describe("a steward on a cluster of its own", () => {
     await bringClusterDown(cluster.ctx, false);
   });
 
-  it("rotates logs and loses no line", async () => {
+  it("rotates logs without losing lines", async () => {
     cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}logs: { maxSize: 1kb, keep: 3 }`, {
       supervisor: true,
     });
@@ -310,10 +315,10 @@ describe("a steward on a cluster of its own", () => {
   });
 });
 
-describe("without a steward", () => {
+describe("cluster started without a supervisor", () => {
   useHealthySharedCluster({ supervisor: false }, (it) => (cluster = it));
 
-  it("looks over connections that it keeps, and hears of their end", async () => {
+  it("reuses pooled connections for observations and reports when one closes", async () => {
     const closedPorts: number[] = [];
     const pool = new ConnectionPool((_, port) => closedPorts.push(port));
     await observeCluster({ ...cluster.ctx, pool });
@@ -324,7 +329,10 @@ describe("without a steward", () => {
     const getFrozenNodeTimeout = () => pool.getTimeoutMs(frozen?.host ?? "", frozen?.port ?? 0, 1_000);
     await cluster.runtime.injectFault("redis-slave-2", "hang");
     await observeCluster({ ...cluster.ctx, pool });
-    expect(getFrozenNodeTimeout(), "the next look does not wait for it as long again").toBeLessThan(1_000);
+    expect(
+      getFrozenNodeTimeout(),
+      "the next observation uses a shorter timeout for the frozen node",
+    ).toBeLessThan(1_000);
     await cluster.runtime.injectFault("redis-slave-2", "continue");
     expect(
       await pollUntil(async () => getFrozenNodeTimeout() === 1_000, { timeoutMs: 5_000, intervalMs: 5 }),
@@ -335,7 +343,8 @@ describe("without a steward", () => {
       true,
     );
     expect(closedPorts).toEqual([replica?.port]);
-    // The kernel closes the sockets of a dead process one by one: a connection that its listener still takes is reset, not refused.
+    // Poll, because the kernel closes the sockets of a dead process one by one. While the listening socket is
+    // still open, a new connection is reset instead of refused.
     await expect
       .poll(async () => (await observeCluster({ ...cluster.ctx, pool })).nodes[1]?.state)
       .toBe("down");
@@ -346,13 +355,14 @@ describe("without a steward", () => {
     await cluster.start("redis-slave-1");
   });
 
-  it("names the master also when most Sentinels are late with their first answer, as on a busy machine", async () => {
+  it("identifies the master when most Sentinels miss the first query, as on a busy host", async () => {
     const slowCtx = await freezeForFirstObservation(cluster, "redis-sentinel-2", "redis-sentinel-3");
     expect((await observeCluster(slowCtx)).master?.node).toBe("redis-master");
   });
 
-  it("has one that survives a failure that nobody hears, and tells of it once", async () => {
-    // Any such failure is a mistake of ours, so it is brought in from outside: two, each many times.
+  it("keeps a supervisor running after unhandled rejections, and logs each distinct error once", async () => {
+    // An unhandled rejection is always a bug in Vedette, so the test has to inject them: two different
+    // errors, each many times.
     const injectedScript = `let n = 0; setInterval(() => process.listenerCount("unhandledRejection") > 0 &&
       Promise.reject(new Error(n++ < 20 ? "first unheard" : "second unheard")), 5).unref()`;
     const supervisor = spawn(
@@ -380,7 +390,7 @@ describe("without a steward", () => {
     }
   });
 
-  it("never takes a stranger that got a node's pid for the node", async () => {
+  it("does not mistake an unrelated process that reuses a node's PID for the node", async () => {
     await cluster.kill("redis-slave-1");
     const unrelatedProcess = spawn("sleep", ["120"]);
     try {
@@ -389,7 +399,7 @@ describe("without a steward", () => {
       expect((await getNodePids())["redis-slave-1"]).toBeNull();
       expect((await cluster.runtime.stop("redis-slave-1", "kill", 1_000)).outcome).toBe("already");
       await cluster.start("redis-slave-1");
-      await cluster.waitFor("it is in sync again", (now) => now.nodes[1]?.link === "up");
+      await cluster.waitFor("the replica is in sync again", (now) => now.nodes[1]?.link === "up");
       expect(unrelatedProcess.exitCode).toBeNull();
       expect(unrelatedProcess.signalCode).toBeNull();
     } finally {
@@ -397,11 +407,11 @@ describe("without a steward", () => {
     }
   });
 
-  it("gives a synced replica its priority back when the helper of its start died", async () => {
+  it("restores a synced replica's priority if the helper process of its start script was killed", async () => {
     await cluster.kill("redis-slave-1");
     const setSyncDelay = (seconds: number) =>
       cluster.call("redis-master", "CONFIG", "SET", "repl-diskless-sync-delay", String(seconds));
-    await setSyncDelay(300); // no copy while its helper lives, however long the kill takes
+    await setSyncDelay(300); // postpones the full resync until the helper has been killed
     await cluster.start("redis-slave-1");
     const { "redis-slave-1": pid } = await getNodePids();
     const killed = await pollUntil(
@@ -414,22 +424,25 @@ describe("without a steward", () => {
     );
     expect(killed).toBe(true);
     await setSyncDelay(0);
-    const synced = await cluster.waitFor("it is in sync", (now) => now.nodes[1]?.link === "up");
+    const synced = await cluster.waitFor("the replica is in sync", (now) => now.nodes[1]?.link === "up");
     expect(synced.nodes[1]?.priority).toBe(0);
     await cluster.runtime.startSupervisor();
-    await cluster.waitFor("it may be promoted", (now) => now.nodes[1]?.priority === 100);
+    await cluster.waitFor("the replica is eligible for promotion", (now) => now.nodes[1]?.priority === 100);
   });
 });
 
 /**
- * Its start script has become the server. Until then other subshells than the helper bear its name, and the helper may
- * not be there yet.
+ * Returns true once the start script with this PID has been replaced by `redis-server`. Before that, other
+ * subshells have the same command line as the helper process, and the helper may not exist yet.
  */
 function isRedisServer(pid: number): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, "utf8").includes("redis-server");
 }
 
-/** False where it ended by itself between the two looks, as its short-lived children do. */
+/**
+ * Sends SIGKILL to a process. Returns false if it has already exited, as the helper's short-lived children
+ * do.
+ */
 function tryKill(pid: number): boolean {
   try {
     return process.kill(pid, "SIGKILL");
@@ -438,7 +451,7 @@ function tryKill(pid: number): boolean {
   }
 }
 
-/** The processes of a node's start script that are not the server itself. */
+/** Returns the PIDs of the shell processes that belong to a node's start script, excluding the server. */
 function findHelperPids(node: string, serverPid: number): number[] {
   return readdirSync("/proc")
     .filter((name) => /^\d+$/.test(name) && Number(name) !== serverPid)

@@ -30,7 +30,7 @@ const WEBHOOK = "https://alerts.somewhere.example/hook/0123456789abcdef";
 
 type BundleResult = SupportBundleManifest & { file: string; bytes: number };
 
-describe("a bundle of a cluster with users and TLS of which one node is dead and another hangs", () => {
+describe("support bundle of a cluster with ACL users and TLS, one dead replica and one frozen Sentinel", () => {
   let cluster: LiveCluster;
   let outputDir: string;
   let bundle: BundleResult;
@@ -58,7 +58,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     await cluster?.destroy();
   });
 
-  /** Users' data and secrets in all places where a bundle looks. */
+  /** Plants user data and secrets in every source that a support bundle collects. */
   async function plantSensitiveData(): Promise<void> {
     const master = listAllNodes(cluster.topology).find(({ id }) => id === "redis-master");
     if (master === undefined) throw new Error("no redis-master");
@@ -72,14 +72,15 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     await app.call("CONFIG", "SET", "requirepass", VALUE).catch(() => null);
     await app.call("EVAL", `return redis.error_reply('${VALUE} as its code')`, "0").catch(() => null);
     app.close();
-    // Else what everybody else sends has pushed it out on a busy machine.
+    // Restore the threshold. Otherwise, on a busy host, commands from other clients push the test's entry out
+    // of the slow log.
     await cluster.call(master.id, "CONFIG", "SET", "slowlog-log-slower-than", "10000");
     const { tls } = cluster.ctx.access;
     expect(await tryNodeCommand(master, { tls, username: PASSWORD_AS_USERNAME, password: "x" })).toMatch(
       /WRONGPASS/,
     );
     const log = join(cluster.topology.stateDir, "log", "redis-slave-1.log");
-    // The writes that a failover has dropped are users' data, too.
+    // Lost writes saved after a failover also contain user data.
     const lost = { id: "20260101-000000-a" };
     await getLostCommandsBlob(cluster.runtime.store, lost).write(
       Readable.from([Buffer.from(`${KEY} ${VALUE}`)]),
@@ -92,7 +93,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
       appendFileSync(log, `${stamp} tried ${secret}, and went on\n`);
   }
 
-  it("has everything in it, and is its owner's alone", () => {
+  it("contains all expected files and is readable only by its owner", () => {
     expect(bundle.file).toMatch(
       new RegExp(`^${outputDir}/vedette-support-${cluster.topology.name}-\\d{8}T\\d{6}Z\\.tar\\.gz$`),
     );
@@ -132,7 +133,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
       if (name.endsWith(".json")) expect(() => JSON.parse(text), name).not.toThrow();
   });
 
-  it("tells what was seen, and what could not be", () => {
+  it("reports the cluster's state and lists the parts that could not be collected", () => {
     const readJson = (name: string) => JSON.parse(files.get(name) ?? "null") as Record<string, unknown>;
     const dead = bundle.missing.find(({ part }) => part === "nodes/redis-slave-2");
     expect(dead?.why).toMatch(/refused/);
@@ -158,7 +159,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     expect(readJson("versions.json")).toMatchObject({ node: process.versions.node, docker: null });
   });
 
-  it("holds no secret of the cluster, in no file and no form", () => {
+  it("contains no password, password hash or private key in any file", () => {
     const { stateDir } = cluster.topology;
     const secrets = readdirSync(join(stateDir, "secrets"));
     expect(secrets).toHaveLength(6);
@@ -175,13 +176,13 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     ];
     for (const [name, text] of files)
       expect(sensitive.filter((secret) => text.includes(secret)).length, name).toBe(0);
-    // The secrets that the log was given have been there, and were replaced.
+    // Verify that the secrets planted in the log were collected and redacted.
     const log = files.get("logs/redis-slave-1.log") ?? "";
     expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(listClusterSecrets(cluster).length);
     expect(bundle.redaction).toMatchObject({ short: 0, unread: [] });
   });
 
-  it("holds nothing of the users' data", () => {
+  it("contains no user data", () => {
     for (const [name, text] of files)
       expect(
         [KEY, VALUE, PASSWORD_AS_USERNAME].filter((each) => text.includes(each)),
@@ -206,14 +207,14 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     );
   });
 
-  it("replaces no file", () => {
+  it("refuses to overwrite an existing file", () => {
     const before = statSync(bundle.file);
     const again = runSupportBundle("--output", bundle.file);
     expect([again.code, again.err]).toEqual([2, expect.stringContaining("something of that name")]);
     expect(statSync(bundle.file).mtimeMs).toBe(before.mtimeMs);
   });
 
-  it("leaves nothing behind when it is interrupted", async () => {
+  it("leaves no files behind when interrupted", async () => {
     const empty = join(cluster.dir, "interrupted");
     mkdirSync(empty);
     const child = spawnVedette(cluster.dir, "support-bundle", "--output", empty);
@@ -221,7 +222,8 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
     child.stderr?.setEncoding("utf8").on("data", (text: string) => {
       const before = err;
       err += text;
-      // It waits for the one that hangs: it cannot be through before the signal comes. A second one would end it at once.
+      // The command waits for the frozen Sentinel, so it cannot finish before the signal arrives. Send only
+      // one SIGINT: a second would make it exit immediately.
       if (err.includes("looking at the cluster") && !before.includes("looking at the cluster"))
         child.kill("SIGINT");
     });
@@ -231,7 +233,7 @@ describe("a bundle of a cluster with users and TLS of which one node is dead and
   });
 });
 
-describe("a bundle of what cannot be reached", () => {
+describe("support bundle of an unreachable cluster", () => {
   let dir: string;
   beforeAll(async () => {
     dir = mkdtempSync(join(tmpdir(), "vedette-support-"));
@@ -247,36 +249,39 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
   });
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
-  it.each(["local", "docker"])("is made without cluster, password and %s runtime, and says so", (runtime) => {
-    const before = process.env["DOCKER_HOST"];
-    process.env["DOCKER_HOST"] = `unix://${dir}/no-engine.sock`;
-    try {
-      const result = runVedetteSync(
-        dir,
-        "support-bundle",
-        "--runtime",
-        runtime,
-        "--output",
-        `${runtime}.tar.gz`,
-        "--json",
-      );
-      expect(result.code, result.err).toBe(0);
-      const { file, missing, redaction } = JSON.parse(result.out) as BundleResult;
-      expect(redaction.unread).toEqual([
-        { part: "passwords in use", why: expect.stringMatching(/NEVER_SET/) },
-      ]);
-      const parts = missing.map(({ part }) => part);
-      expect(parts).toEqual(expect.arrayContaining(["nodes/redis-master", "nodes/redis-sentinel-1"]));
-      const reason = missing.find(({ part }) => part === "logs/redis-master.log")?.why;
-      expect(reason).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
-      const files = unpackArchive(file, dir);
-      const findings = JSON.parse(files.get("findings.json") ?? "{}") as { healthy: boolean };
-      expect(findings.healthy).toBe(false);
-      expect([...files].filter(([, text]) => text.includes(WEBHOOK)).map(([name]) => name)).toEqual([]);
-      expect(files.get("topology/as-written.yaml")).toContain('webhook: "[redacted]"');
-    } finally {
-      if (before === undefined) delete process.env["DOCKER_HOST"];
-      else process.env["DOCKER_HOST"] = before;
-    }
-  });
+  it.each(["local", "docker"])(
+    "is created without a cluster, password or %s runtime, and lists what is missing",
+    (runtime) => {
+      const before = process.env["DOCKER_HOST"];
+      process.env["DOCKER_HOST"] = `unix://${dir}/no-engine.sock`;
+      try {
+        const result = runVedetteSync(
+          dir,
+          "support-bundle",
+          "--runtime",
+          runtime,
+          "--output",
+          `${runtime}.tar.gz`,
+          "--json",
+        );
+        expect(result.code, result.err).toBe(0);
+        const { file, missing, redaction } = JSON.parse(result.out) as BundleResult;
+        expect(redaction.unread).toEqual([
+          { part: "passwords in use", why: expect.stringMatching(/NEVER_SET/) },
+        ]);
+        const parts = missing.map(({ part }) => part);
+        expect(parts).toEqual(expect.arrayContaining(["nodes/redis-master", "nodes/redis-sentinel-1"]));
+        const reason = missing.find(({ part }) => part === "logs/redis-master.log")?.why;
+        expect(reason).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
+        const files = unpackArchive(file, dir);
+        const findings = JSON.parse(files.get("findings.json") ?? "{}") as { healthy: boolean };
+        expect(findings.healthy).toBe(false);
+        expect([...files].filter(([, text]) => text.includes(WEBHOOK)).map(([name]) => name)).toEqual([]);
+        expect(files.get("topology/as-written.yaml")).toContain('webhook: "[redacted]"');
+      } finally {
+        if (before === undefined) delete process.env["DOCKER_HOST"];
+        else process.env["DOCKER_HOST"] = before;
+      }
+    },
+  );
 });

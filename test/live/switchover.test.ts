@@ -25,7 +25,9 @@ afterEach(async () => {
 
 const neverAborted = new AbortController().signal;
 
-/** Quick hellos, so that a move is old enough for the next one after a second. */
+/**
+ * Uses a short Sentinel hello period, so that the cooldown between two switchovers is only about a second.
+ */
 const FAST_HELLO_YAML =
   "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\n";
 
@@ -46,7 +48,10 @@ async function getSetting(node: NodeId, name: string): Promise<string> {
   return String(((await cluster.call(node, "CONFIG", "GET", name)) as string[])[1]);
 }
 
-/** Settings in force, and those that a restart would find. */
+/**
+ * Returns the settings that a switchover changes, for each Redis node: the effective values and those in
+ * `redis.conf`, which a restart would load.
+ */
 async function getSwitchoverSettings(): Promise<Record<string, unknown>> {
   const all = await Promise.all(
     cluster.listDataNodeIds().map(async (node) => {
@@ -65,20 +70,23 @@ async function getSwitchoverSettings(): Promise<Record<string, unknown>> {
   return Object.fromEntries(all);
 }
 
-/** Writes without a break, on the new master as soon as it is one. Returns what it was refused. */
+/**
+ * Writes continuously until aborted, switching to the new master as soon as it is promoted. Returns the error
+ * messages of the rejected writes.
+ */
 async function writeContinuously(key: string, signal: AbortSignal): Promise<string[]> {
   const sentinels = cluster.topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
   const client = new Redis(
     createClientOptions({ sentinels, name: cluster.topology.name }, cluster.ctx.getAccess("application")),
   );
-  client.on("error", () => {}); // a connection that ends is no refusal
+  client.on("error", () => {}); // a closed connection is not a rejected write
   const rejections: string[] = [];
   while (!signal.aborted) await client.set(key, "1").catch((error: Error) => rejections.push(error.message));
   client.disconnect();
   return rejections;
 }
 
-/** The move is old enough for the next one. */
+/** Waits until the cluster is stable and the cooldown after the last switchover or failover has passed. */
 async function waitForCooldown(): Promise<void> {
   await cluster.waitForConvergence();
   const last = readHistoryFile(cluster.runtime.paths.history).findLast(
@@ -88,8 +96,8 @@ async function waitForCooldown(): Promise<void> {
   await pollUntil(async () => Date.now() > cooldownEndsAt, { timeoutMs: 20_000 });
 }
 
-describe("a switchover", () => {
-  it("moves the master round the cluster under four writers, and loses no acknowledged write", async () => {
+describe("switchover", () => {
+  it("promotes each node in turn under four writers without losing an acknowledged write", async () => {
     await startTestCluster();
     const before = await getSwitchoverSettings();
     const activeWriters = await startWriters(4);
@@ -117,7 +125,7 @@ describe("a switchover", () => {
     expect(await getSwitchoverSettings()).toEqual({ ...before });
   });
 
-  it("without a wish takes a fit replica; one event for one move, also where a steward watches", async () => {
+  it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {
     await startTestCluster({ supervisor: true });
     const from = await cluster.getMaster();
     const result = await switchover(cluster.ctx, { to: null, reason: null }, neverAborted);
@@ -130,7 +138,7 @@ describe("a switchover", () => {
       ["failover", "switchover"].includes(kind),
     );
     expect(masterChanges).toHaveLength(1);
-    // As if the master had moved this moment.
+    // Simulate a switchover that has just happened.
     const { promoted } = result;
     const event = { kind: "switchover", from, to: promoted, cause: "practice", by: "vedette" } as const;
     await cluster.runtime.store.appendEvent({ time: Date.now(), ...event });
@@ -141,7 +149,7 @@ describe("a switchover", () => {
     });
   });
 
-  it("refuses no write for want of replicas: for a program that copies the master, or a new one whom none follows yet", async () => {
+  it("causes no NOREPLICAS errors with a foreign replica attached or before the new master has replicas", async () => {
     cluster = await LiveCluster.createAndStart(`${FAST_HELLO_YAML}durability: fenced\n${NO_AUTH_YAML}`, {
       supervisor: true,
     });
@@ -150,13 +158,14 @@ describe("a switchover", () => {
     const foreignReplica = spawn("redis-cli", ["-p", `${port}`, "--replica"], { stdio: "ignore" });
     const exited = new Promise((resolve) => foreignReplica.once("exit", resolve));
     await cluster.call(from, "CONFIG", "SET", "min-replicas-max-lag", "2");
-    // Until then the master takes it for a replica like any other, and so must we.
+    // Wait until the foreign replica exceeds `min-replicas-max-lag`. Until then the master counts it like any
+    // other replica, and so must the switchover.
     const isLagging = async () =>
       /port=0,state=online,offset=0,lag=([3-9]|\d\d)/.test(
         String(await cluster.call(from, "INFO", "replication")),
       );
     expect(await pollUntil(isLagging, { timeoutMs: 15_000 })).toBe(true);
-    await cluster.waitFor("the Sentinels have seen it", ({ sentinels }) =>
+    await cluster.waitFor("the Sentinels have discovered the foreign replica", ({ sentinels }) =>
       sentinels.every(({ replicas }) => replicas.some((each) => each.port === 0)),
     );
     const stopClients = new AbortController();
@@ -174,7 +183,7 @@ describe("a switchover", () => {
     expect(found).toContainEqual(expect.objectContaining({ code: "FOREIGN_REPLICA", severity: "info" }));
   });
 
-  it("is refused with the reason, and touches nothing", async () => {
+  it("is refused with a reason and changes nothing if a precondition fails", async () => {
     await startTestCluster();
     const getRefusalMessage = (to: NodeId | null, expectation?: { master: NodeId; epoch: number }) =>
       switchover(
@@ -206,12 +215,12 @@ describe("a switchover", () => {
   });
 });
 
-describe("a switchover that fails", () => {
-  it("because the candidate does not catch up gives everything back", async () => {
+describe("failed switchover", () => {
+  it("rolls back all changes if the candidate does not catch up", async () => {
     await startTestCluster();
     const before = await getSwitchoverSettings();
     const [writer] = await startWriters(1);
-    // Frozen in the last moment: every look before has found it well.
+    // Freeze the candidate at the last moment, after all earlier observations have found it healthy.
     let hung = false;
     const runtime = Object.assign(Object.create(cluster.runtime) as typeof cluster.runtime, {
       hold: async (...args: Parameters<typeof cluster.runtime.hold>) => {
@@ -225,10 +234,10 @@ describe("a switchover that fails", () => {
       { to: "redis-slave-1", reason: null },
       neverAborted,
     );
-    // Its own settings come back only once it answers; the writers need not wait for that.
+    // The candidate's settings can be restored only when it responds again. Writes must resume before that.
     const failed = expect(pending).rejects.toThrow(/redis-slave-1/);
     expect(await pollUntil(async () => hung, { timeoutMs: 20_000 })).not.toBeNull();
-    // Writes are paused once the fence stands, and come again when it is taken back.
+    // Writes are blocked once the fence is set, and resume when it is removed.
     const isFenceSet = async () =>
       (await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.some(
         ({ name }) => name === "min-replicas-to-write",
@@ -248,7 +257,7 @@ describe("a switchover that fails", () => {
     expect(await writer?.findLostWrites(true)).toEqual([]);
   });
 
-  it("because its disk is slower than the pause of writes asks nobody for a failover", async () => {
+  it("requests no failover if a slow disk write outlasts the write pause", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     const [writer] = await startWriters(1);
     const { store } = cluster.runtime;
@@ -270,13 +279,13 @@ describe("a switchover that fails", () => {
     await writer?.waitForWrite();
   });
 
-  it("because it was frozen past the pause of writes, right before its request, asks nobody either", async () => {
+  it("requests no failover if the process is frozen past the write pause just before the request", async () => {
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
     let frozenMs = 0;
     const clock: Clock = {
       ...systemClock,
       monotonic: () => systemClock.monotonic() + frozenMs,
-      // The wait for the moment of the fence is the only one here that is ended from outside.
+      // Detect the sleep that precedes the fence: it is the only one here with its own abort signal.
       sleep: (ms, signal) => {
         if (signal !== undefined && signal !== neverAborted) frozenMs = 60_000;
         return systemClock.sleep(ms, signal);
@@ -291,7 +300,7 @@ describe("a switchover that fails", () => {
     expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
   });
 
-  it("because it was interrupted in time gives everything back", async () => {
+  it("rolls back all changes if it is interrupted before the failover request", async () => {
     await startTestCluster();
     const before = await getSwitchoverSettings();
     const controller = new AbortController();
@@ -312,8 +321,11 @@ describe("a switchover that fails", () => {
   });
 });
 
-describe("kill -9 of the command", () => {
-  /** Kills the command as soon as its record says so, and heals with the next one. */
+describe("switchover killed with SIGKILL", () => {
+  /**
+   * Starts a switchover, kills the command as soon as `isReady` returns true, and calls `recover`. Then
+   * verifies that the settings are restored and no write is lost.
+   */
   async function killAndRecover(
     isReady: () => Promise<boolean>,
     recover: () => Promise<unknown>,
@@ -372,15 +384,17 @@ describe("kill -9 of the command", () => {
     );
   }
 
-  // The choice of steps to undo and to finish is made by a pure function, for each moment: conclude-switchover.test.ts.
-  it("before and after the master has moved: the next command ends it", () =>
+  // A pure function chooses the steps to roll back or complete. Its unit tests cover every point of
+  // interruption.
+  it("is resolved by the next command if killed just before or after the master changes", () =>
     expectRecoveryByUp(isFenced, hasMasterMoved));
-  it("after the Sentinel was asked: a steward ends it by itself", () =>
+  it("is resolved by the supervisor if killed after the failover request", () =>
     expectRecoveryBySupervisor(hasRequestedFailover));
-  itExtended("while the Sentinels are being convinced or asked: the next command ends it", () =>
-    expectRecoveryByUp(hasChangedPriorities, hasRequestedFailover),
+  itExtended(
+    "is resolved by the next command if killed while setting priorities or requesting the failover",
+    () => expectRecoveryByUp(hasChangedPriorities, hasRequestedFailover),
   );
-  itExtended("before the Sentinel was asked: a steward ends it by itself", () =>
+  itExtended("is resolved by the supervisor if killed before the failover request", () =>
     expectRecoveryBySupervisor(hasChangedPriorities),
   );
 });

@@ -5,13 +5,17 @@ import { LiveCluster, THREE_REPLICAS_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 import { watchSentinels } from "../kit/watch-sentinels.ts";
 
-// Where the steward spreads decisions, the moment in question is too short to be met. It asks for the second failover only before a
-// Sentinel has found the successor silent: with a short down-after a steward that is a second late starts that one again instead.
+// Decision propagation is off because it makes the window under test too short to hit. The down-after time
+// stays long because the supervisor requests the second failover only before a Sentinel marks the new master
+// as down. With a short one, a supervisor that is a second late would restart that node instead.
 const cluster = useSharedCluster(() =>
   LiveCluster.createAndStart(`spreadDecision: off\n${THREE_REPLICAS_YAML}`, { supervisor: true }),
 );
 
-/** Kills the master, and its successor when the Sentinel that leads has seen it promoted and turns the replicas. */
+/**
+ * Kills the master, then kills its successor once the leading Sentinel has seen the promotion and starts to
+ * reconfigure the replicas. Returns the successor.
+ */
 async function killMasterAndSuccessor(): Promise<NodeId> {
   const { ctx, topology } = cluster();
   const oldMaster = await cluster().getMaster();
@@ -32,13 +36,14 @@ async function killMasterAndSuccessor(): Promise<NodeId> {
   }
 }
 
-it("a master that dies while its promotion is being told is replaced, with one Sentinel away", async () => {
+it("replaces a new master that dies while the replicas are being reconfigured, with one Sentinel stopped", async () => {
   await cluster().writeReplicated("precious", "1");
   await cluster().waitForConvergence();
   await stopNode(cluster().ctx, "redis-sentinel-3", true);
   const successor = await killMasterAndSuccessor();
-  // Its leader waits for it, and the one other Sentinel is no majority: left to themselves they would promote nobody else.
-  await cluster().waitFor("another node takes writes", ({ master, nodes }) =>
+  // The leading Sentinel waits for the dead successor, and the only other Sentinel is not a majority. Without
+  // the supervisor, no other node would be promoted.
+  await cluster().waitFor("another node accepts writes", ({ master, nodes }) =>
     nodes.some(
       ({ node, role, fenced }) => node !== successor && node === master?.node && role === "master" && !fenced,
     ),
@@ -48,9 +53,9 @@ it("a master that dies while its promotion is being told is replaced, with one S
   await cluster().waitForConvergence();
 });
 
-it("a replica starts beside the master that it followed, though the Sentinels have forgotten every failover", async () => {
+it("restarts a replica under its current master after the Sentinels have lost their failover state", async () => {
   const { ctx, topology } = cluster();
-  // The steward asks for the failover: beside one of ours there would be two.
+  // Let the supervisor request the failover. If the test also requested one, there would be two.
   const oldMaster = await cluster().getMaster();
   await cluster().runtime.injectFault(oldMaster, "kill");
   await cluster().waitForNewMaster(oldMaster);
@@ -67,7 +72,7 @@ it("a replica starts beside the master that it followed, though the Sentinels ha
     await cluster().call(sentinel, "SENTINEL", "MONITOR", ...monitorArgs);
   }
   await restartNode(ctx, replica);
-  await cluster().waitFor("it follows again", (now) =>
+  await cluster().waitFor("the replica is replicating again", (now) =>
     now.nodes.some(({ node, link }) => node === replica && link === "up"),
   );
   await expect(startNode(ctx, replica, true)).rejects.toThrow(`${master?.node} is master and alive`);

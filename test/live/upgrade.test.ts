@@ -29,7 +29,7 @@ afterAll(async () => {
 const runDoctor = async () => (await runVedetteInProcess(cluster.dir, "doctor")).out;
 const getNodeVersions = async () => (await cluster.observe()).nodes.map(({ version }) => version);
 
-it("has every node run what is installed by now, and nobody else, while clients write", async () => {
+it("restarts only the outdated nodes on the installed version while clients write", async () => {
   const upToDate = await runVedetteInProcess(cluster.dir, "upgrade");
   expect(upToDate).toMatchObject({
     code: 0,
@@ -50,7 +50,7 @@ it("has every node run what is installed by now, and nobody else, while clients 
   const writer = new TrackingWriter(cluster).start();
   try {
     await writer.waitForWrite();
-    // Ended half way: the next call goes on from what it sees.
+    // Simulate an interrupted upgrade. The next run must continue from the observed state.
     expect((await runVedetteInProcess(cluster.dir, "restart", "redis-slave-1")).code).toBe(0);
     expect(await getNodeVersions()).toEqual([
       expect.not.stringContaining(nextVersion),
@@ -72,7 +72,7 @@ it("has every node run what is installed by now, and nobody else, while clients 
   expect(await runDoctor()).not.toContain("UPGRADE_DUE");
 });
 
-it("does not restart a node that was away at the question, and is the master by now", async () => {
+it("does not restart a node that was down during planning and has since become master", async () => {
   const { plan } = await upgradeOperation.propose(cluster.ctx, { isRollback: true }, true);
   const stale = { ...plan, away: [await cluster.getMaster()] };
   await expect(
@@ -80,7 +80,7 @@ it("does not restart a node that was away at the question, and is the master by 
   ).rejects.toThrow("it has become the master meanwhile");
 });
 
-it("goes back, and to programs that lie elsewhere, and the file says so from then on", async () => {
+it("rolls back and upgrades to binaries in another directory, and updates vedette.yaml each time", async () => {
   const file = join(cluster.dir, "vedette.yaml");
   const before = readFileSync(file, "utf8");
   const [newerVersion] = await getNodeVersions();
@@ -90,17 +90,18 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
   });
   const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
   expect(rollback.code, rollback.err).toBe(0);
-  // Older replicas are not left to a newer master: it moves after the three Sentinels and one of them.
+  // Older replicas must not replicate from a newer master, so the switchover happens early: after the three
+  // Sentinels and one replica have restarted.
   expect(rollback.err).toMatch(/\(4 of 6\)(?:(?!5 of 6)[^])*is master now/);
   expect(readFileSync(file, "utf8")).toBe(
     `${before}programs: ${dirname(requireBinary("redis-server", { PATH }))}\n`,
   );
   expect(await getNodeVersions()).not.toContain(newerVersion);
-  // Starting a node starts the version that the file names.
+  // A node that is started later uses the version configured in `vedette.yaml`.
   await cluster.kill("redis-slave-1");
   expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
   expect(await getNodeVersions()).not.toContain(newerVersion);
-  // An operator who types it again does not know whether it has come to its end.
+  // The rollback is idempotent, because an operator may rerun it without knowing whether it finished.
   const again = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
   expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run") });
   const installed = await runVedetteInProcess(
@@ -115,7 +116,10 @@ it("goes back, and to programs that lie elsewhere, and the file says so from the
   expect(await getNodeVersions()).toEqual([newerVersion, newerVersion, newerVersion]);
 });
 
-/** As a server that stumbles over the data of one node, and passes every trial without that. */
+/**
+ * Installs a `redis-server` wrapper that fails to load the data of one node. It works for all other nodes and
+ * passes the config dry run.
+ */
 function installFailingServer(dir: string, server: string, { topology }: LiveCluster, node: string): void {
   const failForNode = `case $1 in ${topology.stateDir}/*/${node}/*) echo "1:M 01 Jan 2030 00:00:00.000 # Fatal error loading the DB: Invalid argument. Exiting."; exit 1; esac`;
   writeFileSync(join(dir, "redis-server"), `#!/bin/sh\n${failForNode}\nexec ${server} "$@"\n`, {
@@ -123,7 +127,7 @@ function installFailingServer(dir: string, server: string, { topology }: LiveClu
   });
 }
 
-it("ends with a node that does not come back while all others serve, and goes back from there", async () => {
+it("stops at a node that fails to restart, keeps the others serving, and can be rolled back", async () => {
   const [before, master] = [await getNodeVersions(), await cluster.getMaster()];
   const replica = cluster.listDataNodeIds().find((id) => id !== master) ?? "";
   const broken = join(cluster.dir, "broken");
@@ -144,7 +148,7 @@ it("ends with a node that does not come back while all others serve, and goes ba
   expect(await runDoctor()).not.toContain("UPGRADE_DUE");
 });
 
-it("keeps the server that a package has replaced, for the way back", async () => {
+it("keeps a copy of a server binary that a package update replaced, for rollback", async () => {
   const { runtime } = cluster;
   const path = requireBinary("redis-server", process.env);
   renameSync(path, `${path}.old`);
@@ -156,7 +160,7 @@ it("keeps the server that a package has replaced, for the way back", async () =>
 });
 
 itExtended(
-  "is killed at a Sentinel, at a replica and as the master moves, and goes on each time",
+  "resumes after being killed during a Sentinel restart, a replica restart and the switchover",
   async () => {
     const ownCluster = await LiveCluster.createAndStart("", { supervisor: true });
     onTestFinished(() => ownCluster.destroy());
@@ -194,11 +198,11 @@ itExtended(
   },
 );
 
-describe.each(CURRENT_SERVERS)("an upgrade to $name", (server) => {
+describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
   const newBinDir = server.binDir;
 
   it.skipIf(server.isSkipped)(
-    "asks for confirmation without a verified backup, and loses no write",
+    "requires confirmation if there is no verified backup, and loses no write",
     async () => {
       const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
       onTestFinished(() => ownCluster.destroy());
@@ -228,7 +232,7 @@ describe.each(CURRENT_SERVERS)("an upgrade to $name", (server) => {
   );
 
   it.skipIf(server.isSkipped)(
-    "rolls back from halfway, although the old server cannot read the new data",
+    "rolls back a partial upgrade even though the old server cannot read the new data",
     async () => {
       const ownCluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
       onTestFinished(() => ownCluster.destroy());
@@ -251,8 +255,8 @@ describe.each(CURRENT_SERVERS)("an upgrade to $name", (server) => {
         code: 1,
         err: expect.stringContaining(`${failingReplica}: it has ended again`),
       });
-      await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // in its own words
-      await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // it may be at it
+      await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
+      await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress
       const getPlannedRebuild = async () => {
         const result = await runVedetteInProcess(ownCluster.dir, "upgrade", "--back", "--dry-run", "--json");
         return JSON.parse(result.out).rebuilt?.[0] as string | undefined;

@@ -9,8 +9,8 @@ import { LiveCluster, ONE_SENTINEL_YAML } from "../kit/live-cluster.ts";
 let cluster: LiveCluster;
 afterEach(() => cluster.destroy());
 
-describe("an operation that only waits", () => {
-  it("lets a replica take the place of a master that cannot read its data", async () => {
+describe("supervisor while an operation is waiting", () => {
+  it("lets a replica replace a master that cannot load its data", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
     await cluster.writeReplicated("a", "1");
     await cluster.runtime.stopSupervisor(5_000);
@@ -19,7 +19,7 @@ describe("an operation that only waits", () => {
     const last = readdirSync(dir).find((file) => file.endsWith(".incr.aof")) ?? "";
     appendFileSync(join(dir, last), Buffer.alloc(4096));
 
-    // It ends when the steward has given up the only node that is missing.
+    // `up` fails as soon as the supervisor reports a crash loop for the only node that is still down.
     const expectedError =
       /after \d+ s\n {2}redis-master is down: Bad file format reading .*(\n {2}.*\bredis-master\b.*)*$/;
     await expect(cluster.up({ supervisor: true })).rejects.toThrow(expectedError);
@@ -29,7 +29,7 @@ describe("an operation that only waits", () => {
     expect(await cluster.call(master, "SET", "b", "2")).toBe("OK");
   });
 
-  it("has others that die meanwhile restarted at once", async () => {
+  it("restarts other nodes immediately if they die during the wait", async () => {
     const slowLoadYaml =
       "redis: { port: BASE, replicas: 2, nodes: { redis-slave-1: { config: { key-load-delay: 2000 } } } }\n";
     cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML + slowLoadYaml, { supervisor: true });
@@ -38,7 +38,7 @@ describe("an operation that only waits", () => {
     const pendingReinit = reinitReplica(cluster.ctx, { node: "redis-slave-1", keepOldData: true }).finally(
       () => (finished = true),
     );
-    await cluster.waitFor("the copy is being read", ({ nodes }) =>
+    await cluster.waitFor("the replica is loading the full resync", ({ nodes }) =>
       nodes.some(({ node, progress }) => node === "redis-slave-1" && progress !== null),
     );
     const killed = ["redis-master", "redis-slave-2"];
@@ -55,7 +55,7 @@ describe("an operation that only waits", () => {
   });
 });
 
-it("a master is not restarted without a word when it takes long to read its data", async () => {
+it("warns of the load time before restarting a master that was slow to load its data", async () => {
   cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 0 }\n`);
   const [log = ""] = await cluster.runtime.listLogFiles("redis-master");
   appendFileSync(log, "1:M 01 Dec 2026 10:00:00.000 * DB loaded from append only file: 102.345 seconds\n");
@@ -74,7 +74,7 @@ it("a master is not restarted without a word when it takes long to read its data
     code: 0,
   });
   expect(await getMasterPid()).not.toBe(before);
-  // Its last start was a short one.
+  // The most recent start was fast, so the prompt no longer mentions the load time.
   const again = await runVedetteInProcess(cluster.dir, "restart", "redis-master");
   expect(again).toMatchObject({ code: 2, err: expect.not.stringContaining("to read its data") });
 });

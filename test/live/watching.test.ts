@@ -23,11 +23,14 @@ import { useSharedCluster } from "../kit/shared-cluster.ts";
 
 const PASSWORD = "correct-horse-battery-staple";
 let cluster: LiveCluster;
-/** As a user does; what neither starts programs nor speaks to its terminal is as good within this process. */
+/**
+ * Runs the CLI as a child process, as a user does. Commands that neither spawn programs nor use the terminal
+ * can run in-process with `runInline`.
+ */
 const runInSubprocess = (...args: string[]) => runVedetteSync(cluster.dir, ...args);
 const runInline = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-/** The parts of the commands' JSON that these tests read. */
+/** The fields of the commands' JSON output that these tests read. */
 interface CommandJson {
   nodes: { node: string; role: string | null; info: Record<string, Record<string, string>> }[];
   processes: {
@@ -49,7 +52,10 @@ interface CommandJson {
 }
 const parseJson = (text: string): CommandJson => JSON.parse(text) as CommandJson;
 
-/** One cluster for all, with a password: every command has to do its work in its presence. */
+/**
+ * All tests share one password-protected cluster, because every command must work with authentication
+ * enabled.
+ */
 const secretsDir = mkdtempSync(join(tmpdir(), "vedette-secret-"));
 const getSharedCluster = useSharedCluster(() => {
   const file = join(secretsDir, "secret");
@@ -63,7 +69,7 @@ beforeEach(() => {
 });
 afterAll(() => rmSync(secretsDir, { recursive: true, force: true }));
 
-/** A command that goes on: its lines as they come. */
+/** Runs a long-running CLI command and collects its output lines as they arrive. */
 class StreamingCommand {
   readonly lines: string[] = [];
   private readonly child;
@@ -95,7 +101,7 @@ class StreamingCommand {
     return this.lines.filter((line) => line.includes(text)).length;
   }
 
-  /** Ctrl-C; the exit code. */
+  /** Sends SIGINT, as Ctrl-C does, and returns the exit code. */
   async interrupt(): Promise<number | null> {
     if (this.exited) return this.child.exitCode;
     const exit = once(this.child, "exit");
@@ -111,7 +117,7 @@ afterEach(async () => {
 });
 
 describe("status", () => {
-  it("goes on with --watch until nobody reads", async () => {
+  it("runs with --watch until stdout is closed", async () => {
     const command = spawnVedette(cluster.dir, "status", "--watch", "0.1");
     const exited = once(command, "exit");
     await once(command.stdout as Readable, "data");
@@ -121,7 +127,7 @@ describe("status", () => {
 });
 
 describe("info", () => {
-  it("gives every node with the role it has now, Sentinels included", async () => {
+  it("lists every node with its current role, including Sentinels", async () => {
     const { nodes } = parseJson((await runInline("info", "--section", "replication", "--json")).out);
     expect(nodes.map(({ node, role }) => [node, role])).toEqual([
       ["redis-master", "master"],
@@ -135,7 +141,7 @@ describe("info", () => {
     expect(nodes[0]?.info["replication"]?.["connected_slaves"]).toBe("3");
   });
 
-  it("gives one node and one section, and knows an empty section from none", async () => {
+  it("prints one section of one node, and distinguishes an empty section from an unknown one", async () => {
     const one = await runInline("info", "redis-sentinel-2", "--section", "sentinel");
     expect(one.out).toMatch(/^=== redis-sentinel-2 {2}sentinel now.*\n# sentinel\nsentinel_masters:1\n/);
     expect(await runInline("info", "redis-master", "--section", "keyspace")).toMatchObject({ code: 0 });
@@ -144,7 +150,7 @@ describe("info", () => {
 });
 
 describe("ps", () => {
-  it("knows every process by what the kernel says of it", async () => {
+  it("lists every process with its PID, memory usage and uptime", async () => {
     const { processes } = parseJson((await runInline("ps", "--json")).out);
     expect(processes).toHaveLength(8);
     for (const { node, pid, state, wanted, rssBytes, uptimeSeconds } of processes) {
@@ -159,10 +165,11 @@ describe("ps", () => {
 });
 
 describe("logs", () => {
-  it("are merged by time over all nodes and the steward, as JSON for shippers", async () => {
+  it("merges the logs of all nodes and the supervisor by time, as JSON for log shippers", async () => {
     const all = (await runInline("logs", "--json", "-n", "all")).out.trimEnd().split("\n").map(parseJson);
     const times = all.flatMap(({ time }) => (time === null ? [] : [Date.parse(time)]));
-    // A line of the start script has whole seconds and stands behind those of its node.
+    // Allow one second of disorder: the start script's timestamps are in whole seconds, and its lines come
+    // after the node's earlier lines.
     for (const [i, time] of times.entries()) expect(time - (times[i + 1] ?? Infinity)).toBeLessThan(1000);
     expect(new Set(all.map(({ node }) => node)).size).toBe(8);
     expect(all.find(({ message }) => message === "Ready to accept connections")).toMatchObject({
@@ -175,13 +182,13 @@ describe("logs", () => {
     );
   });
 
-  it("of a node that there is not list those there are", async () => {
+  it("lists the valid names when given an unknown node", async () => {
     const { code, err } = await runInline("logs", "redis-slave-9");
     expect(code).toBe(1);
     expect(err).toContain("redis-slave-3, redis-sentinel-1, redis-sentinel-2, redis-sentinel-3, steward");
   });
 
-  it("are followed over a rotation, without a line lost or twice, until Ctrl-C", async () => {
+  it("follows a log across a rotation until Ctrl-C, without losing or repeating lines", async () => {
     const log = join(cluster.topology.stateDir, "log", "redis-slave-3.log");
     const command = new StreamingCommand("logs", "-F", "-n", "1", "redis-slave-3", "steward");
     await command.waitForLine(/./);
@@ -201,7 +208,7 @@ describe("logs", () => {
 });
 
 describe("connect", () => {
-  it("goes to the node that the Sentinels name, and says so on stderr alone", () => {
+  it("connects to the master that the Sentinels report, and names it only on stderr", () => {
     expect(runInSubprocess("connect-master", "--", "SET", "who", "master")).toMatchObject({
       code: 0,
       out: "OK\n",
@@ -211,7 +218,7 @@ describe("connect", () => {
     expect(err).toMatch(/^redis-master is master now, at 127\.0\.0\.1:\d+\n$/);
   });
 
-  it("goes to a replica, a node, a Sentinel, by any of their names", async () => {
+  it("connects to a replica, node or Sentinel by role or shortcut command", async () => {
     expect(runInSubprocess("connect", "--role", "replica", "--", "ROLE").out).toMatch(/^slave\n/);
     expect(runInSubprocess("connect-slave-2", "--", "ROLE").err).toMatch(
       /^redis-slave-2 is a replica now of redis-master \(\d+ bytes behind\)/,
@@ -227,7 +234,7 @@ describe("connect", () => {
     expect(sentinel.err).toContain("names redis-master as master");
   });
 
-  it("passes redis-cli's exit code on, and refuses what it cannot know", async () => {
+  it("returns the exit code of redis-cli, and rejects a missing, conflicting or unknown target", async () => {
     expect(runInSubprocess("connect-master", "--", "-e", "NONSENSE").code).toBe(1);
     expect(runInSubprocess("connect-master", "--", "-e", "PING").code).toBe(0);
     expect(await runInline("connect")).toMatchObject({
@@ -238,7 +245,7 @@ describe("connect", () => {
     expect((await runInline("connect", "redis-slave-9")).code).toBe(2);
   });
 
-  it("never shows the password in an argument list", async () => {
+  it("does not expose the password in any process's arguments", async () => {
     const blocked = new StreamingCommand("connect-master", "--", "BLPOP", "a-queue-for-this-test", "20");
     const commandLines = await pollUntil(
       async () => {
@@ -260,16 +267,16 @@ function readCommandLine(pid: string): string {
   try {
     return readFileSync(`/proc/${pid}/cmdline`, "utf8").replaceAll("\0", " ");
   } catch {
-    return ""; // it ended meanwhile
+    return ""; // the process has exited
   }
 }
 
 describe("monitor", () => {
   const SLOW_SCRIPT = "local x = 0 for i = 1, 4000000 do x = x + i end return x";
 
-  it("shows a slow command once, and goes on after the node's death", async () => {
-    await cluster.call("redis-slave-2", "EVAL", SLOW_SCRIPT, "0"); // old news
-    // On a busy machine others are slow now and then.
+  it("shows each slow command once, and continues after the node restarts", async () => {
+    await cluster.call("redis-slave-2", "EVAL", SLOW_SCRIPT, "0"); // logged before `monitor` starts, so not shown
+    // Match only this test's command, because other commands can also be slow on a busy host.
     const evalMarker = '"command":["EVAL"';
     const command = new StreamingCommand("monitor", "--json");
     for (const node of cluster.listDataNodeIds()) {
@@ -283,7 +290,7 @@ describe("monitor", () => {
     expect(slow).toMatchObject({ node: "redis-slave-1", command: ["EVAL", SLOW_SCRIPT, "0"] });
     expect(slow.milliseconds).toBeGreaterThan(10);
 
-    await cluster.kill("redis-slave-1"); // the steward brings it back
+    await cluster.kill("redis-slave-1"); // the supervisor restarts it
     await command.waitForLine(/"node":"redis-slave-1","kind":"lost"/);
     expect(
       parseJson(await command.waitForLine(/"node":"redis-slave-1","kind":"back"/, 30_000)).restarted,
@@ -296,18 +303,18 @@ describe("monitor", () => {
     expect(await command.interrupt()).toBe(0);
   });
 
-  it("shows latency events from the threshold on", async () => {
+  it("shows latency events that reach the threshold", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "latency-monitor-threshold", "5");
     const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
     expect(parseJson(await command.waitForLine("thresholds")).latencyMonitorThresholdMilliseconds).toBe(5);
     await cluster.call("redis-slave-3", "EVAL", SLOW_SCRIPT, "0");
-    // Others may be late on a busy machine: a fork, a write to the disk.
+    // Match only command events, because a fork or a disk write can also cause latency events on a busy host.
     expect(parseJson(await command.waitForLine(/"kind":"latency".*"event":"[\w-]*command/))).toMatchObject({
       node: "redis-slave-3",
     });
   });
 
-  it("does not show its own questions, even when every command counts as slow", async () => {
+  it("hides its own queries even when every command counts as slow", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "0");
     const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
     await command.waitForLine("thresholds");
@@ -315,11 +322,11 @@ describe("monitor", () => {
       await cluster.call("redis-slave-3", "GET", key);
       await command.waitForLine(key);
     }
-    expect(command.countLines("vedette-monitor")).toBe(0); // the steward asks, too, and is shown
+    expect(command.countLines("vedette-monitor")).toBe(0); // the supervisor's queries are still shown
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "10000");
   });
 
-  it("shows every command of one node with --raw, also after its death", async () => {
+  it("shows every command of one node with --raw, including after the node restarts", async () => {
     expect(await runInline("monitor", "--raw")).toMatchObject({
       code: 2,
       err: expect.stringContaining("of which node"),
@@ -341,8 +348,8 @@ describe("monitor", () => {
   });
 });
 
-describe("a node that is down", () => {
-  it("is told by ps, info and connect, and its log can be followed from birth", async () => {
+describe("stopped node", () => {
+  it("is reported by ps, info and connect, and its log can be followed before the file exists", async () => {
     expect((await runInline("stop", "redis-slave-2")).code).toBe(0);
     expect(
       parseJson((await runInline("ps", "--json")).out).processes.find(({ node }) => node === "redis-slave-2"),
@@ -371,13 +378,13 @@ describe("a node that is down", () => {
   });
 });
 
-describe("configuration", () => {
+describe("configuration commands", () => {
   const createTempDir = (name: string) => {
     const dir = mkdtempSync(join(cluster.dir, `${name}-`));
     return dir;
   };
 
-  it("init, validate, render: from nothing to files, and never over what is there", async () => {
+  it("creates files with init, validate and render, and does not overwrite vedette.yaml without --force", async () => {
     const dir = createTempDir("fresh");
     expect(runVedetteSync(dir, "init")).toMatchObject({
       code: 0,
@@ -408,17 +415,17 @@ describe("configuration", () => {
     expect(rows).toContainEqual({ key: "sentinel.quorum", value: "2", origin: "derived: a majority of 3" });
   });
 
-  it("validate tells all problems at once, with their places", async () => {
+  it("reports all validation errors at once, with line and column", async () => {
     const dir = createTempDir("broken");
     writeFileSync(join(dir, "vedette.yaml"), "nmae: x\nredis: { replicas: many }\n");
-    const { code, out } = runVedetteSync(dir, "validate"); // the first file that a process reads is judged by its own keys
+    const { code, out } = runVedetteSync(dir, "validate"); // a new process builds the schema from this file's keys only
     expect(code).toBe(2);
     expect(out).toMatch(/^vedette\.yaml:1:1 nmae: .*\nvedette\.yaml:2:20 redis\.replicas: .*\n$/);
     const json = parseJson((await runVedetteInProcess(dir, "validate", "--json")).out);
     expect(json).toMatchObject({ schema: 1, ok: false, problems: [{ line: 1 }, { line: 2, column: 20 }] });
   });
 
-  it("version names the programs, and does without them", () => {
+  it("reports the versions of the binaries, and works if they are not installed", () => {
     expect(parseJson(runInSubprocess("version", "--json").out)).toMatchObject({
       node: process.versions.node,
       redisServer: { version: expect.stringMatching(/^\d+\.\d+\.\d+/) },
@@ -436,7 +443,7 @@ describe("configuration", () => {
 });
 
 describe("completion", () => {
-  it("offers the names of this very topology", () => {
+  it("completes node names from the selected configuration file", () => {
     const dir = join(cluster.dir, "small");
     mkdirSync(dir);
     writeFileSync(join(dir, "vedette.yaml"), "redis: { replicas: 1 }\nsentinel: { count: 1 }\n");
@@ -470,7 +477,7 @@ describe("completion", () => {
 describe("service install", () => {
   const hasSystemdAnalyze = existsSync("/usr/bin/systemd-analyze");
 
-  it("prints the unit alone on stdout, and what to type on stderr", () => {
+  it("prints only the unit on stdout, and the next steps on stderr", () => {
     const { code, out, err } = runInSubprocess("service", "install", "--print");
     expect(code).toBe(0);
     expect(out).toContain(`ExecStart="${process.execPath}"`);
@@ -478,8 +485,8 @@ describe("service install", () => {
     expect(err).toContain(`systemctl enable vedette-${cluster.topology.name}.service`);
   });
 
-  // Where systemd is not installed nothing can judge the unit.
-  it.skipIf(!hasSystemdAnalyze)("writes a unit that systemd understands, also for a strange path", () => {
+  // Validating the unit requires `systemd-analyze`.
+  it.skipIf(!hasSystemdAnalyze)("writes a valid systemd unit for a path with special characters", () => {
     const dir = join(cluster.dir, 'it\'s 100% "strange" $x');
     mkdirSync(dir);
     writeFileSync(join(dir, "vedette.yaml"), "name: strange\n");

@@ -7,14 +7,18 @@ import type { NodeId } from "../../src/topology/model.ts";
 import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
 import { useSharedCluster } from "../kit/shared-cluster.ts";
 
-// No pause between two failovers: what one leaves behind must not help the next master that wakes.
+// The failovers run back to back on purpose: state left over from one must not help to demote the next frozen
+// master.
 const cluster = useSharedCluster(() =>
   LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML, { supervisor: true }),
 );
 
 const CLIENTS = 8;
 
-/** Lets clients that ask nobody write to the master while `work` goes on, and tells the writes that it took after `mark`. */
+/**
+ * Runs `work` while clients that do not use Sentinel write to the current master. Returns the number of
+ * writes that this master accepted after `work` called `mark`.
+ */
 async function withStickyClients(
   work: (oldMaster: NodeId, mark: () => void) => Promise<void>,
 ): Promise<{ taken: number }> {
@@ -30,20 +34,20 @@ async function withStickyClients(
     const hasEnoughWrites = async () => clients.accepted.length > 10 * CLIENTS;
     expect(await pollUntil(hasEnoughWrites, { timeoutMs: 20_000 })).toBe(true);
     await work(oldMaster, () => (since = performance.now()));
-    await cluster().waitFor("the old master follows the new one", ({ nodes, master }) =>
+    await cluster().waitFor("the old master replicates from the new one", ({ nodes, master }) =>
       nodes.some(
         ({ node: id, link, follows }) => id === oldMaster && link === "up" && follows?.port === master?.port,
       ),
     );
   } finally {
     stopClients.abort();
-    await cluster().runtime.injectFault(oldMaster, "continue"); // whatever has failed: the other tests need it
+    await cluster().runtime.injectFault(oldMaster, "continue"); // resume it even on failure: later tests need it
     await writing;
   }
   return { taken: clients.accepted.filter(({ at }) => at > since).length };
 }
 
-/** Waits until the steward has sent word to the frozen `old` of whoever is master now. */
+/** Waits until the supervisor has sent the address of the current master to the frozen old master. */
 async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
   const { master, epoch } = await cluster().waitForNewMaster(oldMaster);
   const expectedLine = `${oldMaster}: is told that ${master?.node} was named in its place (config epoch ${epoch})`;
@@ -52,11 +56,11 @@ async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
   expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);
 }
 
-it("a master that was frozen past its replacement takes no new write when it wakes", async () => {
+it("accepts no new writes on a frozen master that resumes after it was replaced", async () => {
   const { taken } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.injectFault(oldMaster, "hang");
     await waitForDemotionSent(oldMaster);
-    // Its successor ends, too: of what it was told the last counts.
+    // Kill the successor too. The old master must obey the most recent demotion that it was sent.
     const next = await cluster().getMaster();
     await cluster().runtime.injectFault(next, "kill");
     await cluster().waitForNewMaster(next);
@@ -64,11 +68,11 @@ it("a master that was frozen past its replacement takes no new write when it wak
     mark();
     await cluster().runtime.injectFault(oldMaster, "continue");
   });
-  // The writes that it had read in the very moment in which it froze are still carried out: one write of each client at most.
+  // The master still executes the writes that it had already read when it froze: at most one per client.
   expect(taken).toBeLessThanOrEqual(CLIENTS);
 });
 
-it("a steward that comes back while the old master is frozen tells it, too", async () => {
+it("demotes a frozen old master even if the supervisor starts only after the failover", async () => {
   const { taken } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.killSupervisor();
     await cluster().runtime.injectFault(oldMaster, "hang");
@@ -78,12 +82,12 @@ it("a steward that comes back while the old master is frozen tells it, too", asy
     mark();
     await cluster().runtime.injectFault(oldMaster, "continue");
   });
-  // Its connection was opened too late to be read with the clients' waiting writes: one of each may go through, and on a
-  // busy machine another one before it is read.
+  // The supervisor connected too late for its command to be read together with the clients' pending writes.
+  // One write per client may succeed first, and another one on a busy host.
   expect(taken).toBeLessThanOrEqual(3 * CLIENTS);
 });
 
-it("a master that somebody replaces by hand while it is well gives way at once", async () => {
+it("demotes a healthy master immediately after a manual SENTINEL FAILOVER", async () => {
   const { taken } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().call("redis-sentinel-2", "SENTINEL", "FAILOVER", cluster().topology.name);
     const isReplicaPromoted = async () => {
@@ -102,6 +106,6 @@ it("a master that somebody replaces by hand while it is well gives way at once",
     expect(await pollUntil(isReplicaPromoted, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
     mark();
   });
-  // Sentinel would let it go on for 8 s and more, which is ten thousand.
+  // With Sentinel alone, the old master would accept writes for 8 s or more, which is about 10,000 writes.
   expect(taken).toBeLessThan(500);
 });

@@ -14,10 +14,11 @@ if (rounds > 0 && runtime === "docker") {
   beforeAll(() => importAuxServiceImages(dockerEnv.engine()));
 }
 
-// Instead of the random kills of everything: `make soak SOAK_CHANGES=60`, in containers with SOAK_RUNTIME=docker, one a minute with
-// SOAK_EVERY=60. SOAK_KILLS of a hundred commands are killed on their way.
+// Run with `make soak SOAK_CHANGES=60`, which replaces the default random-fault soak test.
+// `SOAK_RUNTIME=docker` uses containers, and `SOAK_EVERY=60` applies one change per minute. `SOAK_KILLS` is
+// the percentage of commands that are killed while they run.
 it.runIf(rounds > 0)(
-  `loses no acknowledged write in ${rounds} changes of a running cluster (SOAK_SEED=${seed})`,
+  `loses no acknowledged write in ${rounds} changes to a running cluster (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
     const log = (line: string) => void process.stdout.write(`${line}\n`);

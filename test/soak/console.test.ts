@@ -8,16 +8,19 @@ import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
 const minutes = Number(process.env["SOAK_CONSOLE"] ?? 0);
 
 const MINUTE_MS = 60_000;
-/** The memory that the console may take, with all that it shares with other processes: bytes. */
+/** Maximum resident set size of the console process, including shared memory, in bytes. */
 const MAX_CONSOLE_RSS_BYTES = 80_000_000;
-/** Beyond what a page has after its first minute. */
+/** Maximum size of the page's heap, as a multiple of its first sample. */
 const MAX_HEAP_GROWTH_FACTOR = 1.5;
-/** So many looks in a row find it: what the page is just replacing is there twice. */
+/**
+ * Number of consecutive samples that must exceed the heap limit. One sample can be high because the page
+ * briefly holds both the old and the new data.
+ */
 const CONSECUTIVE_SAMPLES = 3;
 
-// Instead of the random kills of everything: `make soak SOAK_CONSOLE=60`.
+// Run with `make soak SOAK_CONSOLE=60`, which replaces the default random-fault soak test.
 it.runIf(minutes > 0)(
-  `keeps a page open for ${minutes} minutes without growing, while the master moves each minute`,
+  `does not leak memory with a page open for ${minutes} minutes and one failover per minute`,
   { timeout: 0 },
   async () => {
     const port = await reserveTestPorts(1);

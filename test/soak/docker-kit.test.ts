@@ -15,7 +15,7 @@ import { ENGINE_IMAGES } from "../../src/topology/images.ts";
 const IMAGE = ENGINE_IMAGES.redis;
 
 describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
-  `an engine for tests (${dockerSkipReason ?? "Docker"})`,
+  `Docker engine for tests (${dockerSkipReason ?? "Docker"})`,
   () => {
     let engines: DockerEngine[];
     beforeEach(() => {
@@ -33,7 +33,10 @@ describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
       return engine;
     };
 
-    /** As nodes are run. Returns the bridge of its network, which the machine has and not the engine alone. */
+    /**
+     * Runs Redis in a container with the same options as a cluster node. Returns the sysfs path of its network
+     * bridge, which belongs to the host and could outlive the engine.
+     */
     const runRedis = async (engine: DockerEngine, port: number) => {
       const network = await engine.docker("network", "create", "--subnet", allocateTestSubnet(), "kit");
       await importRedisImage(engine, IMAGE);
@@ -46,7 +49,7 @@ describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
 
     const tryPingAndSave = async (port: number) => {
       const client = new Redis({ port, lazyConnect: true, retryStrategy: () => null, connectTimeout: 1_000 });
-      client.on("error", () => {}); // nobody listens: `connect` says so as well
+      client.on("error", () => {}); // `connect` also reports a refused connection
       try {
         await client.connect();
         return (await client.ping()) === "PONG" ? client.save() : null;
@@ -66,7 +69,7 @@ describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
       expect(execFileSync("ps", ["-eo", "args="], { encoding: "utf8" })).not.toContain(`-host-port ${port} `);
     };
 
-    it("serves a container through a published port, and leaves nothing behind", async () => {
+    it("serves a container through a published port, and leaves nothing behind when stopped", async () => {
       const port = await reserveTestPorts(1);
       const engine = await startEngine();
       const bridge = await runRedis(engine, port);
@@ -77,7 +80,7 @@ describe.skipIf(isSpecificSoakSelected || dockerSkipReason !== null)(
       await expectCleanedUp(engine.dir, bridge, port);
     });
 
-    it("ends what a killed test run left, and nothing that somebody still owns", async () => {
+    it("removes the engine of a killed test run, but not an engine whose owner is still running", async () => {
       const port = await reserveTestPorts(1);
       const [owned, orphan] = [await startEngine(), await startEngine()];
       const bridge = await runRedis(orphan, port);

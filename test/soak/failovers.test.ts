@@ -4,9 +4,9 @@ import { MASTER_FAULTS, runFailoverSoak } from "../kit/failover-soak.ts";
 const roundsPerFault = Number(process.env["SOAK_FAILOVERS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
-// Instead of the random kills of everything: `make soak SOAK_FAILOVERS=50`.
+// Run with `make soak SOAK_FAILOVERS=50`, which replaces the default random-fault soak test.
 it.runIf(roundsPerFault > 0)(
-  `fails over once for each of ${roundsPerFault} kills, ${roundsPerFault} hangs and ${roundsPerFault} hang-then-kills (SOAK_SEED=${seed})`,
+  `fails over exactly once for each of ${roundsPerFault} kills, ${roundsPerFault} hangs and ${roundsPerFault} hangs followed by a kill (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
     const log = (line: string) => process.stdout.write(`${line}\n`);

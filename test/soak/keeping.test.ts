@@ -4,7 +4,7 @@ import { runDurabilitySoak } from "../kit/keeping-soak.ts";
 const faults = Number(process.env["SOAK_KEEPING"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
-// Instead of the random kills of everything: `make soak SOAK_KEEPING=200`.
+// Run with `make soak SOAK_KEEPING=200`, which replaces the default random-fault soak test.
 it.runIf(faults > 0)(
   `loses no acknowledged write and no full backup in ${faults} faults (SOAK_SEED=${seed})`,
   { timeout: 0 },

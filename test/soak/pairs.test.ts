@@ -7,9 +7,9 @@ import { runDoubleCrashSoak } from "../kit/paired-crashes.ts";
 const rounds = Number(process.env["SOAK_PAIRS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 
-// Instead of the random kills of everything: `make soak SOAK_PAIRS=300`.
+// Run with `make soak SOAK_PAIRS=300`, which replaces the default random-fault soak test.
 it.runIf(rounds > 0)(
-  `has a new master again after each of ${rounds} crashes of one that was just named (SOAK_SEED=${seed})`,
+  `promotes another master after each of ${rounds} crashes of a newly promoted master (SOAK_SEED=${seed})`,
   { timeout: 0 },
   async () => {
     const log = (line: string) => process.stdout.write(`${line}\n`);

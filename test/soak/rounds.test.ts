@@ -5,10 +5,10 @@ import { LiveCluster, SHORT_DOWN_AFTER_YAML, THREE_REPLICAS_YAML } from "../kit/
 import { restartMasterDuringFailover } from "../kit/return-in-failover.ts";
 import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
 
-// The long versions of live tests, which `make test` runs a few times only.
+// Long versions of live tests that `make test` runs for only a few rounds.
 
 it.skipIf(isSpecificSoakSelected)(
-  "an old master returns in the middle of a failover, 20 times",
+  "loses no confirmed write when the old master returns during a failover, 20 times",
   { timeout: 0 },
   async () => {
     const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML);
@@ -21,7 +21,7 @@ it.skipIf(isSpecificSoakSelected)(
 );
 
 it.skipIf(isSpecificSoakSelected)(
-  "every drill is cut short and heals what it has done",
+  "reverts the faults of every drill when it is interrupted",
   { timeout: 0 },
   async () => {
     const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML + SHORT_DOWN_AFTER_YAML, {

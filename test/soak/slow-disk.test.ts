@@ -6,13 +6,16 @@ import { reinitReplica } from "../../src/operations/reinit.ts";
 import { LiveCluster } from "../kit/live-cluster.ts";
 import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
 
-/** Of a key, read or written: µs. */
+/** Delay for loading or saving one key, in µs. */
 const KEY_DELAY_US = 2_000;
-/** Reading, copying or saving them all takes longer than anything may stand still. */
+/**
+ * Enough keys that a load, full resync or save takes longer than the timeouts for an operation that makes no
+ * progress.
+ */
 const KEY_COUNT = Math.ceil((Math.max(SETTLE_TIMEOUT_MS, NODE_STOP_TIMEOUT_MS) * 1.2 * 1000) / KEY_DELAY_US);
 
 it.skipIf(isSpecificSoakSelected)(
-  "saves, reads and copies that outlast every deadline come to their end",
+  "completes saves, loads and full resyncs that take longer than every timeout",
   { timeout: 0 },
   async () => {
     const slowConfig = `appendonly: no, save: "", key-load-delay: ${KEY_DELAY_US}, rdb-key-save-delay: ${KEY_DELAY_US}`;

@@ -5,12 +5,15 @@ import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
 import { createFullSentinelsFault } from "../kit/soak-surroundings.ts";
 import { TrackingWriter } from "../kit/writer.ts";
 
-/** Some two in five have two leaders: it depends on who finds the master down first. */
+/**
+ * Maximum number of attempts. About two in five failovers have two leaders, depending on which Sentinel first
+ * detects that the master is down.
+ */
 const MAX_FAILOVERS = 25;
 const UNREACHABLE_SENTINEL = "redis-sentinel-3";
 
 it.skipIf(isSpecificSoakSelected)(
-  "two leaders of one failover leave one master, with every confirmed write",
+  "ends with one master and all confirmed writes when two Sentinels lead the same failover",
   async () => {
     const yaml = `${THREE_REPLICAS_YAML}${LOW_MAXCLIENTS_YAML}supervise: { restarts: 50, window: 60s }\n`;
     const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
@@ -24,10 +27,11 @@ it.skipIf(isSpecificSoakSelected)(
     for (let failovers = 0; promotedCount < 2 && failovers < MAX_FAILOVERS; failovers++) {
       await writer.waitForWrite();
       const master = await cluster.getMaster();
-      // It is full before the others have connected to it again, and so is never asked for its vote.
+      // Restart this Sentinel so that it reaches `maxclients` before the other Sentinels reconnect to it. They
+      // then cannot request its vote.
       await cluster.runtime.injectFault(UNREACHABLE_SENTINEL, "kill");
-      await cluster.waitFor("it has ended", ({ sentinels }) => sentinels.some(({ up }) => !up));
-      await cluster.waitFor("it is back", ({ sentinels }) => sentinels.every(({ up }) => up));
+      await cluster.waitFor("the Sentinel has exited", ({ sentinels }) => sentinels.some(({ up }) => !up));
+      await cluster.waitFor("the Sentinel has restarted", ({ sentinels }) => sentinels.every(({ up }) => up));
       const prober = new WriteProber(cluster).start(
         cluster.listDataNodeIds().filter((node) => node !== master),
       );

@@ -13,6 +13,10 @@ import { openContext } from "../open.ts";
 import type { Colors } from "../print/colours.ts";
 import { renderTable, TERMINAL_WIDTH, wrapText } from "../print/table.ts";
 
+/**
+ * Implements `vedette acl`: shows the ACL users and their permissions. With `--allow-scripts`, restores the
+ * application user's permission to run scripts.
+ */
 export async function runAclCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openContext(io, options);
@@ -42,7 +46,7 @@ const USER_DESCRIPTIONS: Record<AclUser, string> = {
   backup: "vedette backup, and redis-cli --rdb",
 };
 
-/** The users, what the nodes let each of them do, and the rules behind it. */
+/** Renders the ACL users, their permission matrix and their rules. */
 function renderUsers(users: readonly AclUserReport[], colors: Colors): string {
   const userTable = renderTable(
     ["USER", "WHO"],
@@ -63,7 +67,7 @@ function renderUsers(users: readonly AclUserReport[], colors: Colors): string {
   ].join("\n");
 }
 
-/** As a list: what does not fit goes on below, further in. */
+/** Wraps a line to the terminal width with a hanging indent. */
 function wrapWithIndent(line: string): string[] {
   const indent = /^ */.exec(line)?.[0] ?? "";
   const [first = "", ...others] = wrapText(line.trim(), TERMINAL_WIDTH - indent.length - 4);

@@ -5,6 +5,10 @@ import { warnAboutForeignNodes } from "../foreign-note.ts";
 import { openContext } from "../open.ts";
 import { renderAddresses } from "../print/addresses.ts";
 
+/**
+ * Implements `vedette addresses`: lists the addresses that the Sentinels announce and tests each one from
+ * this host. Returns 1 if an address or a Sentinel is unreachable.
+ */
 export async function runAddressesCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
   await warnAboutForeignNodes(io, ctx);

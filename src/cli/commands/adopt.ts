@@ -14,6 +14,10 @@ import type { Colors } from "../print/colours.ts";
 
 type AdoptAction = AdoptRequest["do"];
 
+/**
+ * Implements `vedette adopt`: replicates from an external master, rolls the adoption back (`--back`), or
+ * completes it (`--finish`).
+ */
 export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [server = null] = args;
@@ -25,7 +29,8 @@ export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   const [action, extraAction] = actions;
   if (action === undefined || extraAction !== undefined)
     throw new UsageError("adopt takes a server (HOST:PORT), or --back, or --finish");
-  // As redis-cli takes it: an argument could be read by everybody on the machine.
+  // Read the password from the environment, as redis-cli does, because every user on the host can read a
+  // process's arguments.
   const password = process.env["REDISCLI_AUTH"] || null;
   const username = password === null || typeof options.user !== "string" ? null : options.user;
   const peers = {

@@ -7,7 +7,10 @@ import { createInterruptSignal, printJson } from "../io.ts";
 import { openLenientContext } from "../open.ts";
 import { renderAlerts, renderAlertDeliveries } from "../print/alerts.ts";
 
-/** Fails while an alert that is more than information fires; with `--test`, when one does not reach everybody. */
+/**
+ * Implements `vedette alerts`: lists the current alerts and returns 1 if one above `info` severity is firing.
+ * With `--test`, sends a test alert and returns 1 unless it reaches every receiver.
+ */
 export async function runAlertsCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openLenientContext(io, options);
   if (options.test) {

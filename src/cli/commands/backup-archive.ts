@@ -4,6 +4,7 @@ import { createInterruptSignal, printJson } from "../io.ts";
 import { openLowPriorityBackupContext } from "../open-backups.ts";
 import { renderArchiveResult } from "../print/archive.ts";
 
+/** Implements `vedette backup archive`: adds new AOF data to the point-in-time recovery archive. */
 export async function runBackupArchiveCommand({ io, options }: Invocation): Promise<number> {
   const { ctx, store } = await openLowPriorityBackupContext(io, options);
   const result = await archiveAof(ctx, store, createInterruptSignal(io, `archiving ${ctx.topology.name}`));

@@ -20,6 +20,7 @@ import { renderBackupSchedules } from "../print/schedules.ts";
 import { ProgressBar } from "../progress.ts";
 import { isStartedBySupervisor } from "../steward-child.ts";
 
+/** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
 async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
   const conflicting = [options.from && "--from", options.to && "--to", options.full && "--full"].filter(
     Boolean,
@@ -41,7 +42,7 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
   return 0;
 }
 
-/** Fails when the backup is not good. */
+/** Implements `vedette backup`: creates and verifies a backup. Returns 1 if verification fails. */
 export async function runBackupCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   if (options.cron === true) {
@@ -72,7 +73,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
   }
 }
 
-/** Fails when one of them is not good. */
+/** Implements `vedette backup verify`. Returns 1 if any backup fails verification or is unreadable. */
 export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
   if (args.length === 0 && options.all !== true)
     throw new UsageError("verifying backups: which?", {

@@ -5,6 +5,7 @@ import { createInterruptSignal, printJson } from "../io.ts";
 import { openContext } from "../open.ts";
 import { renderBenchmarkResults } from "../print/benchmark.ts";
 
+/** Implements `vedette benchmark`: runs redis-benchmark against the cluster and prints the results. */
 export async function runBenchmarkCommand({ io, options }: Invocation): Promise<number> {
   const settings = parseBenchmarkSettings({ ...options, replicas: options.replicas === true });
   const ctx = openContext(io, options);

@@ -15,7 +15,7 @@ import type { Colors } from "../print/colours.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 import { renderTable, alignRight } from "../print/table.ts";
 
-/** Fails when one of them has to be renewed. */
+/** Implements `vedette certs show`. Returns 1 if any certificate has expired or expires soon. */
 export async function runCertsShowCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
   const reports = await buildCertificateReports(ctx);
@@ -37,6 +37,7 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
     : 1;
 }
 
+/** Implements `vedette certs renew`: renews or reloads the certificates while the cluster runs. */
 export async function runCertsRenewCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = options.dryRun ? openContext(io, options) : await openContextForStart(io, options);
@@ -53,7 +54,10 @@ function describeServedCertificate({ security: { tls } }: Topology): string {
     : `what is in ${describeTlsFileLocation(tls, tls.own.cert)} now`;
 }
 
-/** The holders of certificates, until when each is valid, and whether a node shows another one than it has. */
+/**
+ * Renders a table of certificates: the holder, the expiry date, and whether the node serves the certificate
+ * that is on disk.
+ */
 function renderCertificates(
   { security: { tls } }: Topology,
   reports: readonly CertificateReport[],
@@ -80,7 +84,10 @@ function renderCertificates(
   return [...renderTable(columns, rows), ...footer].join("\n");
 }
 
-/** Seconds are all that a certificate has. */
+/**
+ * Describes whether a node serves the certificate that is on disk. Compares expiry times to within a second,
+ * the resolution of X.509.
+ */
 function formatServedState(fileExpiry: number, servedExpiry: number | null): string {
   if (servedExpiry === null) return "-";
   return Math.abs(fileExpiry - servedExpiry) < 1_000

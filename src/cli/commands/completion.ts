@@ -3,7 +3,7 @@ import { RootCommand } from "@bomb.sh/tab";
 import { UsageError } from "../../errors.ts";
 import type { Invocation } from "../command.ts";
 
-/** The command to type so that completion is there now and in every later shell. */
+/** For each shell, the command that enables completion, with a hint on making it permanent. */
 const INSTALL_HINTS: Readonly<Record<string, string>> = {
   bash: "source <(vedette completion bash)                        # in ~/.bashrc, to keep it",
   zsh: "source <(vedette completion zsh)                         # in ~/.zshrc behind compinit, to keep it",
@@ -11,7 +11,10 @@ const INSTALL_HINTS: Readonly<Record<string, string>> = {
   powershell: "vedette completion powershell | Out-String | Invoke-Expression   # in $PROFILE, to keep it",
 };
 
-/** The script calls a function of the bash-completion package, which a minimal system lacks. */
+/**
+ * A fallback for a function of the bash-completion package, which the generated script calls and minimal
+ * systems lack.
+ */
 const BASH_COMPLETION_FALLBACK = `if ! declare -F _get_comp_words_by_ref >/dev/null; then
   _get_comp_words_by_ref() {
     words=("\${COMP_WORDS[@]}") cword=$COMP_CWORD
@@ -20,6 +23,7 @@ const BASH_COMPLETION_FALLBACK = `if ! declare -F _get_comp_words_by_ref >/dev/n
 fi
 `;
 
+/** Implements `vedette completion`: prints the completion script for a shell (default: `$SHELL`). */
 export async function runCompletionCommand({ io, args }: Invocation): Promise<number> {
   const shell = args[0] ?? basename(process.env["SHELL"] ?? "");
   const install = INSTALL_HINTS[shell];

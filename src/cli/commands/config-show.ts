@@ -4,6 +4,7 @@ import { printJson } from "../io.ts";
 import { loadTopologyFromOptions } from "../open.ts";
 import { renderTable } from "../print/table.ts";
 
+/** Implements `vedette config show`: prints the value and origin of every configuration key. */
 export async function runConfigShowCommand({ io, options }: Invocation): Promise<number> {
   const resolved = loadTopologyFromOptions(options);
   const { topology } = resolved;

@@ -10,6 +10,7 @@ import { printJson } from "../io.ts";
 import { openLenientContext } from "../open.ts";
 import { getConnectInfoWarnings, renderConnectInfo } from "../print/connect-info.ts";
 
+/** Implements `vedette connect-info`: prints client connection settings, or example code with `--client`. */
 export async function runConnectInfoCommand({ io, options }: Invocation): Promise<number> {
   const client = options.client === undefined ? null : requireClientGuide(options.client);
   const info: ConnectInfo = await fetchConnectInfo(openLenientContext(io, options));
@@ -17,7 +18,7 @@ export async function runConnectInfoCommand({ io, options }: Invocation): Promis
     printJson(io, toConnectInfoJson(info, client));
     return 0;
   }
-  // Beside the code, which goes into a file.
+  // Notes go to stderr, because the code on stdout may be redirected to a file.
   for (const note of getConnectInfoWarnings(info)) io.log(note);
   io.out(client === null ? renderConnectInfo(info, io.colors) : client.render(info.cluster));
   return 0;

@@ -7,17 +7,21 @@ import type { Invocation } from "../command.ts";
 import { openContext } from "../open.ts";
 import { runRedisCli, buildRedisCliCommand } from "../redis-cli.ts";
 
+/** Implements `vedette connect`: opens redis-cli on a node selected by name or by `--role`. */
 export async function runConnectCommand(invocation: Invocation): Promise<number> {
   return connectToNode(invocation, (topology) =>
     parseNodeRequest(topology, invocation.args[0], invocation.options.role),
   );
 }
 
+/** Implements `vedette connect-master`: opens redis-cli on the current master. */
 export async function runConnectMasterCommand(invocation: Invocation): Promise<number> {
   return connectToNode(invocation, () => ({ role: "master" }));
 }
 
-/** Says whom it connects to and what that node is now, and hands over to redis-cli. */
+/**
+ * Selects a node, prints its name and current role, and runs redis-cli on it. Returns redis-cli's exit code.
+ */
 async function connectToNode(
   { io, options, passthroughArgs }: Invocation,
   getRequest: (topology: Topology) => NodeSelector,

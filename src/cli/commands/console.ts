@@ -11,10 +11,13 @@ import { createStopSignal, type Io } from "../io.ts";
 import { openLenientContext } from "../open.ts";
 import { openInBrowser } from "../open-in-browser.ts";
 
-/** Where there is none beside the cluster. */
+/** The listen address to use if the configuration has no console. */
 const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };
 
-/** Leads to the console that runs beside the cluster; where none does, or another port is asked for, it is served until Ctrl-C. */
+/**
+ * Implements `vedette console`: prints the URL of the cluster's running console and opens it in a browser. If
+ * none is running, or `--port` is given, serves a console until Ctrl-C.
+ */
 export async function runConsoleCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openLenientContext(io, options);
   const { topology, runtime } = ctx;
@@ -45,7 +48,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
     throw new UsageError(`reading --port ${options.port}: it takes a number from 0 to 65535`);
   const dependencies = createConsoleDependencies(topology, { ...settings, port });
   await serveConsole(ctx, dependencies, createStopSignal(), (url) => {
-    // A cluster that was never started has no place for it yet.
+    // A cluster that was never started has no state directory in which to store the password.
     if (runtime.wasStarted())
       printConsoleAccess(
         io,
@@ -69,7 +72,7 @@ function printConsoleAccess(
 ): void {
   io.out(url);
   io.log(`  password   ${password}`);
-  // The address of one that listens on all is this machine's own.
+  // If the console listens on all interfaces, use this host's own address in the link.
   const [hostAddress] = isWildcardAddress(settings.bind) ? listHostAddresses() : [];
   const externalUrl =
     hostAddress === undefined ? url : getConsoleUrl({ bind: hostAddress, port: Number(new URL(url).port) });

@@ -4,6 +4,7 @@ import type { Invocation } from "../command.ts";
 import { openContext } from "../open.ts";
 import { getCurrentUser } from "../who.ts";
 
+/** Implements `vedette dismiss`: suppresses an informational finding, or shows it again with `--undo`. */
 export async function runDismissCommand(invocation: Invocation): Promise<number> {
   const { io, options, args } = invocation;
   const [code = ""] = args;

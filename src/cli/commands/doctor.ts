@@ -15,7 +15,10 @@ import { printJson, type Io } from "../io.ts";
 import { openContext, openReadOnlyContext } from "../open.ts";
 import { renderProductionChecklist, renderDiagnoses, renderRemediations } from "../print/doctor.ts";
 
-/** Fails while something above `info` is left; with --production while an item of the checklist fails. */
+/**
+ * Implements `vedette doctor`. Returns 1 if a finding above `info` severity remains or, with `--production`,
+ * if a checklist item fails.
+ */
 export async function runDoctorCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   if (options.production === true && options.fix === true)

@@ -5,6 +5,7 @@ import type { Invocation } from "../command.ts";
 import { openLenientContext } from "../open.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 
+/** Implements `vedette down`: stops the cluster and keeps its data. */
 export async function runDownCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openLenientContext(io, options);
@@ -16,6 +17,7 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   });
 }
 
+/** Implements `vedette clean`: stops the cluster and deletes its data and state. Backups are kept. */
 export async function runCleanCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openLenientContext(io, options);

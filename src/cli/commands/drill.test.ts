@@ -30,7 +30,7 @@ function runDrillCli(configText: string, ...args: string[]): Promise<number> {
 }
 
 describe("vedette drill", () => {
-  it("on production wants the name typed, whatever --yes says", async () => {
+  it("requires typing the cluster name on a production cluster, even with --yes", async () => {
     expect(await runDrillCli("production: true\n", "kill", "--yes")).toBe(2);
     expect(stderr).toMatch(
       /mymaster is marked as production, and drill kill makes it fail; --sandbox practises on a/,
@@ -39,12 +39,12 @@ describe("vedette drill", () => {
     expect(existsSync(join(dir, ".vedette"))).toBe(false);
   });
 
-  it("asks elsewhere, and without anybody to ask wants --yes", async () => {
+  it("requires confirmation on other clusters, and fails without a terminal or --yes", async () => {
     expect(await runDrillCli("", "all")).toBe(2);
     expect(stderr).toMatch(/there is no terminal to ask at/);
   });
 
-  it("lists what can be practised", async () => {
+  it("lists the available drills as text and as JSON", async () => {
     expect(await runDrillCli("", "--list")).toBe(0);
     for (const { id, title } of DRILL_SCENARIOS) expect(stdout).toMatch(new RegExp(`^${id} +${title}$`, "m"));
     expect(Math.max(...stdout.split("\n").map((line) => line.length))).toBeLessThanOrEqual(100);
@@ -58,7 +58,7 @@ describe("vedette drill", () => {
     [["killl"], /There is no drill killl\. One of .*\bkill, /],
     [["kill", "--runs", "0"], /reading --runs 0/],
     [["kill", "--runs", "2.5"], /reading --runs 2.5/],
-  ])("refuses %j", async (args, text) => {
+  ])("rejects the invalid arguments %j", async (args, text) => {
     expect(await runDrillCli("", ...args, "--yes")).toBe(2);
     expect(stderr).toMatch(text);
   });

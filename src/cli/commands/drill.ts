@@ -29,6 +29,10 @@ import type { EventNameLookup } from "../print/events.ts";
 import { startDrillSandbox } from "../sandbox.ts";
 import { VERSION } from "../version.ts";
 
+/**
+ * Implements `vedette drill`: runs failure scenarios against the cluster or a sandbox copy, or lists them
+ * with `--list`.
+ */
 export async function runDrillCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   if (options.list === true) return listDrills(io, options);
@@ -38,7 +42,7 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
     runs: parseRunCount(options.runs),
     through: parseThroughOption(options.through),
   };
-  // Progress goes to stderr: it does not disturb JSON on stdout.
+  // Keep progress enabled: it goes to stderr and does not interfere with JSON on stdout.
   const ctx = openContext(io, { ...options, json: false });
   if (request.through === "proxy") requireProxy(ctx.topology);
   const createSignal = () => createInterruptSignal(io, `practising on ${ctx.topology.name}`);
@@ -64,7 +68,10 @@ export async function runDrillCommand(invocation: Invocation): Promise<number> {
   }
 }
 
-/** @param home the cluster of which `ctx` is a copy, where it is to remember what was practised */
+/**
+ * Runs the requested drills, prints their results and writes the requested report files.
+ * @param original if `ctx` is a sandbox, the original cluster, in whose history the drills are recorded
+ */
 async function runDrills(
   invocation: Invocation,
   ctx: Context,
@@ -78,12 +85,12 @@ async function runDrills(
     names = { ...names, voters };
     return createDrillListener(io, names, request.runs, options);
   });
-  // The option may also name a file, which `save` writes.
+  // `--json` may also name a file, which `writeDrillReports` writes.
   const terminalInvocation = { ...invocation, options: { ...options, json: options.json === "-" } };
   return runOperationInCli(terminalInvocation, ctx, operation, request, {
     ...interruption,
     result: renderDrillSuite,
-    // The measurements have been printed by then.
+    // The results have already been printed when this runs.
     afterResult: async (suite) => {
       if (original !== null) await appendSandboxDrillHistory(original, suite);
       await writeDrillReports(io, suite, names, options);
@@ -92,7 +99,7 @@ async function runDrills(
   });
 }
 
-/** The live timeline, and after each run its table. */
+/** Creates the listener that prints the live timeline of each drill run, followed by its result table. */
 function createDrillListener(
   io: Io,
   names: EventNameLookup,
@@ -109,7 +116,7 @@ function createDrillListener(
   };
 }
 
-/** Writes the files that were asked for. */
+/** Writes the JSON and HTML reports that `--json` and `--report` request. */
 async function writeDrillReports(
   io: Io,
   suite: DrillSuite,

@@ -8,6 +8,10 @@ import { createEventFormatter, createEventNoiseFilter } from "../print/events.ts
 import { parseHistoryRange } from "../span.ts";
 import { createStopSignal } from "../io.ts";
 
+/**
+ * Implements `vedette events`: prints past Sentinel and node events in time order, and new ones with
+ * `--follow`.
+ */
 export async function runEventsCommand({ io, options }: Invocation): Promise<number> {
   const follow = options.follow === true;
   const { count, since } = parseHistoryRange(options, Date.now());

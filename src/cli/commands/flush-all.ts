@@ -4,6 +4,7 @@ import type { Invocation } from "../command.ts";
 import { openContext } from "../open.ts";
 import { renderFlushResult, renderFlushPlan } from "../print/flush.ts";
 
+/** Implements `vedette flush-all`: deletes all keys. Returns 1 if a replica is not empty afterward. */
 export async function runFlushAllCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openContext(io, options);

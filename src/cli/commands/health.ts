@@ -13,6 +13,10 @@ import { renderHealthChecks } from "../print/health.ts";
 
 const POLL_INTERVAL_MS = 500;
 
+/**
+ * Implements `vedette health`: runs the health checks, optionally waiting for them to pass. Returns 0 if the
+ * cluster is healthy, otherwise 1.
+ */
 export async function runHealthCommand({ io, options }: Invocation): Promise<number> {
   const waitMs = parseWaitOption(options) ?? 0;
   const reloadContext = createContextReloader(io, options);
@@ -25,7 +29,10 @@ export async function runHealthCommand({ io, options }: Invocation): Promise<num
   return health.healthy ? 0 : 1;
 }
 
-/** @param serving only what counts for clients */
+/**
+ * Observes the cluster and runs the health checks.
+ * @param servingOnly run only the checks that affect clients
+ */
 async function checkHealth(ctx: Context, servingOnly: boolean) {
   const { topology } = ctx;
   const snapshot = await observeCluster(ctx);

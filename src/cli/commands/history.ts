@@ -12,6 +12,7 @@ import {
 } from "../../operations/history/happenings.ts";
 import { parseHistoryRange } from "../span.ts";
 
+/** Implements `vedette history`: prints past failovers, restarts and operations. */
 export async function runHistoryCommand({ io, options }: Invocation): Promise<number> {
   const range = parseHistoryRange(options, Date.now());
   const ctx = openLenientContext(io, options);

@@ -8,6 +8,7 @@ import { warnAboutForeignNodes } from "../foreign-note.ts";
 import { openContext } from "../open.ts";
 import { renderNodeInfos } from "../print/info.ts";
 
+/** Implements `vedette info`: prints the INFO reply of one or all nodes. Returns 1 if no node replies. */
 export async function runInfoCommand({ io, args, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options);
   await warnAboutForeignNodes(io, ctx);
@@ -21,7 +22,7 @@ export async function runInfoCommand({ io, args, options }: Invocation): Promise
   return infos.some(({ info }) => info !== null) ? 0 : 1;
 }
 
-/** Redis answers a section that it does not know with nothing at all. */
+/** Throws if every INFO reply is empty, which is how Redis responds to an unknown section name. */
 function assertKnownSection(infos: readonly NodeInfo[], section: string): void {
   const replies = infos.flatMap(({ info }) => (info === null ? [] : [info]));
   if (replies.length === 0 || replies.some(({ size }) => size > 0)) return;

@@ -8,12 +8,16 @@ import type { Invocation } from "../command.ts";
 import type { Io } from "../io.ts";
 import type { CliOptions } from "../options.ts";
 
-/** The words of `--security`, as a person is asked for them. The first is what Enter chooses, and what nobody is asked for. */
+/**
+ * The prompt text for each `--security` value. The first is the default, both at the prompt and when there is
+ * no prompt.
+ */
 const SECURITY_CHOICES = {
   off: "anybody on this machine, without a password (security: off)",
   on: "clients with a password, over TLS; all that it needs is made (security: on)",
 } as const;
 
+/** Implements `vedette init`: writes a commented configuration file with every default value. */
 export async function runInitCommand({ io, options }: Invocation): Promise<number> {
   const displayPath = options.out ?? options.file ?? "vedette.yaml";
   const file = resolve(displayPath);
@@ -27,7 +31,7 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
     new UsageError(`writing ${displayPath}: it is there already, and was not touched`, {
       next: "replace it with --force, or write elsewhere with --out FILE",
     });
-  if (!options.force && existsSync(file)) throw createExistsError(); // before anything is asked
+  if (!options.force && existsSync(file)) throw createExistsError(); // fail before prompting
   const security = await resolveSecurityChoice(io, options);
   if (security === null) {
     io.log("nothing was written");
@@ -45,7 +49,10 @@ export async function runInitCommand({ io, options }: Invocation): Promise<numbe
   return 0;
 }
 
-/** Null when the person cancels. */
+/**
+ * Returns the security setting from `--security`, a prompt, or the default. Returns null if the user cancels
+ * the prompt.
+ */
 async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Promise<"on" | "off" | null> {
   if (security === "on" || security === "off") return security;
   if (security !== undefined)
@@ -59,7 +66,10 @@ async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Pro
   return answer === SECURITY_CHOICES.on ? "on" : "off";
 }
 
-/** Where an editor finds the JSON Schema; only inside the project, since another machine has other paths. */
+/**
+ * Returns the relative path of the JSON Schema for editors. Returns null if the schema is outside the project
+ * directory, because such a path would not work on other hosts.
+ */
 function getRelativeSchemaPath(directory: string): string | null {
   const path = relative(directory, resolvePackageFile("schema/vedette.schema.json"));
   return path.startsWith("..") ? null : `./${path}`;

@@ -35,6 +35,10 @@ import {
   renderForeignBackupsTable,
 } from "../print/backup.ts";
 
+/**
+ * Implements `vedette backup list`: lists this cluster's backups and archive, and those of other clusters in
+ * the same store.
+ */
 export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
   const { ctx, owner, ...opened } = await openBackupContext(io, options);
   const store =
@@ -73,6 +77,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   return 0;
 }
 
+/** Implements `vedette backup show`: prints the manifest of one backup. */
 export async function runBackupShowCommand({ io, args: [id = ""], options }: Invocation): Promise<number> {
   const { ctx, store, owner } = await openBackupContext(io, options);
   const manifest = await findBackup(
@@ -85,7 +90,10 @@ export async function runBackupShowCommand({ io, args: [id = ""], options }: Inv
   return 0;
 }
 
-/** Nothing is deleted without --apply. */
+/**
+ * Implements `vedette backup prune`: shows which backups the retention policy would delete. Deletes them only
+ * with `--apply`.
+ */
 export async function runBackupPruneCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
@@ -105,6 +113,10 @@ export async function runBackupPruneCommand(invocation: Invocation): Promise<num
   return 0;
 }
 
+/**
+ * Implements `vedette backup delete`: deletes the named backups. Deleting the last good backup requires
+ * `--force`.
+ */
 export async function runBackupDeleteCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
@@ -117,6 +129,10 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
   });
 }
 
+/**
+ * Implements `vedette backup release`: allows pruning of backups that were pinned after a large drop in the
+ * key count.
+ */
 export async function runBackupReleaseCommand(invocation: Invocation): Promise<number> {
   const { io, args: ids, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
@@ -127,6 +143,7 @@ export async function runBackupReleaseCommand(invocation: Invocation): Promise<n
   });
 }
 
+/** Implements `vedette backup adopt`: makes the backups of a lost cluster belong to this cluster. */
 export async function runBackupAdoptCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [name = ""] = args;

@@ -14,6 +14,7 @@ import { createStopSignal } from "../io.ts";
 
 const DEFAULT_LINES = 50;
 
+/** Implements `vedette logs`: prints the nodes' logs merged by time, and new lines with `--follow`. */
 export async function runLogsCommand({ io, args, options }: Invocation): Promise<number> {
   const count = parseLineCount(options.lines);
   const ctx = openLenientContext(io, options);
@@ -23,7 +24,7 @@ export async function runLogsCommand({ io, args, options }: Invocation): Promise
   const printLines = (lines: readonly LogLine[]) => {
     if (lines.length > 0) io.out(lines.map((line) => format(line)).join("\n"));
   };
-  // Before the first line: whoever has read enough with it may interrupt at once.
+  // Install the signal handlers before printing, because the reader may interrupt right after the first line.
   const interrupted = options.follow ? createStopSignal() : null;
   const lines = await tailMergedLogs(readers, count);
   printLines(lines);

@@ -33,11 +33,14 @@ import { openContext, openLenientContext } from "../open.ts";
 import { formatCommandNames, renderLostWrites, renderReapplyReport } from "../print/lost-writes.ts";
 import { isStartedBySupervisor } from "../steward-child.ts";
 
-/** Unless one failover is asked for, so many writes of each are shown. */
+/** The number of writes shown per failover, unless one failover is selected by ID. */
 const PREVIEW_COMMAND_COUNT = 20;
-/** Of each word: bytes. */
+/** The maximum length shown of each command argument, in bytes. */
 const MAX_SHOWN_ARG_BYTES = 200;
 
+/**
+ * Implements `vedette lost-writes`: lists, exports, reapplies or deletes the writes that failovers dropped.
+ */
 export async function runLostWritesCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   if ([options.apply, options.forget, options.export].filter(Boolean).length > 1)
@@ -45,7 +48,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   const ctx = options.apply ? openContext(io, options) : openLenientContext(io, options);
   const [id] = args;
   const isComplete = await tryCollectLostWrites(io, ctx);
-  // The steward has them collected, and reads no list of them, which may be of gigabytes.
+  // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
   if (isStartedBySupervisor()) return isComplete ? 0 : 1;
   const { kept, unread } = await selectLostWrites(ctx, id);
   if (id !== undefined && unread[0] !== undefined) return handleUnreadableEntry(invocation, ctx, unread[0]);
@@ -89,7 +92,10 @@ async function runSelectedAction(
   return 0;
 }
 
-/** The actions that need no record. It takes its name: one that cannot be read now may be whole. */
+/**
+ * Exports or deletes an entry whose record is unreadable; neither action needs the record. The user must name
+ * the entry explicitly, because it may be intact and only temporarily unreadable.
+ */
 async function handleUnreadableEntry(
   invocation: Invocation,
   ctx: Context,
@@ -109,7 +115,10 @@ async function handleUnreadableEntry(
   );
 }
 
-/** Collects the writes that nodes have set aside since. False when they cannot be had now: what is kept already is shown all the same. */
+/**
+ * Collects lost writes from the files that nodes have saved since the last collection. Returns false if that
+ * fails; previously collected writes can still be shown.
+ */
 async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
   try {
     await collectLostWrites(ctx, "vedette lost-writes");
@@ -120,7 +129,10 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
   }
 }
 
-/** The writes that one failover has dropped, or those of all failovers. */
+/**
+ * Returns the lost writes of one failover, or of all failovers if no ID is given.
+ * @throws UsageError if the ID is unknown
+ */
 async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesScan> {
   const { kept, unread } = await scanLostWrites(runtime.store);
   const ids = [...kept, ...unread].map((entry) => entry.id);
@@ -151,7 +163,10 @@ async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
   );
 }
 
-/** Without a command table, the first argument of each command is shown as its key. */
+/**
+ * Reads up to `limit` commands of an entry for display. Without a command table, the first argument of each
+ * command is shown as its key.
+ */
 async function readEntryForDisplay(
   { runtime }: Context,
   entry: lostWritesSchema,

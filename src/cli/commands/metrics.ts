@@ -5,6 +5,10 @@ import { printJson } from "../io.ts";
 import { openContext } from "../open.ts";
 import { renderKeyMetrics, renderKeyPrefixes } from "../print/key-figures.ts";
 
+/**
+ * Implements `vedette metrics`: prints key metrics, or memory use by key prefix with `--prefixes`. Without
+ * `--prefixes`, returns 1 if no node replies.
+ */
 export async function runMetricsCommand({ io, options }: Invocation): Promise<number> {
   const ctx = openContext(io, options, (line) => io.log(line));
   if (options.prefixes === true) {

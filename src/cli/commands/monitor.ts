@@ -23,6 +23,10 @@ import { withConnection } from "../../redis/client.ts";
 const RETRY_INTERVAL_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 1_000;
 
+/**
+ * Implements `vedette monitor`: streams slow log entries and latency events until Ctrl-C, or every command
+ * with `--raw`.
+ */
 export async function runMonitorCommand({ io, args, options }: Invocation): Promise<number> {
   const ctx = openLenientContext(io, options);
   await warnAboutForeignNodes(io, ctx);
@@ -37,7 +41,7 @@ export async function runMonitorCommand({ io, args, options }: Invocation): Prom
   return 0;
 }
 
-/** MONITOR through redis-cli until Ctrl-C. */
+/** Streams MONITOR output from one node through redis-cli until Ctrl-C. */
 async function streamRawCommands(
   io: Io,
   ctx: Context,
@@ -59,7 +63,7 @@ async function streamRawCommands(
   const binary = await ctx.runtime.resolveBinary("redis-cli");
   const target = { binary, node, access: ctx.access };
   const signal = createStopSignal();
-  // When the node dies that is told, and MONITOR goes on once it is back.
+  // If the node goes down, report it and resume MONITOR when the node is back.
   let isDisconnected = false;
   const onStarted = () => {
     if (isDisconnected) printEvent({ node: node.id, kind: "back", restarted: false });
@@ -93,7 +97,7 @@ interface MonitorTarget {
   access: ConnectionCredentials;
 }
 
-/** Null when the node takes commands from us, else why not. */
+/** Sends PING to the node. Returns null on success, otherwise the error message. */
 async function findConnectionError({ node, access }: MonitorTarget): Promise<string | null> {
   try {
     const options = { ...getConnectTarget(node), ...access, timeoutMs: CONNECT_TIMEOUT_MS };
@@ -104,7 +108,10 @@ async function findConnectionError({ node, access }: MonitorTarget): Promise<str
   }
 }
 
-/** Resolves when redis-cli has ended: the connection was closed, or we were told to stop. `begun`: no command is missed. */
+/**
+ * Runs `redis-cli MONITOR` until the connection closes or the signal aborts. The start callback fires once
+ * the server confirms MONITOR; from then on, no command is missed.
+ */
 async function runMonitorSession(
   { binary, node, access }: MonitorTarget,
   signal: AbortSignal,

@@ -3,6 +3,7 @@ import { runOperationInCli } from "../carry-out.ts";
 import type { Invocation } from "../command.ts";
 import { openContextForStart, openLenientContext } from "../open.ts";
 
+/** Implements `vedette start`: starts one node. */
 export async function runStartCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;
@@ -13,6 +14,7 @@ export async function runStartCommand(invocation: Invocation): Promise<number> {
   });
 }
 
+/** Implements `vedette stop`: stops one node and keeps it stopped. */
 export async function runStopCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;

@@ -15,6 +15,9 @@ import { getCurrentUser } from "../who.ts";
 
 const MIN_PAUSE_MS = 1_000;
 
+/**
+ * Implements `vedette pause`: suspends automatic failover and restarts for a limited time, for maintenance.
+ */
 export async function runPauseCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const request: PauseRequest = {
@@ -29,6 +32,9 @@ export async function runPauseCommand(invocation: Invocation): Promise<number> {
   });
 }
 
+/**
+ * Implements `vedette resume`: ends a maintenance pause. Returns 1 if some settings could not be restored.
+ */
 export async function runResumeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openContext(io, options);
@@ -56,7 +62,7 @@ function parsePauseDuration(text: string | undefined): number {
   );
 }
 
-/** The closing message of `vedette pause`. */
+/** Renders the result of `vedette pause`. */
 function renderPauseResult(
   topology: Topology,
   { pause, downSentinels: notUpdated, manualOverrides: manuallySet }: PauseResult,
@@ -80,7 +86,10 @@ function renderPauseResult(
   ].join("\n");
 }
 
-/** `left` is what could not be put back; null when nothing was paused. */
+/**
+ * Renders the result of `vedette resume`.
+ * @param unrestored messages about settings that could not be restored; null if the cluster was not paused
+ */
 function renderResumeResult(
   topology: Topology,
   unrestored: readonly string[] | null,

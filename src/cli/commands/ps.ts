@@ -5,6 +5,7 @@ import { printJson } from "../io.ts";
 import { openLenientContext } from "../open.ts";
 import { renderProcessTable } from "../print/processes.ts";
 
+/** Implements `vedette ps`: lists the cluster's processes with their PID, uptime and memory use. */
 export async function runPsCommand({ io, options }: Invocation): Promise<number> {
   const { topology, runtime, clock } = openLenientContext(io, options);
   const [processes, auxServices, supervisor] = await Promise.all([

@@ -7,6 +7,7 @@ import { openContext } from "../open.ts";
 import type { Colors } from "../print/colours.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 
+/** Implements `vedette reinit`: rebuilds a replica from the master's data. */
 export async function runReinitCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [node = ""] = args;
@@ -18,7 +19,7 @@ export async function runReinitCommand(invocation: Invocation): Promise<number> 
   });
 }
 
-/** The data that a rebuild deletes, and what the cluster goes without meanwhile. */
+/** Renders the data that a reinit deletes and its impact on the cluster while it runs. */
 function renderReinitImpact(node: NodeId, { room: diskSpace, costs }: ReinitPlan, colors: Colors): string {
   const leftovers = diskSpace.aside.map((path) => `, and ${path}, left by an earlier attempt`).join("");
   const lines = [

@@ -17,6 +17,10 @@ import type { Invocation } from "../command.ts";
 import { createNotOnKubernetesError } from "../kubernetes/in-pod.ts";
 import { loadTopologyFromOptions } from "../open.ts";
 
+/**
+ * Implements `vedette render`: writes the Redis configuration or Compose files, or prints the Kubernetes
+ * manifests.
+ */
 export async function runRenderCommand({ io, options }: Invocation): Promise<number> {
   const { topology } = loadTopologyFromOptions(options);
   if (topology.runtime === "kubernetes") {
@@ -60,7 +64,10 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
   return 0;
 }
 
-/** As `kubectl version` prints it, or shorter. */
+/**
+ * Returns the minor version from a Kubernetes version such as `v1.30.2` or `1.30`.
+ * @throws UsageError if the version is invalid or older than 1.20
+ */
 function parseKubeMinorVersion(version: string | undefined): number | undefined {
   if (version === undefined) return undefined;
   const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
@@ -70,7 +77,10 @@ function parseKubeMinorVersion(version: string | undefined): number | undefined 
   });
 }
 
-/** Users and certificates, which containers mount: without Vedette nobody else makes them. */
+/**
+ * Generates the ACL users, passwords and certificates that the containers mount, so that `docker compose up`
+ * works without Vedette.
+ */
 async function writeMountedSecrets(topology: Topology): Promise<void> {
   const { auth, password, tls } = topology.security;
   const hasGeneratedSecrets =
@@ -86,7 +96,10 @@ async function writeMountedSecrets(topology: Topology): Promise<void> {
   new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
 }
 
-/** Compose looks for its file where people call it: beside the topology. */
+/**
+ * Renders the files for the runtime and returns them with their target directory. Compose files go next to
+ * the configuration file, where users run `docker compose`.
+ */
 async function renderRuntimeFiles(topology: Topology): Promise<{ below: string; files: RenderedFile[] }> {
   if (topology.runtime !== "docker") return { below: "config", files: await renderLocalFiles(topology) };
   const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
@@ -96,7 +109,10 @@ async function renderRuntimeFiles(topology: Topology): Promise<{ below: string; 
   return { below: ".", files: await renderDockerFiles(topology, parts) };
 }
 
-/** Where Docker finds the password with which Vedette's own programs come. */
+/**
+ * Returns the path from which Docker mounts the password for Vedette's own processes, or null if
+ * authentication is off.
+ */
 function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): string | null {
   const { auth, password } = security;
   if (auth === "off") return null;
@@ -107,7 +123,9 @@ function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): s
   });
 }
 
-/** Compose takes a path without a dot for the name of a volume. */
+/**
+ * Prefixes a relative path with `./`, because Compose treats a path without a leading dot as a volume name.
+ */
 function toComposePath(path: string): string {
   return path.startsWith("/") || path.startsWith(".") ? path : `./${path}`;
 }

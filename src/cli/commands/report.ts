@@ -16,6 +16,10 @@ import { printJson, writeOutputFile } from "../io.ts";
 import { openLenientContext } from "../open.ts";
 import { formatDateAndMinute } from "../../console/times.ts";
 
+/**
+ * Implements `vedette report`: summarizes a month's availability, failovers, drills and backups as text, JSON
+ * or HTML.
+ */
 export async function runReportCommand({ io, args, options }: Invocation): Promise<number> {
   const month = args[0] ?? formatMonth(Date.now());
   const range = parseMonthSpan(month);
@@ -31,7 +35,7 @@ export async function runReportCommand({ io, args, options }: Invocation): Promi
   return 0;
 }
 
-/** `vedette report`. */
+/** Renders the monthly report as text. */
 function renderMonthSummary(month: MonthlyReport): string {
   const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
   if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;

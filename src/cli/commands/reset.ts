@@ -6,6 +6,7 @@ import { openContext } from "../open.ts";
 import type { Colors } from "../print/colours.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 
+/** Implements `vedette reset`: removes stale replica and Sentinel entries from the Sentinels. */
 export async function runResetCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const request = { all: options.all === true };
@@ -18,7 +19,7 @@ export async function runResetCommand(invocation: Invocation): Promise<number> {
   });
 }
 
-/** The entries that each Sentinel remembers and the topology does not have. */
+/** Renders each Sentinel's stale entries: servers that it still tracks but that are not in the topology. */
 function renderStaleEntries(stale: readonly StaleSentinelEntries[], colors: Colors): string {
   const affected = stale.filter(({ entries }) => entries.length > 0);
   if (affected.length === 0) return "no Sentinel has stale entries\n";

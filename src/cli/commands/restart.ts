@@ -7,6 +7,7 @@ import { openContextForStart } from "../open.ts";
 import { parseWaitOption } from "../options.ts";
 import { createInterruptSignal } from "../io.ts";
 
+/** Implements `vedette restart`: restarts one node, all nodes in turn, or all nodes at once. */
 export async function runRestartCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const request = parseRestartRequest(invocation);
@@ -23,6 +24,10 @@ export async function runRestartCommand(invocation: Invocation): Promise<number>
   });
 }
 
+/**
+ * Builds a restart request from the command line.
+ * @throws UsageError if `--all-at-once` is combined with a node, or `--wait` is given without one
+ */
 export function parseRestartRequest({ args, options }: Invocation): RestartRequest {
   if (args.length > 0 && options.allAtOnce === true)
     throw new UsageError("--all-at-once restarts every node", {
@@ -36,6 +41,7 @@ export function parseRestartRequest({ args, options }: Invocation): RestartReque
   return { node: args[0] ?? null, allAtOnce: options.allAtOnce === true, waitMs };
 }
 
+/** Describes a restart plan in one line, including any switchover that it needs. */
 export function renderRestartPlan({ way, order, handsOver }: RestartPlan): string {
   if (way === "start") return "nothing runs: starts the cluster";
   if (way === "all-at-once") return `stops all ${order.length} nodes, then starts them`;
@@ -52,6 +58,7 @@ function describeInterruptHandling({ way }: RestartPlan): string {
     : "goes on to the end, for half a cluster serves nobody";
 }
 
+/** Describes a completed restart in one line: the nodes, the duration and the current master. */
 export function renderRestartResult({ restarted, master, seconds }: RestartResult): string {
   const [only, ...others] = restarted;
   const summary = others.length === 0 ? `${only} is back` : `all ${restarted.length} nodes are back`;

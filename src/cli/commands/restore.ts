@@ -37,7 +37,7 @@ import { parseTimeArgument } from "../span.ts";
 import { SCRATCH_DATABASE_COUNT } from "../../operations/restore/from-path.ts";
 import type { Colors } from "../print/colours.ts";
 
-/** The arguments of a restore: the cluster that gets the data, and where the data is. */
+/** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
 interface RestoreArgs {
   io: Io;
   ctx: Context;
@@ -46,11 +46,14 @@ interface RestoreArgs {
   signal: AbortSignal;
 }
 
-/** Fails when what the cluster holds afterwards is not what was restored. */
+/**
+ * Implements `vedette restore` and its `--commit`, `--rollback`, `--resume` and `--look` modes. Returns 1 if
+ * the cluster's data does not match the backup afterward.
+ */
 export async function runRestoreCommand(invocation: Invocation): Promise<number> {
   const { io, args, options, passthroughArgs } = invocation;
   const [id] = args;
-  const parallel = parseParallelOption(options); // before anything is fetched, which may take an hour
+  const parallel = parseParallelOption(options); // validate now: fetching the backup may take an hour
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
   const isReadOnly = options.dryRun === true || options.look === true;
@@ -115,7 +118,9 @@ function parseParallelOption({ parallel }: CliOptions): number | null {
   });
 }
 
-/** The backup or point in time to restore, in the form in which it is noted. */
+/**
+ * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
+ */
 function resolveSourceName(id: string | undefined, { toTime }: CliOptions): string | undefined {
   if (toTime === undefined) return id;
   const activity = `reading --to-time ${toTime}`;
@@ -129,14 +134,17 @@ function resolveSourceName(id: string | undefined, { toTime }: CliOptions): stri
   return formatArchiveTime(time);
 }
 
-/** Brings the data here, loads it, and hands it over. */
+/**
+ * Fetches and verifies the backup in a temporary directory while holding the backup lock, then calls `use`
+ * with it.
+ */
 async function withRestoreSource(
   restoreArgs: RestoreArgs,
   use: (source: RestoreSource) => Promise<number>,
 ): Promise<number> {
   const { io, ctx, sourceName, options, signal } = restoreArgs;
   const activity = `restoring ${sourceName}`;
-  // A backup belongs to the cluster that it was taken from, wherever it goes.
+  // Backups belong to the source cluster, even when `--into` restores them into another one.
   const { ctx: sourceCtx, store, owner } = await openBackupContext(io, options);
   const isReadOnly = options.look === true || options.dryRun === true;
   const resolvedName =
@@ -178,7 +186,11 @@ async function withRestoreSource(
   );
 }
 
-/** The id that `latest` stands for. @param looks nothing is replaced: the newest will do, and the others are told of */
+/**
+ * Resolves `latest` to a backup ID. If the choice is ambiguous, prompts the user, or throws if prompting is
+ * not possible.
+ * @param isReadOnly true if no data will be replaced; the newest backup is then used, with a warning
+ */
 async function selectLatestBackup(
   io: Io,
   repository: BackupRepository,
@@ -224,7 +236,10 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
 }
 
-/** redis-cli on a server that has loaded a backup; behind `--`, a command for it. No cluster is touched. */
+/**
+ * Implements `restore --look`: runs redis-cli against a temporary server that has loaded the backup, passing
+ * on any command after `--`. Does not touch the cluster.
+ */
 async function inspectBackup(
   { io, ctx, signal }: RestoreArgs,
   { rdb, source: sourceName }: RestoreSource,
@@ -240,7 +255,7 @@ async function inspectBackup(
     if (command.length === 0) io.log(`a server of its own has loaded ${sourceName}; it ends with redis-cli`);
     const terminal = io.terminal && io.interactive;
     const { path, args } = await ctx.runtime.resolveBinary("redis-cli", { dir: dirname(rdb), terminal });
-    const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // a cluster's, and this server has none
+    const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
     return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env });
   });
 }

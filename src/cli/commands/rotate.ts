@@ -9,6 +9,7 @@ import type { Invocation } from "../command.ts";
 import { openContext } from "../open.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 
+/** Implements `vedette rotate password`: gives the selected users new passwords while the cluster runs. */
 export async function runRotatePasswordCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const reopen = () => openContext(io, options);
@@ -24,6 +25,7 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
   });
 }
 
+/** Implements `vedette rotate finish`: revokes the old passwords, or resumes an interrupted rotation. */
 export async function runRotateFinishCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const reopen = () => openContext(io, options);
@@ -36,7 +38,7 @@ export async function runRotateFinishCommand(invocation: Invocation): Promise<nu
   });
 }
 
-/** How far it is, and what a person has to do now. */
+/** Describes the state of a password rotation and what the user must do next. */
 function describeRotationState({ security }: Topology, state: "finished" | "waits-for-clients"): string {
   return state === "finished"
     ? "the new passwords are in force everywhere, and the old ones are gone"

@@ -28,6 +28,10 @@ import { parseRuntimeKind } from "../open-runtime.ts";
 import { loadTopologyFromOptions } from "../open.ts";
 import type { CliOptions } from "../options.ts";
 
+/**
+ * Implements `vedette service install`: writes and enables a systemd unit that starts the cluster at boot.
+ * Prints the unit instead with `--print`, or if it cannot be installed.
+ */
 export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
   const { topology, owner } = openForService(options);
   const user = options.user === true;
@@ -72,7 +76,10 @@ function openForService(options: CliOptions): { topology: Topology; owner?: numb
   }
 }
 
-/** The programs that `up` calls: systemd's own PATH is short. */
+/**
+ * Returns the paths of the binaries that `up` runs. The unit needs their directories, because systemd's
+ * default PATH is minimal.
+ */
 function listRequiredBinaries(topology: Topology, clusterOwner: number | undefined): string[] {
   if (topology.runtime === "docker") return [requireBinary("docker", process.env)];
   // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them when it runs as the owner.
@@ -84,13 +91,13 @@ function listRequiredBinaries(topology: Topology, clusterOwner: number | undefin
   return [server, cli];
 }
 
-/** Why nothing can be installed here, or null. */
+/** Returns why a systemd unit cannot be installed on this host, or null if it can. */
 function findInstallBlocker(user: boolean): string | null {
   if (!hasSystemd()) return "this machine does not run systemd";
   return user || isRoot() ? null : "that needs root";
 }
 
-/** The unit alone on stdout, so that it can be redirected; what to do with it on stderr. */
+/** Prints the unit to stdout, so that it can be redirected, and the installation instructions to stderr. */
 function printUnit(io: Io, location: UnitLocation, unit: string, text: string, blocker: string | null): void {
   io.out(text);
   const sudo = location.user || isRoot() ? "" : "sudo ";
@@ -122,8 +129,8 @@ function isRoot(): boolean {
 }
 
 /**
- * The unit runs as whoever owns the cluster's state, not as root because it was installed with sudo: that would
- * leave files that their owner can no longer use.
+ * Returns the user that the unit runs as: the owner of the cluster's state, even when installing with sudo.
+ * Running as root would create files that the owner can no longer use.
  */
 function getServiceUser({ stateDir }: Topology, clusterOwner: number | undefined): string {
   const owner = clusterOwner ?? statSync(stateDir, { throwIfNoEntry: false })?.uid;

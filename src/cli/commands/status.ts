@@ -12,6 +12,10 @@ import { CLEAR_SCREEN } from "../print/colours.ts";
 import { renderSentinelStatus } from "../print/sentinels.ts";
 import { renderClusterStatus } from "../print/status.ts";
 
+/**
+ * Implements `vedette status`: prints the cluster's state and findings, repeatedly with `--watch`. Returns 1
+ * if the cluster is unhealthy.
+ */
 export async function runStatusCommand({ io, options }: Invocation): Promise<number> {
   const reloadContext = createContextReloader(io, options);
   if (options.watch === undefined || options.watch === false)
@@ -27,6 +31,10 @@ export async function runStatusCommand({ io, options }: Invocation): Promise<num
   return code;
 }
 
+/**
+ * Implements `vedette sentinel-status`: prints each Sentinel's view of the cluster. Returns 1 if there is no
+ * quorum or no master.
+ */
 export async function runSentinelStatusCommand({ io, options }: Invocation): Promise<number> {
   const ctx = await openReadOnlyContext(io, options);
   const snapshot = await observeCluster(ctx);

@@ -10,7 +10,10 @@ import { openLenientContext } from "../open.ts";
 import { renderSupportBundleResult } from "../print/support.ts";
 import { VERSION } from "../version.ts";
 
-/** Succeeds whenever there is a bundle: what is missing in it is an observation. */
+/**
+ * Implements `vedette support-bundle`. Returns 0 whenever a bundle was written, even an incomplete one,
+ * because missing data is itself diagnostic information.
+ */
 export async function runSupportBundleCommand({ io, options }: Invocation): Promise<number> {
   const since = parseSinceDuration(options.since, Date.now());
   let secretsWarning: string | null = null;
@@ -30,7 +33,10 @@ export async function runSupportBundleCommand({ io, options }: Invocation): Prom
   return 0;
 }
 
-/** A directory is where the bundle goes under its own name. */
+/**
+ * Resolves `--output` to a directory and file path. If it names a directory, the path is null and the bundle
+ * gets its default file name.
+ */
 function resolveOutputPath(output: string | undefined): { output: string | null; dir: string } {
   if (output === undefined) return { output: null, dir: process.cwd() };
   const path = resolve(output);

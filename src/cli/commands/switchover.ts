@@ -5,6 +5,7 @@ import { openContext } from "../open.ts";
 import { renderSwitchoverResult, renderSwitchoverPlan } from "../print/switchover.ts";
 import { createInterruptSignal } from "../io.ts";
 
+/** Implements `vedette switchover`: moves the master role to a replica without losing acknowledged writes. */
 export async function runSwitchoverCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openContext(io, options);

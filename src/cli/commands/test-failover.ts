@@ -8,6 +8,10 @@ import { renderDrillEvent } from "../print/drill.ts";
 import { renderFailoverTestPlan, renderFailoverTestResult } from "../print/failover-test.ts";
 import { createInterruptSignal } from "../io.ts";
 
+/**
+ * Implements `vedette test-failover`: injects a fault into the master and reports the failover. Returns 1 if
+ * the test fails.
+ */
 export async function runTestFailoverCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const fault = parseFaultOption(options.fault ?? "kill");

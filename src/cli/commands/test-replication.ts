@@ -4,6 +4,10 @@ import { printJson } from "../io.ts";
 import { openContext } from "../open.ts";
 import { renderReplicationTestResult } from "../print/replication-test.ts";
 
+/**
+ * Implements `vedette test-replication`: writes to the master and times the write's arrival at each replica.
+ * Returns 1 if the test fails.
+ */
 export async function runTestReplicationCommand({ io, options }: Invocation): Promise<number> {
   const test = await testReplication(openContext(io, options));
   if (options.json) printJson(io, { schema: 1, ...test });

@@ -10,6 +10,7 @@ import { renderUpSummary } from "../print/up-summary.ts";
 import { renderPlanSteps } from "../print/steps.ts";
 import { isStartedByMake } from "../with-make.ts";
 
+/** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
 export async function runUpCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);

@@ -19,6 +19,10 @@ import type { CliOptions } from "../options.ts";
 import { createInterruptSignal } from "../io.ts";
 import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "../preflight.ts";
 
+/**
+ * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--to` or
+ * `--back`, also updates the configuration file.
+ */
 export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = await openContextForStart(io, options);
@@ -40,7 +44,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   const operation: typeof upgradeOperation = {
     ...upgradeOperation,
     run: (...runArgs) => {
-      // Not before all is seen to be well, and a person has agreed.
+      // Change the configuration file only after the checks have passed and the user has confirmed.
       write();
       return upgradeOperation.run(...runArgs);
     },
@@ -55,11 +59,15 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   return reportPreflightRefusal(invocation, topology.name, command);
 }
 
+/** Throws a `UsageError` if both `--to` and `--back` are given. */
 export function assertSingleUpgradeTarget({ to, back }: CliOptions): void {
   if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
 }
 
-/** The programs that the file is to name: a directory of programs, or an image. Null: what is on PATH. */
+/**
+ * Returns the binary directory or Docker image to write to the configuration file, or null to use the
+ * binaries on PATH.
+ */
 async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<string | null> {
   const { topology, runtime } = ctx;
   if (to !== undefined)

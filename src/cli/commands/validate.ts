@@ -18,6 +18,10 @@ import { printJson, type Io } from "../io.ts";
 import { parseRuntimeKind } from "../open-runtime.ts";
 import type { CliOptions } from "../options.ts";
 
+/**
+ * Implements `vedette validate`: checks the configuration file and tests it on a real server. Returns 2 if it
+ * is invalid.
+ */
 export async function runValidateCommand({ io, options }: Invocation): Promise<number> {
   const result = await validateConfig(options);
   const ok = "topology" in result;
@@ -50,8 +54,9 @@ function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void 
 }
 
 /**
- * The problems that real servers find in a topology file, and OpenSSL in the certificates that it names, for a look that leaves nothing behind
- * and fetches nothing. Without a server here that is one piece of advice.
+ * Returns the problems that real servers find in the configuration, and that OpenSSL finds in its
+ * certificates. Leaves no files behind and downloads nothing. If no server is available, reports that as an
+ * informational problem.
  */
 async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<ConfigProblem[]> {
   const locateKey = (key: string | null): Omit<ConfigProblem, "level" | "message" | "hint"> => {
@@ -74,7 +79,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
       },
     ];
   }
-  // On Kubernetes they are in a Secret.
+  // On Kubernetes the certificates are in a Secret, not in local files.
   const certProblems =
     topology.runtime === "kubernetes" ? [] : await checkUserCertificates(topology, Date.now());
   const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {

@@ -5,7 +5,7 @@ import { printJson } from "../io.ts";
 import { VERSION } from "../version.ts";
 import { findOnPath } from "../../runtimes/state/binaries.ts";
 
-/** A program that hangs must not hold the answer back: ms. */
+/** Timeout for `--version` of a Redis binary, in ms, so that a hanging binary does not block the command. */
 const VERSION_TIMEOUT_MS = 2_000;
 
 interface BinaryVersion {
@@ -13,6 +13,7 @@ interface BinaryVersion {
   path: string | null;
 }
 
+/** Implements `vedette version`: prints the versions of Vedette, Node.js, redis-server and redis-cli. */
 export async function runVersionCommand({ io, options }: Invocation): Promise<number> {
   const [server, cli] = await Promise.all([
     detectBinaryVersion("redis-server"),
@@ -49,7 +50,10 @@ async function detectBinaryVersion(binary: string): Promise<BinaryVersion> {
   }
 }
 
-/** `Redis server v=7.0.15 sha=…`, `redis-cli 7.0.15`, and Valkey's `Valkey server v=8.0.1 …` */
+/**
+ * Extracts the version from output such as `Redis server v=7.0.15 sha=…`, `redis-cli 7.0.15` or
+ * `Valkey server v=8.0.1 …`.
+ */
 function parseVersionOutput(output: string): string | null {
   return /(?:\bv=|[a-z]-cli )(\d[\w.-]*)/.exec(output)?.[1] ?? null;
 }

@@ -15,10 +15,11 @@ import {
 } from "./objects.ts";
 
 /**
- * Carries a command out for a cluster whose nodes cannot be reached from here. What makes and ends its objects is done by kubectl; all else
- * runs beside the steward, in whose pod every command knows the nodes and their passwords, as it was typed.
+ * Runs a command for a Kubernetes cluster whose nodes are not reachable from this host. Commands that create
+ * or delete Kubernetes objects run locally through kubectl. All others are forwarded to the supervisor's pod,
+ * which can reach the nodes and has their passwords.
  *
- * @param typed the whole command line
+ * @param argv the complete command line
  */
 export async function runKubernetesCommand(
   invocation: RemoteInvocation,
@@ -50,7 +51,10 @@ export async function runKubernetesCommand(
   }
 }
 
-/** The console runs beside the steward for as long as this command does, and kubectl leads there: nobody else has a way to it. */
+/**
+ * Runs the console in the supervisor's pod until this command exits, and exposes it locally with
+ * `kubectl port-forward`. The console is not reachable in any other way.
+ */
 async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvocation): Promise<number> {
   const port = options.port ?? String(CONSOLE_PORT);
   if (port === "0")
@@ -76,7 +80,8 @@ async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvoc
     onStdout: onListening,
     onStderr: (text) => io.log(text),
   });
-  // Not before it listens: since 1.23 kubectl ends with the first connection that the pod refuses, such as that of a page left open.
+  // Start the port forward only once the console listens. Since 1.23, kubectl exits on the first connection
+  // that the pod refuses, such as one from a browser tab that is still open.
   const forwarding = Promise.race([listening, serving]).then(async (url) => {
     if (url === undefined || controller.signal.aborted) return;
     const onLine = (output: string) => {
@@ -104,7 +109,10 @@ async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvoc
 
 const CONSOLE_PORT = 6500;
 
-/** Kubernetes leaves a command running whose caller has gone: this one ends with what it reads. */
+/**
+ * A shell wrapper that kills the command when its stdin closes. Kubernetes otherwise leaves a command running
+ * after `kubectl exec` disconnects.
+ */
 const EXIT_ON_STDIN_CLOSE = [
   "sh",
   "-c",
@@ -112,7 +120,10 @@ const EXIT_ON_STDIN_CLOSE = [
   "vedette",
 ];
 
-/** The old server's password goes there by a file that the command takes away: arguments are read by others, and Kubernetes passes no variables. */
+/**
+ * Runs `adopt` in the supervisor's pod. Passes the external master's password through a file that the command
+ * deletes, because other users can read arguments and `kubectl exec` does not forward environment variables.
+ */
 async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[]): Promise<number> {
   const password = process.env["REDISCLI_AUTH"] ?? "";
   if (password === "") return runInSupervisorPod(invocation, argv);
@@ -145,7 +156,10 @@ const LOAD_PASSWORD_WRAPPER = [
   "vedette",
 ];
 
-/** Without the options that say which cluster it is: in its pod there is one. */
+/**
+ * Removes `--file` and `--runtime` from a command line. They are not needed in the pod, which has only one
+ * cluster.
+ */
 function stripClusterOptions(argv: readonly string[]): string[] {
   const clusterFlags = new Set(["-f", "--file", "--runtime"]);
   return argv.filter(

@@ -6,12 +6,15 @@ import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Invocation } from "../command.ts";
 
-/** A cluster on Kubernetes, and a command for it that was typed somewhere else. */
+/** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
 export interface RemoteInvocation extends Invocation {
   topology: Topology;
 }
 
-/** The refusal of an option that would otherwise be passed over in silence. */
+/**
+ * Creates the error for an option that is not supported on Kubernetes and would otherwise be silently
+ * ignored.
+ */
 export function createNotOnKubernetesError(commandText: string, next: string): UsageError {
   return new UsageError(`there is no \`vedette ${commandText}\` on Kubernetes; nothing was touched`, {
     next,
@@ -19,9 +22,13 @@ export function createNotOnKubernetesError(commandText: string, next: string): U
 }
 
 /**
- * Has a command talk to whoever talks to us, and returns its exit code.
+ * Runs a command in the supervisor's pod, attached to this process's input and output, and returns its exit
+ * code. If the supervisor's Kubernetes node is unreachable, one-shot read-only commands run in the role
+ * labeler's pod instead.
  *
- * @param reworded for what it says, which then has to be lines of text; not on a terminal, where it asks and draws
+ * @param wrapper a wrapper command to run it with
+ * @param rewriteLine rewrites each output line, so the output must be text. Not applied to stdout on a
+ *   terminal, where the command prompts and draws.
  */
 export async function runInSupervisorPod(
   { io, topology }: RemoteInvocation,
@@ -40,7 +47,8 @@ export async function runInSupervisorPod(
   const code = await execInPod();
   if (code !== null) return code;
   const unreachableMessage = "the machine with the steward does not answer";
-  const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word)); // until the steward is back, and it would not see that
+  // these would not notice that the supervisor is back
+  const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word));
   if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))
     throw new VedetteError(unreachableMessage, { next: HOST_UNREACHABLE_HINT });
   io.log(`${unreachableMessage}; seen from another one:`);
@@ -51,7 +59,7 @@ export async function runInSupervisorPod(
   return (await execInPod(roleLabelerPod)) ?? 1;
 }
 
-/** Commands that need nothing of what the steward keeps. */
+/** The read-only commands that do not need the supervisor's state. */
 const STATELESS_COMMANDS = new Set([
   "status",
   "health",

@@ -15,7 +15,7 @@ function rewriteForPod(line: string, options: CliOptions, ...args: string[]): st
   return rewriteArgsForPod(argv, planFileTransfers(argv, { args, options }, "v")).join(" ");
 }
 
-it("has a command read and write in the pod what was named here, under the same names", () => {
+it("maps local input and output files to pod paths with the same names", () => {
   expect(rewriteForPod(`restore --identity ${key} ${dump} --look -- GET a`, { identity: key }, dump)).toBe(
     `restore --identity ${key} /state/visitors/v/0/dump.rdb.age --look --identity /tmp/visitors/v/1/key -- GET a`,
   );
@@ -31,11 +31,11 @@ it.each<[string, CliOptions]>([
   [`backup --from ${key}`, { from: key }],
   ["drill kill --json -", { json: "-" }],
   ["report --json", { json: true }],
-])("leaves alone what names no file here: %s", (line, options) => {
+])("does not rewrite a command line without local files: %s", (line, options) => {
   expect(rewriteForPod(line, options, line.split(" ")[1] ?? "")).toBe(line);
 });
 
-it("refuses before the command begins what is not here, or could not be written at its end", () => {
+it("rejects a missing input file or an unwritable output file before the command runs", () => {
   expect(() => rewriteForPod("restore dump.rdb", {}, "dump.rdb")).toThrow("no such file here");
   expect(() => rewriteForPod("drill kill", { report: join(dir, "no/a.html") })).toThrow("no/a.html");
   expect(() => rewriteForPod("drill kill", { report: dir })).toThrow("it is there already");

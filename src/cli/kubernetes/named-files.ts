@@ -18,20 +18,29 @@ import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import { getSupervisorPodName } from "../../runtimes/kubernetes/steward-pod.ts";
 import { runInSupervisorPod, type RemoteInvocation } from "./in-pod.ts";
 
-/** Files that a command names are those of whoever types it: what it reads goes to the steward's pod before, what it writes comes back. */
+/**
+ * A file on the user's host that a command line names. Input files are uploaded to the supervisor's pod
+ * before the command runs, and output files are downloaded afterward.
+ */
 
 interface FileArgument {
-  /** Null for the argument of `restore`. */
+  /** The option that names the file, or null for the positional argument of `restore`. */
   flag: string | null;
-  /** As typed. */
+  /** The path as given on the command line. */
   path: string;
-  /** `dump` and `secret` are read. `made` is written, and never in the place of one that is there. */
+  /**
+   * How the command uses the file. `dump` and `secret` are inputs. `written` is an output that may replace an
+   * existing file, and `made` is one that must not.
+   */
   use: "dump" | "secret" | "written" | "made";
 }
 
-/** A file here, and its place in the pod: a directory for each, so that it keeps its name, by which `restore` tells how it is packed. */
+/**
+ * A local file and its location in the pod. Each file gets its own directory so that it keeps its name, from
+ * which `restore` detects the compression.
+ */
 interface FileTransfer extends FileArgument {
-  /** Null where the command chooses it. */
+  /** The file name, or null if the command chooses it. */
   name: string | null;
   localDir: string;
   podDir: string;
@@ -41,7 +50,11 @@ type ParsedArguments = Pick<RemoteInvocation, "args" | "options">;
 
 const isInputFile = ({ use }: FileArgument) => use === "dump" || use === "secret";
 
-/** As `inPod`, for a command that may name files. What it leaves when it is cut short the steward clears away (keep-pod.ts). */
+/**
+ * Runs a command in the supervisor's pod like `runInSupervisorPod`, uploading its input files first and
+ * downloading its output files afterward. The supervisor deletes the files that an interrupted command leaves
+ * (see keep-pod.ts).
+ */
 export async function runInPodWithFiles(
   invocation: RemoteInvocation,
   argv: readonly string[],
@@ -67,7 +80,7 @@ export async function runInPodWithFiles(
     await pod.remove(filesDir, secretsDir);
     throw error;
   }
-  // Passwords and keys go when the command ends, whatever has become of its caller.
+  // Delete passwords and keys in the pod when the command exits, even if the caller has disconnected.
   const cleanupWrapper = ["sh", "-c", 'trap : INT HUP; "$@"; code=$?; rm -rf "$0"; exit $code', secretsDir];
   const code = await runInSupervisorPod(
     invocation,
@@ -76,14 +89,16 @@ export async function runInPodWithFiles(
     outputs.length > 0 ? toLocalPaths : undefined,
   );
   for (const transfer of outputs) await pod.download(transfer);
-  // `restore --resume` reads its dump again.
+  // Keep the dump after a failure, because `restore --resume` reads it again.
   if (code === 0 || !transfers.some(({ use }) => use === "dump")) await pod.remove(filesDir);
   return code;
 }
 
 /**
- * @param visit the name of the command's directories in the pod
- * @throws UsageError for a file that is not there, or could not be written in the end: a drill takes minutes
+ * Returns the file transfers that a command line needs.
+ * @param transferId the name of the command's directories in the pod
+ * @throws UsageError if an input file is missing or an output file is not writable. Outputs are checked up
+ *   front because a drill takes minutes.
  */
 export function planFileTransfers(
   argv: readonly string[],
@@ -113,7 +128,7 @@ function listFileArguments(argv: readonly string[], { args, options }: ParsedArg
   ];
   return candidates
     .flatMap(([flag, path, use]) => (typeof path === "string" ? [{ flag, path, use }] : []))
-    .filter((file) => !isInputFile(file) || !isAbsolute(file.path) || existsSync(file.path)); // else one of the pod, as its backups are
+    .filter((file) => !isInputFile(file) || !isAbsolute(file.path) || existsSync(file.path)); // a missing absolute input path refers to the pod, such as a backup
 }
 
 function planFileTransfer(file: FileArgument, dirThere: string): FileTransfer {
@@ -146,7 +161,10 @@ function planFileTransfer(file: FileArgument, dirThere: string): FileTransfer {
   return choosesName ? { ...transfer, name: null, localDir: absolutePath } : transfer;
 }
 
-/** Of an option that is given twice the last one counts. */
+/**
+ * Rewrites a command line to use the paths in the pod. File options are appended, because the last occurrence
+ * of an option takes precedence.
+ */
 export function rewriteArgsForPod(argv: readonly string[], transfers: readonly FileTransfer[]): string[] {
   const getPodPath = ({ podDir, name }: FileTransfer) => `${podDir}/${name ?? ""}`;
   const end = argv.includes("--") ? argv.indexOf("--") : argv.length;
@@ -162,7 +180,10 @@ export function rewriteArgsForPod(argv: readonly string[], transfers: readonly F
 
 const SUPPORT_BUNDLE_NAME = /^vedette-support-[\w.-]+\.tar\.gz$/;
 
-/** By `cat`, and counted: `kubectl cp` takes no pipe such as `<(pass show redis)`, and `kubectl exec` may end early without a word. */
+/**
+ * Copies files to and from the supervisor's pod with `cat`, and verifies their size. `kubectl cp` does not
+ * accept a pipe such as `<(pass show redis)`, and `kubectl exec` may stop early without an error.
+ */
 class PodFileCopier {
   private readonly kubectl: Kubectl;
 
@@ -174,7 +195,7 @@ class PodFileCopier {
     await this.kubectl.run("making room for files", this.buildExecArgs('mkdir -p "$@"', ...dirs));
   }
 
-  /** A file; of a directory its append-only files, and nothing else that may lie there. */
+  /** Uploads a file. For a directory, uploads only its AOF files. */
   async upload({ path, name, podDir }: FileTransfer): Promise<void> {
     if (!statSync(path).isDirectory()) return this.uploadFile(path, `${podDir}/${name}`);
     await this.createDirectories([`${podDir}/${name}`]);
@@ -197,14 +218,15 @@ class PodFileCopier {
     assertFullyTransferred(activity, Number(arrived), content.bytesRead);
   }
 
-  /** Nothing, where the command has written nothing. */
+  /** Downloads an output file. Does nothing if the command did not write it. */
   async download(transfer: FileTransfer): Promise<void> {
     const list = 'cd "$1" && for file in * .[!.]*; do [ ! -f "$file" ] || stat -c "%s %n" -- "$file"; done';
     const listing = await this.kubectl.run(
       "looking for what was written",
       this.buildExecArgs(list, transfer.podDir),
     );
-    // A pod that has fallen into other hands does not choose what is written here, as it could with `kubectl cp` (CVE-2019-11246).
+    // Accept only the expected file name, so that a compromised pod cannot choose what is written locally, as
+    // it could with `kubectl cp` (CVE-2019-11246).
     for (const [, bytes, name = ""] of listing.matchAll(/^(\d+) (.+)$/gm))
       if (transfer.name === null ? SUPPORT_BUNDLE_NAME.test(name) : name === transfer.name)
         await this.downloadFile(transfer, name, Number(bytes));
@@ -238,7 +260,10 @@ class PodFileCopier {
     if (io.terminal) io.log(`it is here now: ${localPath}`);
   }
 
-  /** Never fails: what the command has done is done. */
+  /**
+   * Deletes directories in the pod. Logs a failure instead of throwing, because the command itself has
+   * already run.
+   */
   async remove(...dirs: string[]): Promise<void> {
     await this.kubectl
       .run("clearing files away", this.buildExecArgs('rm -rf "$@"', ...dirs))

@@ -16,7 +16,10 @@ import { printJson } from "../io.ts";
 import { formatPreflight, reportPreflightRefusal } from "../preflight.ts";
 import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./in-pod.ts";
 
-/** The commands that make, replace and end the objects of a cluster. */
+/**
+ * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
+ * the cluster does not become healthy.
+ */
 
 export async function runKubernetesUpCommand(invocation: RemoteInvocation): Promise<number> {
   const { io, topology, options } = invocation;
@@ -44,6 +47,7 @@ export async function runKubernetesUpCommand(invocation: RemoteInvocation): Prom
   return isHealthy ? statusCode : 1;
 }
 
+/** Implements `vedette upgrade` on Kubernetes: moves the pods to another Redis image. */
 export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promise<number> {
   const { options } = invocation;
   assertSingleUpgradeTarget(options);
@@ -66,6 +70,7 @@ export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promi
   return reportPreflightRefusal(invocation, invocation.topology.name, command);
 }
 
+/** Implements `vedette restart` on Kubernetes: restarts one pod, or all pods in turn. */
 export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promise<number> {
   if (invocation.options.allAtOnce === true)
     throw createNotOnKubernetesError("restart --all-at-once", "vedette down, then vedette up");
@@ -75,7 +80,8 @@ export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promi
     restartPodsOperation,
     parseRestartRequest(invocation),
     {
-      // Kubernetes goes by an order of its own, which is told as it goes.
+      // Show the plan only for a dry run. Kubernetes chooses the actual order, which is reported as the restart
+      // proceeds.
       ...(invocation.options.dryRun === true && { plan: renderRestartPlan }),
       result: (result) => renderRestartResult(result) + formatHealthWarning(result.healthy),
       hasFailed: ({ healthy }) => !healthy,
@@ -83,6 +89,7 @@ export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promi
   );
 }
 
+/** Implements `vedette down` on Kubernetes: stops all pods and keeps their volumes. */
 export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<number> {
   if (invocation.options.force === true)
     throw createNotOnKubernetesError(
@@ -95,6 +102,7 @@ export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<
   });
 }
 
+/** Implements `vedette clean` on Kubernetes: deletes all of the cluster's objects. */
 export function runKubernetesCleanCommand(invocation: RemoteInvocation): Promise<number> {
   const { name } = invocation.topology;
   return runOperationInCli(invocation, createRemoteContext(invocation), deleteObjectsOperation, null, {

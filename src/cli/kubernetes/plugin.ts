@@ -12,7 +12,7 @@ import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
 import type { Io } from "../io.ts";
 import { runCli } from "../main.ts";
 
-/** Of kubectl, by its own names. */
+/** The plugin options that select a cluster, named like the kubectl flags. */
 interface ClusterSelector {
   context?: string;
   namespace?: string;
@@ -20,8 +20,8 @@ interface ClusterSelector {
 }
 
 /**
- * `kubectl vedette COMMAND`: Vedette's own commands, for whoever has a way to Kubernetes and not the cluster's vedette.yaml. Kubernetes has
- * that file as well, and so knows whatever `vedette` would read from it.
+ * Implements `kubectl vedette COMMAND`, for users who can access Kubernetes but do not have the cluster's
+ * `vedette.yaml`. Reads the copy of that file that is stored in Kubernetes. Returns the exit code.
  */
 export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise<number> {
   let code = 2;
@@ -52,7 +52,10 @@ export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise
   }
 }
 
-/** Brings the cluster's topology file here for as long as a command takes. */
+/**
+ * Downloads the cluster's configuration file to a temporary directory for the duration of one command. Warns
+ * if the command changed the file.
+ */
 async function withClusterConfigFile(
   selector: ClusterSelector,
   io: Io,
@@ -90,7 +93,10 @@ async function listClusterNames(kubectl: Kubectl): Promise<string[]> {
   return items.map(({ metadata }) => metadata.labels[INSTANCE_LABEL] ?? "");
 }
 
-/** @throws UsageError where it is not clear which one is meant */
+/**
+ * Returns the cluster named by `--cluster`, or the only one in the namespace.
+ * @throws UsageError if there is no match or more than one
+ */
 export function selectCluster(clusters: readonly string[], { cluster, namespace }: ClusterSelector): string {
   const location = namespace === undefined ? "in this namespace" : `in namespace ${namespace}`;
   const [only, another] = cluster === undefined ? clusters : clusters.filter((name) => name === cluster);
@@ -108,7 +114,10 @@ export function selectCluster(clusters: readonly string[], { cluster, namespace 
   );
 }
 
-/** The file says how its author reaches Kubernetes, who has other contexts. */
+/**
+ * Replaces the kubectl context and namespace in a configuration file with the caller's, because the file's
+ * author may use different context names.
+ */
 export function overrideKubeContext(text: string, { context, namespace }: ClusterSelector): string {
   const file = parse(text) as { kubernetes?: object | null };
   return stringify({ ...file, kubernetes: { ...file.kubernetes, context, namespace } });

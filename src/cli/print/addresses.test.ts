@@ -61,14 +61,17 @@ const ADDRESS_LISTS: Record<string, AddressReport> = {
   },
 };
 
-describe("addresses", () => {
-  it.each(Object.entries(ADDRESS_LISTS))("are printed as %s", async (name, addressList) => {
-    await expect(`${renderAddresses(topology, addressList, NO_COLORS)}\n`).toMatchFileSnapshot(
-      getGoldenPath(`addresses-${name}`),
-    );
-  });
+describe("vedette addresses output", () => {
+  it.each(Object.entries(ADDRESS_LISTS))(
+    "matches the golden file for the %s case",
+    async (name, addressList) => {
+      await expect(`${renderAddresses(topology, addressList, NO_COLORS)}\n`).toMatchFileSnapshot(
+        getGoldenPath(`addresses-${name}`),
+      );
+    },
+  );
 
-  it("need a map where one is reached in another way, and then for every node", () => {
+  it("builds a NAT map for every node only if some address needs translation", () => {
     expect(getRequiredNatMap(topology, ADDRESS_LISTS["reached"] as AddressReport)).toBeNull();
     expect(getRequiredNatMap(topology, ADDRESS_LISTS["unreached"] as AddressReport)).toBeNull();
     const map = getRequiredNatMap(topology, ADDRESS_LISTS["translated"] as AddressReport);

@@ -8,10 +8,13 @@ import type { Topology } from "../../topology/model.ts";
 import type { Colors } from "./colours.ts";
 import { renderTable } from "./table.ts";
 
-/** One line an entry, as people write it. */
+/** Options for `util.inspect` that print one entry per line, like handwritten code. */
 const INSPECT_OPTIONS = { depth: 4, compact: 1, breakLength: 80 };
 
-/** `vedette addresses`: what the Sentinels tell clients, and whether a client on this machine gets there. */
+/**
+ * Renders `vedette addresses`: the addresses that the Sentinels announce to clients, and whether each is
+ * reachable from this host.
+ */
 export function renderAddresses(topology: Topology, addressList: AddressReport, colors: Colors): string {
   const sentinelRows = addressList.sentinels.map(({ node, asked: address, error }) => [
     node,
@@ -23,7 +26,7 @@ export function renderAddresses(topology: Topology, addressList: AddressReport, 
     `${entry.host}:${entry.port}`,
     entry.node ?? colors.red("no node of this cluster"),
     entry.role,
-    // No Sentinel tells of itself.
+    // A Sentinel does not report its own address.
     `${entry.toldBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
     formatReachability(entry, colors),
   ]);

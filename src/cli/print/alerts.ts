@@ -6,7 +6,7 @@ import { TERMINAL_WIDTH, wrapText } from "./table.ts";
 
 const INDENT = " ".repeat(10);
 
-/** `vedette alerts`: what fires and what is about to, each with what it means and where to read on. */
+/** Renders `vedette alerts`: pending alerts, and firing alerts with their description and runbook link. */
 export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors: Colors): string {
   if (alerts.length === 0) return colors.green("no alert fires");
   return alerts.flatMap((alert) => renderAlertLines(alert, now, colors)).join("\n");
@@ -15,7 +15,8 @@ export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors
 function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): string[] {
   const { name, state, annotations, activeAt } = alert;
   const duration = formatAge(now - activeAt);
-  // Most of these never fire: each start of a cluster, and each move of its master, is a moment without one.
+  // Most pending alerts never fire: every cluster start and every master change leaves the cluster briefly
+  // without a master.
   if (state === "pending") return [colors.dim(`pending   ${name}  fires if this lasts (${duration} so far)`)];
   return [
     `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
@@ -32,7 +33,10 @@ function formatSeverity({ labels }: ActiveAlert, colors: Colors): string {
   return labels["severity"] === "warning" ? colors.yellow(severity) : colors.cyan(severity);
 }
 
-/** `vedette alerts --test`: whom it reached, and why not the others. */
+/**
+ * Renders `vedette alerts --test`: whether each receiver got the test alert, with the reason for each
+ * failure.
+ */
 export function renderAlertDeliveries(deliveries: readonly ChannelDelivery[], colors: Colors): string {
   const lines = deliveries.map(({ name, state, reason }) =>
     state === "delivered"

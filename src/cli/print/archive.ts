@@ -7,7 +7,9 @@ import {
 } from "../../operations/backup/archive/chain.ts";
 import { formatBytes } from "../../topology/units.ts";
 
-/** `vedette backup archive`. */
+/**
+ * Renders the result of `vedette backup archive`: the bytes added and the time range that can be restored.
+ */
 export function renderArchiveResult({ chain, node, from, until, added, bytes }: ArchiveResult): string {
   return [
     `${chain} of ${node}: ${formatBytes(added)} more, ${formatBytes(bytes)} in all`,
@@ -15,7 +17,10 @@ export function renderArchiveResult({ chain, node, from, until, added, bytes }: 
   ].join("\n");
 }
 
-/** Under `vedette backup list`; empty without an archive. */
+/**
+ * Renders the restorable time ranges for `vedette backup list`. Returns an empty string if there is no
+ * archive.
+ */
 export function renderArchiveRanges(chains: readonly ArchiveChain[], location = "in the archive"): string {
   if (chains.length === 0) return "";
   const ranges = listRecoveryWindows(chains).map(

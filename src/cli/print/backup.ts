@@ -16,7 +16,10 @@ import type { Colors } from "./colours.ts";
 import { renderTable, alignRight } from "./table.ts";
 import { formatAge } from "./text.ts";
 
-/** `vedette backup`: where it is, what is in it, whether it is good. `place` as the user would type it. */
+/**
+ * Renders the result of `vedette backup`: the backup's location, contents and verification result.
+ * @param location the store's location, as it should be displayed
+ */
 export function renderBackupResult(manifest: BackupManifest, location: string, colors: Colors): string {
   const { id, file, bytes, rdb, source, durationsMs, expected, epoch } = manifest;
   const uncompressedSize = bytes === rdb.bytes ? "" : ` (${formatBytes(rdb.bytes)} unpacked)`;
@@ -29,7 +32,7 @@ export function renderBackupResult(manifest: BackupManifest, location: string, c
   ].join("\n");
 }
 
-/** The verdict of the proof, as a sentence. */
+/** Describes a backup's verification result in one sentence. */
 function formatVerification(verified: BackupVerification | null, colors: Colors): string {
   if (verified === null) return colors.yellow("not verified yet: vedette backup verify");
   if (!verified.ok) return colors.red(`NOT GOOD: ${verified.problems.join("; ")}`);
@@ -39,7 +42,10 @@ function formatVerification(verified: BackupVerification | null, colors: Colors)
   );
 }
 
-/** A directory the short way: from where the user is, unless that is longer. */
+/**
+ * Returns a directory's path relative to `cwd` if it is inside `cwd`. Other paths and URLs are returned
+ * unchanged.
+ */
 export function toDisplayPath(dir: string, cwd: string): string {
   if (dir.includes("://")) return dir;
   const relativePath = relative(cwd, dir);
@@ -47,7 +53,7 @@ export function toDisplayPath(dir: string, cwd: string): string {
   return relativePath.startsWith("..") ? dir : relativePath;
 }
 
-/** `vedette backup list`. */
+/** Renders the table of backups for `vedette backup list`. */
 export function renderBackupTable(
   backups: readonly BackupManifest[],
   location: string,
@@ -67,7 +73,7 @@ export function renderBackupTable(
   );
 }
 
-/** Behind all others: when they are from nobody knows. */
+/** Builds the table rows for unreadable backups. They are listed last, because their age is unknown. */
 function buildUnreadableRows(
   unreadable: readonly UnreadableManifest[],
   width: number,
@@ -108,7 +114,7 @@ function formatBackupState(backup: BackupManifest, colors: Colors): string {
   return [status, ...flags].join(", ");
 }
 
-/** `vedette backup show ID`. */
+/** Renders a backup's manifest for `vedette backup show`. */
 export function renderBackupManifest(
   manifest: BackupManifest,
   location: string,
@@ -140,7 +146,7 @@ export function renderBackupManifest(
   return [colors.bold(id), ...rows.map(([name, value]) => `  ${name.padEnd(7)} ${value}`), ""].join("\n");
 }
 
-/** `vedette backup prune`. */
+/** Renders the table for `vedette backup prune`: why each backup is kept, or that it can be deleted. */
 export function renderRetentionTable(
   decisions: readonly RetentionDecision[],
   location: string,
@@ -159,7 +165,10 @@ export function renderRetentionTable(
   );
 }
 
-/** Returns the lines that follow the result of a deletion in a versioned bucket; empty if no backup was hidden. */
+/**
+ * Renders the notice that follows a deletion in a versioned bucket, where backups are only hidden by delete
+ * markers. Returns an empty string if none was hidden.
+ */
 export function renderHiddenBackupsNotice(hidden: readonly BackupManifest[]): string {
   if (hidden.length === 0) return "";
   return [
@@ -169,7 +178,10 @@ export function renderHiddenBackupsNotice(hidden: readonly BackupManifest[]): st
   ].join("\n");
 }
 
-/** The backups that other clusters have left in the same place, under `vedette backup list`; empty without any. */
+/**
+ * Renders the section of `vedette backup list` about other clusters' backups in the same store. Returns an
+ * empty string if there are none.
+ */
 export function renderForeignBackupsSection(
   foreignBackups: readonly ForeignBackupGroup[],
   now: number,
@@ -183,6 +195,7 @@ export function renderForeignBackupsSection(
   ].join("\n");
 }
 
+/** Renders a table with one row for each other cluster that has backups in the store. */
 export function renderForeignBackupsTable(
   foreignBackups: readonly ForeignBackupGroup[],
   now: number,

@@ -3,7 +3,7 @@ import type { BenchmarkReport } from "../../operations/benchmark/benchmark.ts";
 import { renderTable, alignRight } from "./table.ts";
 import type { Colors } from "./colours.ts";
 
-/** `vedette benchmark`: one line a test and node. */
+/** Renders `vedette benchmark` as a table with one row per test and node. */
 export function renderBenchmarkResults(
   { results, settings, cleaned }: BenchmarkReport,
   colors: Colors,

@@ -1,27 +1,33 @@
 import { randomInt } from "node:crypto";
 
 /**
- * Stands in each sequence of ours until the text leaves the program, and nobody else can know it: so what others have written steers
- * no terminal, whatever command prints it, and colours nothing as if we had said it. Numbers of four digits, since then all that
- * measures or strips text takes them for a part of a colour.
+ * A random marker that tags Vedette's own escape sequences until the output is sanitized. Untrusted text
+ * cannot guess it, so it can neither control the terminal nor imitate Vedette's colors. The marker consists
+ * of four-digit numbers, so that code that measures or strips ANSI sequences treats it as color parameters.
  */
 const TRUST_MARKER = Array.from({ length: 4 }, () => randomInt(1_000, 10_000)).join(";");
 
 const ESCAPE = "\u001b[";
 const TRUSTED_SEQUENCE = `\\u001b\\[${TRUST_MARKER};(\\d*[A-Za-z])`;
-/** The characters that steer a terminal, hide or turn round text, or end a line for some programs and not for others. */
+/**
+ * Matches characters that control a terminal, hide or reverse text, or act as line breaks in only some
+ * programs.
+ */
 const CONTROL_CHARACTER = String.raw`[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]`;
 const SANITIZE_PATTERN = new RegExp(`${TRUSTED_SEQUENCE}|(\\r)(?=\\n)|${CONTROL_CHARACTER}`, "gu");
 
-/** A control sequence of ours, without what begins it: `31m`, `2J`. */
+/** Builds a trusted escape sequence from its parameters and final letter, such as `31m` or `2J`. */
 function createTrustedSequence(code: string): string {
   return `${ESCAPE}${TRUST_MARKER};${code}`;
 }
 
-/** For a screen that is drawn again and again. */
+/** The escape sequence that clears the screen, for output that is redrawn repeatedly. */
 export const CLEAR_SCREEN = createTrustedSequence("H") + createTrustedSequence("2J");
 
-/** Text as it leaves the program: our own colours, line ends and tabs, and everything else that steers a terminal in letters. */
+/**
+ * Sanitizes text before it is written to the terminal. Keeps Vedette's own escape sequences, newlines and
+ * tabs, and replaces all other control characters with `\uXXXX` escapes.
+ */
 export function sanitizeOutput(text: string): string {
   return text.replaceAll(SANITIZE_PATTERN, (match, trustedCode?: string, carriageReturn?: string) => {
     if (trustedCode !== undefined) return ESCAPE + trustedCode;
@@ -30,7 +36,10 @@ export function sanitizeOutput(text: string): string {
   });
 }
 
-/** As JSON has it: there it stays the same text. */
+/**
+ * Returns the `\uXXXX` escape of a character. This is JSON syntax, so escaped JSON output still parses to the
+ * same value.
+ */
 export function toUnicodeEscape(character: string): string {
   return character
     .split("")
@@ -40,7 +49,7 @@ export function toUnicodeEscape(character: string): string {
 
 type Colorize = (text: string) => string;
 
-/** The codes that begin and end each colour. */
+/** The ANSI codes that turn each style on and off. */
 const ANSI_CODES = {
   bold: [1, 22],
   dim: [2, 22],
@@ -59,11 +68,14 @@ const ANSI_CODES = {
 
 export type Colors = Record<keyof typeof ANSI_CODES, Colorize>;
 
-/** Colour is the caller's choice (a terminal, no NO_COLOR): printing functions look at nothing themselves. */
+/**
+ * Creates the color functions, which return text unchanged if color is disabled. The caller decides, based on
+ * the terminal and `NO_COLOR`, so rendering functions never inspect the environment.
+ */
 export function createColors(enabled: boolean): Colors {
   const createColorizer = ([openCode, closeCode]: readonly [number, number]): Colorize => {
     const [open, close] = [createTrustedSequence(`${openCode}m`), createTrustedSequence(`${closeCode}m`)];
-    // Painted text nested within ends with the same sequence.
+    // Nested colored text ends with the same closing sequence, so reopen the style after it.
     return (text) => (enabled ? open + text.replaceAll(close, close + open) + close : text);
   };
   return Object.fromEntries(
@@ -71,5 +83,5 @@ export function createColors(enabled: boolean): Colors {
   ) as Colors;
 }
 
-/** For text that is not meant for a terminal. */
+/** Color functions that add no color, for output that does not go to a terminal. */
 export const NO_COLORS = createColors(false);

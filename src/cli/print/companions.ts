@@ -3,7 +3,10 @@ import type { AuxServiceKind } from "../../topology/companions.ts";
 import { ALERTMANAGER_USER } from "../../render/alertmanager.ts";
 import type { Colors } from "./colours.ts";
 
-/** One line each about what leads clients, where the page for the browser is, and what watches the cluster, as far as there is such a thing. */
+/**
+ * Renders the status lines for the proxies, the console and monitoring. Omits services that are not
+ * configured.
+ */
 export function renderAuxServiceLines({ companions: auxServices }: Snapshot, colors: Colors): string[] {
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return [
@@ -29,10 +32,13 @@ function renderMonitoringLines(auxServices: readonly AuxServiceStatus[], colors:
   return [`monitoring: ${[upCount < exporters.length ? colors.yellow(count) : count, ...others].join(", ")}`];
 }
 
-/** Where the passwords are with which people look. */
+/** The paths of the login password files for Grafana and Alertmanager. */
 export type PasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
 
-/** Where people look, for the end of `up`; what cannot run here says so. */
+/**
+ * Renders the auxiliary services' URLs for the summary of `vedette up`, with the reason for each service that
+ * could not start.
+ */
 export function renderAuxServiceUrls(
   { companions: auxServices, steward: supervisor }: Pick<Snapshot, "companions" | "steward">,
   passwords: PasswordFiles,

@@ -20,14 +20,14 @@ const info: ConnectInfo = {
   proxy: { write: { host: "127.0.0.1", port: 6400 }, read: { host: "127.0.0.1", port: 6401 } },
 };
 
-describe("connect-info", () => {
-  it("tells what any client needs, and for whom there is code", async () => {
+describe("vedette connect-info output", () => {
+  it("lists the connection settings and the supported client libraries", async () => {
     await expect(`${renderConnectInfo(info, NO_COLORS)}\n`).toMatchFileSnapshot(
       getGoldenPath("connect-info"),
     );
   });
 
-  it("names no master when nobody can tell who it is", () => {
+  it("omits the master's address when it is unknown", () => {
     const unknown = { ...info, cluster: { ...info.cluster, master: null } };
     expect(renderConnectInfo(unknown, NO_COLORS)).toContain("master now          not known");
     expect(CLIENT_SNIPPETS.find(({ name }) => name === "url")?.render(unknown.cluster)).not.toContain(
@@ -35,7 +35,7 @@ describe("connect-info", () => {
     );
   });
 
-  it("says what it could not learn", () => {
+  it("warns about unreachable Sentinels and addresses", () => {
     expect(getConnectInfoWarnings(info)).toEqual([]);
     expect(getConnectInfoWarnings({ ...info, reachableSentinels: 0 })).toEqual([
       expect.stringMatching(/no Sentinel.*vedette up/),
@@ -45,7 +45,7 @@ describe("connect-info", () => {
     ).toEqual(["2 of 3 Sentinels answer", expect.stringContaining("172.28.0.11:6380")]);
   });
 
-  it("gives as JSON what docs/json-output.md has, for all clients or one", () => {
+  it("returns the JSON fields documented in docs/json-output.md, for one client or all", () => {
     const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
     const [, after = ""] = text.split("## `vedette connect-info --json`\n");
     const [section = ""] = after.split("\n## ");

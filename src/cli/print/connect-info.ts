@@ -5,7 +5,10 @@ import { formatCaFetchCommand, formatPasswordExport } from "../../render/clients
 import { renderTable } from "./table.ts";
 import type { Colors } from "./colours.ts";
 
-/** `vedette connect-info` without a client: what any client needs, and for whom there is code. */
+/**
+ * Renders `vedette connect-info` without `--client`: the settings that every client needs, and the libraries
+ * for which example code is available.
+ */
 export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Colors): string {
   const { name, sentinels, master, nat, auth, tls } = cluster;
   const exportCommand = formatPasswordExport(auth);
@@ -51,7 +54,10 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
   ].join("\n");
 }
 
-/** Notes on the limits of the answer. */
+/**
+ * Returns warnings that the connection settings may be incomplete, because Sentinels or addresses are
+ * unreachable.
+ */
 export function getConnectInfoWarnings({ reachableSentinels, unreachable, cluster }: ConnectInfo): string[] {
   const total = cluster.sentinels.length;
   if (reachableSentinels === 0)

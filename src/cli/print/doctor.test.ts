@@ -33,7 +33,7 @@ const DISMISSED = {
   ONE_HOST: { reason: "the second one comes in May", by: "ann", at: Date.UTC(2026, 2, 1) },
 };
 
-/** The fields of a table below a heading of docs/json-output.md. */
+/** Returns the field names in each table under a heading of docs/json-output.md. */
 function readDocumentedFields(heading: string): string[][] {
   const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
   const [, after = ""] = text.split(`## \`${heading}\`\n`);
@@ -50,13 +50,13 @@ function listFieldNames(value: object): string[] {
   );
 }
 
-describe("doctor", () => {
-  it("says what is wrong, what it means and what mends it, and cannot steer the terminal", async () => {
+describe("vedette doctor output", () => {
+  it("shows each finding with its risk and remediation, and escapes control characters", async () => {
     const report = { cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED };
     await expect(renderDiagnoses(report, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("doctor"));
   });
 
-  it("shows what it is about to do", () => {
+  it("lists the remediations that --fix will apply", () => {
     const text = renderRemediations(
       [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
       NO_COLORS,
@@ -64,13 +64,13 @@ describe("doctor", () => {
     expect(text).toContain('  - set save "" at redis-slave-1\n');
   });
 
-  it("walks the checklist for production", async () => {
+  it("renders the production checklist", async () => {
     await expect(renderProductionChecklist("mymaster", items, NO_COLORS)).toMatchFileSnapshot(
       getGoldenPath("doctor-production"),
     );
   });
 
-  it("gives as JSON what docs/json-output.md has", () => {
+  it("returns the JSON fields documented in docs/json-output.md", () => {
     const tables = readDocumentedFields("vedette doctor --json");
     expect(tables).toEqual([
       listFieldNames(toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED })),

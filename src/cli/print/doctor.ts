@@ -9,7 +9,7 @@ import { renderFinding, FINDING_INDENT } from "./findings.ts";
 import { TERMINAL_WIDTH, wrapText } from "./table.ts";
 import { formatBytes } from "../../topology/units.ts";
 
-/** `vedette doctor`: each finding with what it means, what to do, and the figures behind it. */
+/** Renders `vedette doctor`: each finding with its risk, its remediation and the supporting measurements. */
 export function renderDiagnoses({ cluster, diagnoses, dismissed }: DoctorReport, colors: Colors): string {
   const blocks = diagnoses.map((each) => renderDiagnosis(each, colors).join("\n"));
   return (
@@ -54,7 +54,10 @@ function renderDiagnosis(diagnosis: Diagnosis, colors: Colors): string[] {
   ];
 }
 
-/** `largestNodeBytes` 1441952 as `largest node` 1.38 MiB; names of settings stay as they are. */
+/**
+ * Formats an evidence field for display: `largestNodeBytes` 1441952 becomes `largest node` 1.38 MiB. Names of
+ * Redis settings are left unchanged.
+ */
 function formatEvidence(name: string, value: string | number): { name: string; value: string } {
   const label = /[._-]/.test(name) ? name : name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
   return typeof value === "number" && label.endsWith(" bytes")
@@ -85,7 +88,7 @@ function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, 
   return lines.length === 0 ? [] : [lines.map((line) => colors.dim(line)).join("\n")];
 }
 
-/** The remedies that --fix is about to apply. */
+/** Renders the remediations that `vedette doctor --fix` is about to apply. */
 export function renderRemediations(remedies: readonly DoctorFix[], colors: Colors): string {
   const lines = remedies.flatMap((remedy) =>
     wrapText(describeStep(remedy), TERMINAL_WIDTH - 4).map((line, index) =>
@@ -97,7 +100,7 @@ export function renderRemediations(remedies: readonly DoctorFix[], colors: Color
 
 const RESULT_LABELS = { pass: "pass", fail: "FAIL", unseen: "?   " } as const;
 
-/** `vedette doctor --production`. */
+/** Renders the checklist of `vedette doctor --production`. */
 export function renderProductionChecklist(
   cluster: string,
   items: readonly ChecklistItem[],

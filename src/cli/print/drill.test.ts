@@ -3,8 +3,8 @@ import { createDrillRunFixture, createDrillSuiteFixture } from "../../../test/ki
 import { renderDrillRun, renderDrillSuite } from "./drill.ts";
 import { NO_COLORS } from "./colours.ts";
 
-describe("a drill on the terminal", () => {
-  it("ends with figures and checks", () => {
+describe("drill output", () => {
+  it("shows the measurements and checks of one run", () => {
     expect(renderDrillRun(createDrillRunFixture({ caveat: "It was logical." }), NO_COLORS))
       .toMatchInlineSnapshot(`
       "
@@ -29,7 +29,7 @@ describe("a drill on the terminal", () => {
     `);
   });
 
-  it("of several scenarios and runs ends with medians and an overview", () => {
+  it("shows medians and an overview for several runs and scenarios", () => {
     const slower = createDrillRunFixture({ writes: { ...createDrillRunFixture().writes, gapMs: 1_500 } });
     expect(
       renderDrillSuite(

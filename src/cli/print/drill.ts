@@ -11,7 +11,7 @@ import type { Colors } from "./colours.ts";
 import { describeSentinelEvent, renderSentinelEvent, type EventNameLookup } from "./events.ts";
 import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "./table.ts";
 
-/** `vedette drill --list`. */
+/** Renders the available drill scenarios for `vedette drill --list`. */
 export function renderScenarioList(scenarios: readonly DrillScenario[], colors: Colors): string {
   const width = Math.max(...scenarios.map(({ id }) => id.length));
   const lines = scenarios.flatMap(({ id, title, description }) => [
@@ -23,7 +23,7 @@ export function renderScenarioList(scenarios: readonly DrillScenario[], colors: 
   return `${lines.join("\n")}\n`;
 }
 
-/** The title that begins a run's timeline. */
+/** Renders the heading above the timeline of a drill run. */
 export function renderDrillTitle(
   { id, title }: DrillScenario,
   run: number,
@@ -34,7 +34,7 @@ export function renderDrillTitle(
   return `\n${colors.bold(`drill ${id}${runLabel}`)}: ${title}`;
 }
 
-/** Verdict and figures of one run. */
+/** Renders the measurements and check results of one drill run. */
 export function renderDrillRun(run: DrillRun, colors: Colors): string {
   return [
     "",
@@ -48,7 +48,10 @@ export function renderDrillRun(run: DrillRun, colors: Colors): string {
   ].join("\n");
 }
 
-/** The screen that a drill ends with: medians of several runs, and an overview of several scenarios. */
+/**
+ * Renders the final summary of a drill: medians for repeated runs, an overview if several scenarios ran, and
+ * the overall result.
+ */
 export function renderDrillSuite(suite: DrillSuite, colors: Colors): string {
   const repeated = suite.scenarios.filter((scenario) => scenario.runs.length > 1);
   const medians = repeated.flatMap((scenario) => renderRunStatistics(scenario, colors));
@@ -120,7 +123,7 @@ const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
   down: "is down",
 };
 
-/** An event of a drill as a sentence without its node. */
+/** Describes a drill event in plain text, without the node's name. */
 export function describeDrillEvent(names: EventNameLookup, event: DrillEvent): string {
   if (event.kind === "state") return isObservedRole(event.text) ? ROLE_DESCRIPTIONS[event.text] : event.text;
   if (event.kind !== "sentinel") return event.text;
@@ -128,7 +131,7 @@ export function describeDrillEvent(names: EventNameLookup, event: DrillEvent): s
   return describeSentinelEvent(names, parseSentinelEvent(channel, event.text)) ?? `${channel} ${event.text}`;
 }
 
-/** One event on a line of its own: ms since the first fault, the node, what happened. */
+/** Renders a drill event as one line: the ms since the first fault, the node, and the description. */
 export function renderDrillEvent(names: EventNameLookup, event: DrillEvent, colors: Colors): string {
   const { redis, sentinel } = names.topology;
   const width = Math.max(...[...redis.nodes, ...sentinel.nodes].map((node) => node.id.length));

@@ -7,7 +7,7 @@ import { listAllNodes, type NodeId, type Topology } from "../../topology/model.t
 import type { Colors } from "./colours.ts";
 import { escapeControlChars, formatPreciseTimestamp, createNodeNameFormatter } from "./text.ts";
 
-/** One event on a line: when, who said it, what. */
+/** Returns a function that formats a cluster event as one line: its time, source and description. */
 export function createEventFormatter(
   names: EventNameLookup,
   colors: Colors,
@@ -29,12 +29,12 @@ export function createEventFormatter(
   };
 }
 
-/** A Sentinel makes its list of replicas anew with every switch: ms. */
+/** The time after `+switch-master` in which a Sentinel rebuilds its list of replicas, in ms. */
 const REPLICA_RELIST_WINDOW_MS = 100;
 
 /**
- * False for what a person need not read: that a Sentinel knows every replica again, right after it switched to another
- * master. To be asked of one event after the other.
+ * Returns a filter that drops the `+slave` events that a Sentinel emits for every replica right after a
+ * master switch. The filter is stateful and must receive the events in order.
  */
 export function createEventNoiseFilter(): (event: ClusterEvent) => boolean {
   const switchedAt = new Map<string, number>();
@@ -69,13 +69,19 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
   }
 }
 
-/** The names needed to say an event in words: `voters` has the ids under which the Sentinels vote for each other. */
+/**
+ * The data needed to show node names in an event's description. `EventNameLookup.voters` maps the IDs that
+ * Sentinels use in leader votes to their node names.
+ */
 export interface EventNameLookup {
   topology: Topology;
   voters: ReadonlyMap<string, NodeId>;
 }
 
-/** A Sentinel's event in words, or as the Sentinel says it where we have none. */
+/**
+ * Renders a Sentinel event as a colored description, or as Sentinel's raw message if there is no description
+ * for it.
+ */
 export function renderSentinelEvent(names: EventNameLookup, event: SentinelEvent, colors: Colors): string {
   const description = describeSentinelEvent(names, event);
   return description === null
@@ -89,7 +95,10 @@ function colorizeByChannel(channel: string, text: string, colors: Colors): strin
   return channel === "+sdown" || channel === "+odown" ? colors.yellow(text) : text;
 }
 
-/** Null for what has no words of ours: it is shown as Sentinel says it. */
+/**
+ * Describes a Sentinel event in plain text. Returns null for an event without a description; the caller then
+ * shows the raw message.
+ */
 export function describeSentinelEvent(names: EventNameLookup, event: SentinelEvent): string | null {
   const getNodeName = (address: Address) => formatNodeOrAddress(names.topology, address);
   switch (event.kind) {
@@ -141,7 +150,9 @@ const INSTANCE_EVENT_TEXTS: Record<string, (node: string) => string> = {
   "+role-change": (node) => `sees ${node} in the role it knew`,
 };
 
-/** `<id> <epoch>` of a vote; TILT has no arguments. */
+/**
+ * Describes a leader vote, whose payload is `<id> <epoch>`, or a TILT event. Returns null for other events.
+ */
 function describeVoteOrTilt({ voters }: EventNameLookup, { channel, raw }: SentinelEvent): string | null {
   const [id = "", epoch] = raw.split(" ");
   if (channel === "+tilt") return "is in TILT (its clock jumped, or it was frozen) and acts on nothing";

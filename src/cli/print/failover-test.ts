@@ -10,7 +10,11 @@ const FAULT_DESCRIPTIONS: Record<ProcessFault, string> = {
   hang: "freeze its process (SIGSTOP), as overload does",
 };
 
-/** The plan of the test, before the test is asked for. `fast`: the steward will ask Sentinel at once. */
+/**
+ * Renders the steps of `vedette test-failover`, shown before the confirmation prompt.
+ * @param expected the expected detection time; `fast` is true if the supervisor will request the failover
+ *   immediately
+ */
 export function renderFailoverTestPlan(
   master: NodeId,
   fault: ProcessFault,
@@ -31,7 +35,10 @@ export function renderFailoverTestPlan(
   ].join("\n");
 }
 
-/** The table that `vedette test-failover` ends with. */
+/**
+ * Renders the result of `vedette test-failover`: the time of each failover step, the new master and the lost
+ * writes.
+ */
 export function renderFailoverTestResult(test: FailoverTestResult, colors: Colors): string {
   const { timings: milestones } = test;
   const steps: [string, number | null][] = [
@@ -44,7 +51,7 @@ export function renderFailoverTestResult(test: FailoverTestResult, colors: Color
     ["reconfigured: all other replicas follow it", milestones.reconfiguredMs],
     ["back: the old master is in sync as a replica", milestones.backMs],
   ];
-  // A step that a failover did not need, such as a Sentinel's own detection, is no row of its story.
+  // Omit the steps that a successful failover skipped, such as Sentinel's own failure detection.
   const shownSteps = steps.filter(([, ms]) => ms !== null || test.after === null);
   const rows = shownSteps.map(([label, ms]) => [label, formatSeconds(ms)]);
   return [

@@ -3,16 +3,17 @@ import type { Colors } from "./colours.ts";
 import { TERMINAL_WIDTH, wrapText } from "./table.ts";
 import { escapeControlChars } from "./text.ts";
 
-/** Under the code of a finding, whatever its severity. */
+/** The indentation that aligns a finding's continuation lines with its code, for every severity. */
 export const FINDING_INDENT = " ".repeat(9);
 
 type PrintableFinding = Pick<Finding, "severity" | "message" | "action"> & { code: string };
 
-/** Each finding with its code, what it says, and what to type. */
+/** Renders findings as lines, each with its code, message and suggested action. */
 export function renderFindingLines(findings: readonly Finding[], colors: Colors): string[] {
   return findings.flatMap((finding) => renderFinding(finding, colors));
 }
 
+/** Renders one finding as wrapped lines: its severity, code, message and suggested action. */
 export function renderFinding(
   { code, severity, message, action }: PrintableFinding,
   colors: Colors,

@@ -2,7 +2,7 @@ import type { FlushResult, FlushPreview } from "../../operations/flush-all.ts";
 import { renderTable, alignRight } from "./table.ts";
 import type { Colors } from "./colours.ts";
 
-/** The keys per database that `vedette flush-all` would delete. */
+/** Renders the number of keys in each database that `vedette flush-all` would delete. */
 export function renderFlushPlan(cluster: string, { master, keys }: FlushPreview, colors: Colors): string {
   if (Object.keys(keys).length === 0) return "";
   const rows = Object.entries(keys).map(([database, count]) => [database, count.toLocaleString("en-US")]);
@@ -14,6 +14,10 @@ export function renderFlushPlan(cluster: string, { master, keys }: FlushPreview,
   ].join("\n");
 }
 
+/**
+ * Renders the result of `vedette flush-all`: the number of deleted keys, and any replicas that are not empty
+ * yet.
+ */
 export function renderFlushResult(
   { cluster, master, deleted, replicas, ms }: FlushResult,
   colors: Colors,

@@ -1,7 +1,10 @@
 import type { HealthCheck } from "../../cluster/health.ts";
 import type { Colors } from "./colours.ts";
 
-/** `vedette health`: one line a check, `ok` or `FAIL` first, never wrapped, for scripts and for eyes. */
+/**
+ * Renders `vedette health` with one line per check. Each line starts with `ok` or `FAIL` and is never
+ * wrapped, so that scripts can parse it.
+ */
 export function renderHealthChecks(checks: readonly HealthCheck[], colors: Colors): string {
   const width = Math.max(0, ...checks.map(({ check }) => check.length));
   return checks

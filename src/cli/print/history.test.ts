@@ -103,19 +103,21 @@ const HISTORY_ENTRIES: HistoryEntry[] = [
   ...[TEST_FAILOVER, OBSERVED_FAILOVER].map((failover) => ({ time: failover.time, failover })),
 ].sort((a, b) => a.time - b.time);
 
-/** Golden files must be the same in every time zone. */
+/**
+ * Replaces timestamps with offsets from the start time, so that golden files are the same in every time zone.
+ */
 const normalizeTimestamps = (text: string) =>
   text.replaceAll(/2026-11-2\dT[\d:.]+Z/g, (stamp) =>
     new Date(Date.parse(stamp) - START_TIME).toISOString().slice(11),
   );
 
-it("reads as the story of a cluster", async () => {
+it("renders the history as a table, oldest first", async () => {
   await expect(renderHistoryTable(HISTORY_ENTRIES, NO_COLORS)).toMatchFileSnapshot(
     "../../../test/golden/history.txt",
   );
 });
 
-it("leaves out first starts and exporters, but for those that do not stay up", () => {
+it("omits first starts and exporter restarts, but keeps exporters that keep crashing", () => {
   const { topology } = parseTopology("", "/srv/app/vedette.yaml", "vedette.yaml");
   const createEvent = (kind: HistoryEvent["kind"], node: string): HistoryEvent => ({
     time: START_TIME,
@@ -136,18 +138,18 @@ it("leaves out first starts and exporters, but for those that do not stay up", (
   expect(filterNotableEvents(topology, [first, ...exporterEvents, ...others])).toEqual(others);
 });
 
-it("says so when there is none", () => {
+it("prints a message when the history is empty", () => {
   expect(renderHistoryTable([], NO_COLORS)).toBe("nothing has happened yet\n");
   expect(renderFailoverHistory([], NO_COLORS)).toBe("the master has never been moved\n");
 });
 
-it("tells of each failover what is known, with a timeline", async () => {
+it("shows the known details and the timeline of each failover", async () => {
   await expect(renderFailoverHistory([TEST_FAILOVER, OBSERVED_FAILOVER], NO_COLORS)).toMatchFileSnapshot(
     "../../../test/golden/history-failovers.txt",
   );
 });
 
-it("is JSON of a documented form", async () => {
+it("renders the history in the documented JSON format", async () => {
   await expect(
     `${normalizeTimestamps(formatHistoryJson("mymaster", HISTORY_ENTRIES))}\n`,
   ).toMatchFileSnapshot("../../../test/golden/history.json");
@@ -196,7 +198,7 @@ const STREAM: ClusterEvent[] = [
   },
 ];
 
-it("has events in words, each with who said it", async () => {
+it("describes each event together with its source", async () => {
   const names = {
     topology: buildDefaultCluster().topology,
     voters: new Map([["id-of-2", "redis-sentinel-2"]]),
@@ -206,7 +208,7 @@ it("has events in words, each with who said it", async () => {
   await expect(text).toMatchFileSnapshot("../../../test/golden/events.txt");
 });
 
-it("has not every replica again after each switch, but has those that are new", () => {
+it("hides replicas that are relisted right after a master switch, but shows later ones", () => {
   const slave = `slave 127.0.0.1:6381 127.0.0.1 6381 @ ${MASTER_PREFIX} 6380`;
   const after = createSentinelEvent(311, "redis-sentinel-1", "+slave", slave);
   const later = createSentinelEvent(9_000, "redis-sentinel-1", "+slave", slave);
@@ -218,7 +220,7 @@ it("has not every replica again after each switch, but has those that are new", 
   ]);
 });
 
-it("has events as JSON, one a line, as they were said", async () => {
+it("renders events as JSON lines with Sentinel's raw messages", async () => {
   const text = STREAM.map((event) => `${normalizeTimestamps(formatEventJson(event))}\n`).join("");
   await expect(text).toMatchFileSnapshot("../../../test/golden/events.jsonl");
 });

@@ -8,7 +8,7 @@ import type { Colors } from "./colours.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH } from "./table.ts";
 import { escapeControlChars, formatPreciseTimestamp } from "./text.ts";
 
-/** `vedette history`: what happened to the cluster, oldest first, one line each. */
+/** Renders `vedette history` as a table with one row per entry, oldest first. */
 export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Colors): string {
   if (entries.length === 0) return "nothing has happened yet\n";
   const columns = ["WHEN", "WHAT", "WHERE", "EPOCH", "WHY"];
@@ -20,7 +20,10 @@ export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Col
   return `${renderTable(columns, rows).join("\n")}\n`;
 }
 
-/** `vedette history --failovers`: a short block each, oldest first, with what is known and nothing else. */
+/**
+ * Renders `vedette history --failovers` with one block per failover, oldest first. Omits details that are
+ * unknown.
+ */
 export function renderFailoverHistory(failovers: readonly FailoverRecord[], colors: Colors): string {
   if (failovers.length === 0) return "the master has never been moved\n";
   return `${failovers.map((failover) => renderFailoverBlock(failover, colors)).join("\n\n")}\n`;

@@ -2,7 +2,7 @@ import type { NodeInfo } from "../../operations/inspect/node-infos.ts";
 import { escapeControlChars } from "./text.ts";
 import type { Colors } from "./colours.ts";
 
-/** INFO of several nodes, each below a heading with the role that it has now. */
+/** Renders the INFO replies of several nodes, each under a heading with the node's current role. */
 export function renderNodeInfos(infos: readonly NodeInfo[], colors: Colors): string {
   return infos
     .map(({ node, role, info, error }) => {

@@ -6,7 +6,10 @@ import { renderTable, alignRight, formatOrDash } from "./table.ts";
 import { escapeControlChars } from "./text.ts";
 import { formatBytes } from "../../topology/units.ts";
 
-/** `vedette metrics`: how much, how well, how far behind. */
+/**
+ * Renders `vedette metrics`: a cluster summary, and each node's throughput, hit rate, memory use, lag and
+ * clients.
+ */
 export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
   const rows = metrics.nodes.map((node) => [
     node.node,
@@ -29,7 +32,7 @@ export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
   ].join("\n");
 }
 
-/** `vedette metrics --prefixes`. */
+/** Renders `vedette metrics --prefixes`: the estimated key count and memory use for each key prefix. */
 export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, colors: Colors): string {
   const columns = ["KEYS LIKE", alignRight("ABOUT"), alignRight("MEMORY")];
   const rows = prefixes.map(({ prefix, keys, bytes }) => [

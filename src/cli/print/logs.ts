@@ -7,8 +7,9 @@ const LEVEL_SIGNS = { debug: ".", verbose: "-", notice: "*", warning: "#" } as c
 const TIMESTAMP_WIDTH = "2026-11-23 09:02:05.123".length;
 
 /**
- * Prints lines of several nodes one under the other: name, local time, role and level as Redis writes them.
- * A line without a time of its own is indented below the one it goes on with.
+ * Returns a function that formats log lines of several nodes in aligned columns: the node, the local time,
+ * and the role and level symbols that Redis uses. A line without a timestamp is indented as a continuation of
+ * the previous line.
  */
 export function createLogFormatter(names: readonly string[], colors: Colors): (line: LogLine) => string {
   const formatNode = createNodeNameFormatter(names, colors);

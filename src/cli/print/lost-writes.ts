@@ -6,12 +6,15 @@ import type { Colors } from "./colours.ts";
 import { parseKeyId } from "../../operations/lost-writes/key-states.ts";
 import type { LostWritesListing } from "../../operations/lost-writes/kept-commands.ts";
 
-/** A column that is wider makes the others hard to read. */
+/** The maximum width of a table cell, in characters. Wider cells make the other columns hard to read. */
 const MAX_CELL_WIDTH = 60;
-/** Names of keys that are told before "and N more". */
+/** How many key names are listed before "and N more". */
 const MAX_LISTED_KEYS = 10;
 
-/** `vedette lost-writes`. Values are shown only when they were asked for: a terminal may be seen by others. */
+/**
+ * Renders the lost writes of each failover. Values are shown only on request, because others may be able to
+ * see the terminal.
+ */
 export function renderLostWrites(
   entries: readonly LostWritesListing[],
   showValues: boolean,
@@ -54,7 +57,10 @@ function formatLostWritesSummary(lost: lostWritesSchema): string {
   return `${describeLostWrites(lost)}, ${when}`;
 }
 
-/** The writes that `--apply` will put back, or has put back. */
+/**
+ * Renders the writes that `vedette lost-writes --apply` can reapply or has reapplied, and those that it
+ * skips.
+ */
 export function renderReapplyReport(
   reports: readonly (readonly [lostWritesSchema, ReplayResult])[],
   done: boolean,
@@ -84,12 +90,15 @@ function formatKeyList(keys: readonly string[]): string {
   return names.join(", ") + (hiddenCount > 0 ? ` and ${hiddenCount} more` : "");
 }
 
-/** In local time, as `history` prints it and `restore --to-time` reads it. Swedes write it as ISO does. */
+/**
+ * Formats a time in the local zone, as `history` prints it and `restore --to-time` parses it. The Swedish
+ * locale produces an ISO-style date.
+ */
 function formatLocalTime(time: number | null): string {
   return time === null ? "-" : new Date(time).toLocaleString("sv-SE");
 }
 
-/** One line, without what would steer a terminal. */
+/** Replaces control characters with `?` and truncates the text to the maximum cell width. */
 function toSafeCell(text: string): string {
   const plain = text.replaceAll(/\p{C}/gu, "?");
   return plain.length > MAX_CELL_WIDTH ? `${plain.slice(0, MAX_CELL_WIDTH - 1)}…` : plain;

@@ -12,7 +12,7 @@ import { renderKeyMetrics } from "./key-figures.ts";
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 const NOW = Date.parse("2026-11-27T09:00:00Z");
 
-/** With the words of the rule, its labels filled in as Prometheus does. */
+/** Creates an alert from the real alert rule's text, with its labels substituted as Prometheus would. */
 function createAlert(
   name: AlertName,
   state: ActiveAlert["state"],
@@ -47,13 +47,13 @@ describe("vedette alerts", () => {
     createAlert("RedisPersistenceFailing", "pending", "redis-slave-3", 12),
   ];
 
-  it("reads well, with what to do", async () => {
+  it("shows each alert with its runbook, with the same text in color", async () => {
     const output = renderAlerts(alerts, NOW, NO_COLORS);
     await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("alerts"));
     expect(stripVTControlCharacters(renderAlerts(alerts, NOW, createColors(true)))).toBe(output);
   });
 
-  it("tells whom a test reached, and why not the others", () => {
+  it("shows which receivers got a test alert and why the others did not", () => {
     const createDelivery = (
       id: "webhook[0]" | "email[0]",
       state: "delivered" | "open",
@@ -77,7 +77,7 @@ describe("vedette alerts", () => {
     ]);
   });
 
-  it("says that nothing fires", () => {
+  it("prints a message when no alert is firing", () => {
     expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alert fires");
   });
 });
@@ -106,13 +106,13 @@ describe("vedette metrics", () => {
     ],
   };
 
-  it("reads well", async () => {
+  it("matches the golden file, with the same text in color", async () => {
     const output = renderKeyMetrics(metrics, NO_COLORS);
     await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("metrics"));
     expect(stripVTControlCharacters(renderKeyMetrics(metrics, createColors(true)))).toBe(output);
   });
 
-  it("shows two masters and a lost quorum, and says where its figures come from", () => {
+  it("highlights two masters and a lost quorum, and names the source of the metrics", () => {
     const totals = { ...metrics.whole, masters: 2, quorum: false, replicas: null };
     const output = sanitizeOutput(
       renderKeyMetrics({ ...metrics, source: "nodes", whole: totals }, createColors(true)),

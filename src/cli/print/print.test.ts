@@ -16,7 +16,10 @@ import { createColors, NO_COLORS } from "./colours.ts";
 
 type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 
-/** redis-master died; redis-slave-1 was promoted; the old master is back as its replica. */
+/**
+ * Builds a cluster after a failover: redis-slave-1 was promoted, and redis-master has rejoined as its
+ * replica.
+ */
 const buildAfterFailover = () =>
   createClusterBuilder()
     .replica("redis-master", { offset: 1_234_500, lagBytes: 67, lagSeconds: 1 })
@@ -25,7 +28,10 @@ const buildAfterFailover = () =>
     .replica("redis-slave-3")
     .sentinels(3, { epoch: 1 });
 
-/** A hung node, one that waits, one that lags, a dead Sentinel, one of another opinion, and no steward. */
+/**
+ * Builds a degraded cluster: one hung, one waiting and one lagging replica, one Sentinel that is down, one
+ * with a different view, and no supervisor.
+ */
 const buildDegraded = () =>
   createClusterBuilder()
     .master("redis-master", { evictedKeys: 12 }, { directives: { "maxmemory-policy": ["allkeys-lru"] } })
@@ -94,25 +100,25 @@ const renderers = {
   },
 };
 
-describe.each(Object.entries(SCENARIOS))("a cluster that is %s", (scenario, build) => {
-  it.each(Object.entries(renderers))("reads well in %s", async (command, render) => {
+describe.each(Object.entries(SCENARIOS))("output for the %s cluster", (scenario, build) => {
+  it.each(Object.entries(renderers))("matches the golden file for %s", async (command, render) => {
     await expect(render(build())).toMatchFileSnapshot(getGoldenPath(`${command}-${scenario}`));
   });
 
-  it.each(Object.entries(renderers))("says the same with and without colour in %s", (_, render) => {
+  it.each(Object.entries(renderers))("renders the same text with and without color for %s", (_, render) => {
     const colored = render(build(), createColors(true));
     expect(colored).not.toBe(render(build(), NO_COLORS));
     expect(stripVTControlCharacters(colored)).toBe(render(build(), NO_COLORS));
   });
 
-  it("fits the screen", () => {
+  it("keeps every line within the terminal width", () => {
     const lines = [renderers.status(build()), renderers["sentinel-status"](build())].join("\n").split("\n");
     expect(lines.filter((line) => line.length > TERMINAL_WIDTH)).toEqual([]);
   });
 });
 
-describe("status", () => {
-  it("says how far a node is that reads or copies its data", () => {
+describe("status table", () => {
+  it("shows the progress of a node that is loading or syncing", () => {
     const progress = { done: 43, total: 100, unit: "bytes" } as const;
     const fixture = createClusterBuilder()
       .master("redis-master", { state: "loading", progress: { ...progress, work: "load" } })
@@ -125,7 +131,7 @@ describe("status", () => {
     expect(text).toMatch(/redis-slave-2 .* sync  /);
   });
 
-  it("leaves columns out rather than wrap when addresses are long", () => {
+  it("drops optional columns instead of wrapping when addresses are long", () => {
     const host = "192.168.100.100";
     const fixture = createClusterBuilder()
       .master("redis-master", {}, { host })

@@ -4,6 +4,10 @@ import { formatAge } from "./text.ts";
 import { renderTable, wrapText, TERMINAL_WIDTH, alignRight, formatOrDash } from "./table.ts";
 import { formatBytes } from "../../topology/units.ts";
 
+/**
+ * Renders `vedette ps`: a table of processes with their actual and desired state, followed by the reason for
+ * each one that is not running.
+ */
 export function renderProcessTable(rows: readonly ProcessRow[], now: number, colors: Colors): string {
   const usageColumns = ["UPTIME", "RSS", "CPU"].map(alignRight);
   const columns = ["NODE", "KIND", alignRight("PID"), "STATE", "SHOULD BE", ...usageColumns];

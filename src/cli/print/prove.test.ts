@@ -229,12 +229,12 @@ const renderers: Record<string, (colors: Colors) => string> = {
     renderFlushResult(flushResult, colors),
 };
 
-describe.each(Object.entries(renderers))("%s", (name, render) => {
-  it("reads well", async () => {
+describe.each(Object.entries(renderers))("%s output", (name, render) => {
+  it("matches the golden file", async () => {
     await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath(name));
   });
 
-  it("says the same in colour, within the screen", () => {
+  it("renders the same text in color and fits the terminal width", () => {
     expect(render(createColors(true))).not.toBe(render(NO_COLORS));
     expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
     expect(
@@ -245,7 +245,7 @@ describe.each(Object.entries(renderers))("%s", (name, render) => {
   });
 });
 
-describe("what the Sentinels say", () => {
+describe("Sentinel event output", () => {
   const names = { topology: buildDefaultCluster().topology, voters: new Map([["c30a", "redis-sentinel-1"]]) };
   const renderEvent = (channel: string, message: string) =>
     renderDrillEvent(
@@ -254,7 +254,7 @@ describe("what the Sentinels say", () => {
       NO_COLORS,
     );
 
-  it("is told in words, with the nodes' names", async () => {
+  it("describes known events using node names", async () => {
     const lines = [
       renderEvent("+sdown", "master mymaster 127.0.0.1 6379"),
       renderEvent("+odown", "master mymaster 127.0.0.1 6379 #quorum 2/2"),
@@ -271,20 +271,23 @@ describe("what the Sentinels say", () => {
     await expect(`${lines.join("\n")}\n`).toMatchFileSnapshot(getGoldenPath("test-failover-events"));
   });
 
-  it("is told as it is when there are no words of ours for it", () => {
+  it("shows the raw message for an unknown event", () => {
     expect(renderEvent("+monitor-of-tomorrow", "master mymaster 127.0.0.1 6379 quorum 2")).toBe(
       "   5102 ms  redis-sentinel-2  +monitor-of-tomorrow master mymaster 127.0.0.1 6379 quorum 2",
     );
   });
 });
 
-it("names the backup directory the short way", () => {
+it("shows a backup directory as a relative path only if it is inside the working directory", () => {
   expect(toDisplayPath("/srv/app/backups", "/srv/app")).toBe("backups");
   expect(toDisplayPath("/srv/app", "/srv/app")).toBe(".");
   expect(toDisplayPath("/mnt/backups", "/srv/app")).toBe("/mnt/backups");
 });
 
-/** `a`, `b.c`, `d[].e`, `f[]`: the names that docs/json-output.md uses. Counts by database are one field. */
+/**
+ * Lists a value's field paths as docs/json-output.md writes them: `a`, `b.c`, `d[].e`, `f[]`. A map of counts
+ * by database is one field.
+ */
 function listFieldPaths(value: object, prefix = ""): string[] {
   return Object.entries(value).flatMap(([name, field]: [string, unknown]) => {
     const path = prefix + name;
@@ -305,7 +308,7 @@ it.each([
   ["benchmark", { schema: 1, ...benchmarkResult }],
   ["backup", goodBackup],
   ["flush-all", { schema: 1, ...flushResult }],
-])("%s --json is documented field by field in docs/json-output.md", (command, value) => {
+])("documents every field of %s --json in docs/json-output.md", (command, value) => {
   const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
   const [, after = ""] = text.split(`## \`vedette ${command} --json\`\n`);
   const [section = ""] = after.split("\n## ");

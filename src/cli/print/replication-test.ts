@@ -2,7 +2,10 @@ import type { ReplicationTestResult } from "../../operations/test-replication.ts
 import { renderTable, TERMINAL_WIDTH, wrapText, alignRight } from "./table.ts";
 import type { Colors } from "./colours.ts";
 
-/** `vedette test-replication`: how long the write took to be everywhere, and whom it did not reach. */
+/**
+ * Renders `vedette test-replication`: how long the write took to reach each replica, and which replicas did
+ * not receive it.
+ */
 export function renderReplicationTestResult(test: ReplicationTestResult, colors: Colors): string {
   const { wait } = test;
   const rows = [
@@ -28,7 +31,10 @@ export function renderReplicationTestResult(test: ReplicationTestResult, colors:
   ].join("\n");
 }
 
-/** Milliseconds with the decimals that matter: replication on one machine takes parts of one. */
+/**
+ * Formats a duration in ms, with two decimals below 100 ms, because replication on one host takes less than a
+ * millisecond.
+ */
 function formatMs(ms: number | null): string {
   if (ms === null) return "-";
   return `${ms.toFixed(ms < 100 ? 2 : 0)} ms`;

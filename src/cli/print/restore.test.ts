@@ -3,7 +3,7 @@ import type { RestoreResult } from "../../operations/restore/restore.ts";
 import { renderRestoreResult } from "./restore.ts";
 import { NO_COLORS } from "./colours.ts";
 
-it("keys that had run out are no fault of a restore, and are not passed over", () => {
+it("reports expired keys without treating them as a restore failure", () => {
   const renderHeadline = (found: number, expected: number) => {
     const result: RestoreResult = {
       cluster: "mymaster",

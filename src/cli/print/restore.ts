@@ -6,7 +6,10 @@ import { renderPlanSteps } from "./steps.ts";
 import { formatBytes } from "../../topology/units.ts";
 import type { Colors } from "./colours.ts";
 
-/** The data that a restore takes away, the data that it brings, and, where somebody is to decide by it, each step. */
+/**
+ * Renders a restore plan: the data to be restored and the data that it replaces. Lists the individual steps
+ * if `withSteps` is set, for a dry run or a confirmation prompt.
+ */
 export function renderRestorePlan(
   cluster: string,
   { source: sourceName, keys, size, expired, ignoredProblems }: RestoreSource,
@@ -47,7 +50,7 @@ function describeParallelism(parallel: number | null): string {
   return parallel === 1 ? ", one by one" : `, ${parallel} at a time`;
 }
 
-/** How it went, and the two ways on from there. */
+/** Renders the result of a restore, with the commands to commit it or roll it back. */
 export function renderRestoreResult(result: RestoreResult, colors: Colors): string {
   const { cluster, source: sourceName, master, keys, expected, problems, epoch, ms } = result;
   const expiredCount = sumKeyCounts(expected) - sumKeyCounts(keys);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { renderBackupSchedules } from "./schedules.ts";
 
-it("schedules for cron and systemd survive a strange path", () => {
+it("escapes special characters in paths and uses the configured schedule", () => {
   const { topology } = buildDefaultCluster();
   const withSpecialPath = { ...topology, baseDir: "/srv/it's 100%", file: "/srv/it's 100%/vedette.yaml" };
   const text = renderBackupSchedules(withSpecialPath, "/usr/bin/node", "/opt/vedette.js");

@@ -3,7 +3,10 @@ import type { Topology } from "../../topology/model.ts";
 
 const NIGHTLY_CRON = "0 2 * * *";
 
-/** For those who rather have cron or systemd make backups than the steward: lines to copy. */
+/**
+ * Renders a crontab line and systemd units that run backups, for users who prefer those to the supervisor's
+ * scheduler.
+ */
 export function renderBackupSchedules(topology: Topology, nodePath: string, cliPath: string): string {
   const { baseDir, backup, name, file } = topology;
   const fileArgs = file === null ? [] : ["-f", file];

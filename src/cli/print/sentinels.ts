@@ -8,7 +8,7 @@ import { formatAge } from "./text.ts";
 import { formatReportedMaster, formatSentinelState } from "./status.ts";
 import { renderTable, alignRight } from "./table.ts";
 
-/** `vedette sentinel-status`: each Sentinel's own picture of the cluster, and where the pictures differ. */
+/** Renders `vedette sentinel-status`: each Sentinel's view of the cluster, with disagreements highlighted. */
 export function renderSentinelStatus(
   topology: Topology,
   snapshot: Snapshot,
@@ -64,7 +64,7 @@ function renderReplicaTable(topology: Topology, { replicas }: SentinelStatus, co
   return renderTable(["REPLICA", "ADDRESS", "LINK", alignRight("PRIORITY"), "FLAGS"], rows);
 }
 
-/** Findings about no single node that a Sentinel is the cause or the cure of. */
+/** Codes of cluster-wide findings that the Sentinels cause or can resolve. */
 const SENTINEL_RELATED_CODES: readonly FindingCode[] = [
   "NOT_STARTED",
   "ALL_DOWN",

@@ -5,7 +5,10 @@ import type { Colors } from "./colours.ts";
 
 const MAX_COMMAND_LENGTH = 160;
 
-/** One line an event of `vedette monitor`. */
+/**
+ * Returns a function that formats an event of `vedette monitor`, such as a slow command or a latency spike,
+ * as one line.
+ */
 export function createSlowEventFormatter(
   names: readonly string[],
   colors: Colors,
@@ -66,7 +69,7 @@ function describeThresholds(slowlogMicros: number | null, latencyMs: number | nu
   return `${slow}, ${latency}`;
 }
 
-/** The command as one could type it, shortened. */
+/** Formats a Redis command as it could be typed, truncated to the maximum length. */
 function formatCommand(command: readonly string[]): string {
   const text = command
     .map((arg) => (/^[\w:.,*@/+-]+$/.test(arg) ? arg : escapeControlChars(JSON.stringify(arg))))

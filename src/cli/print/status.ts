@@ -14,7 +14,10 @@ import { formatBytes } from "../../topology/units.ts";
 import { renderAuxServiceLines } from "./companions.ts";
 import { formatAge } from "./text.ts";
 
-/** `vedette status`: who is what now, what the Sentinels think, and what to do. One screen, 100 columns. */
+/**
+ * Renders `vedette status`: write availability, each node's current role, the Sentinels' views and the
+ * findings. Designed for one screen of 100 columns.
+ */
 export function renderClusterStatus(
   topology: Topology,
   snapshot: Snapshot,
@@ -43,7 +46,10 @@ export function renderClusterStatus(
   ].join("\n");
 }
 
-/** First, since it is what people ask in the middle of the night. */
+/**
+ * Describes whether the cluster accepts writes. This is the first line, because it is the first question in
+ * an incident.
+ */
 function formatHeadline({ observedAt }: Snapshot, writes: WriteAvailability, colors: Colors): string {
   const text = formatWriteAvailability(writes, observedAt);
   if (writes.ok === true) return colors.green(text);
@@ -157,6 +163,7 @@ function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot
   return renderTable(columns, rows);
 }
 
+/** Formats a Sentinel's state, such as `up`, `tilt` or `unreachable`, with a color for its severity. */
 export function formatSentinelState(
   { up, authError, gaveUp, tilt, pid }: SentinelStatus,
   colors: Colors,
@@ -168,7 +175,7 @@ export function formatSentinelState(
   return colors.red(pid === null ? "down" : "unreachable");
 }
 
-/** The master that a Sentinel sends clients to, red where that is not the one that the majority names. */
+/** Formats the name of the master that one Sentinel reports, in red if it differs from the majority's. */
 export function formatReportedMaster(
   topology: Topology,
   { up, master }: SentinelStatus,

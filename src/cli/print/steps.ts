@@ -1,10 +1,13 @@
 import { describeStep, type Step, type StepKind } from "../../operations/steps.ts";
 import type { Colors } from "./colours.ts";
 
-/** Our own notes, by which nobody decides. */
+/**
+ * Step kinds that only update Vedette's own state. They are not shown, because they do not affect the user's
+ * decision.
+ */
 const HIDDEN_STEP_KINDS: readonly StepKind[] = ["claim-state", "want"];
 
-/** A plan, one numbered line a step; empty where there is nothing to do. */
+/** Renders a plan as a numbered list of steps. Returns an empty string if there is nothing to do. */
 export function renderPlanSteps(operation: string, steps: readonly Step[], colors: Colors): string {
   const visible = steps.filter((step) => !HIDDEN_STEP_KINDS.includes(step.do));
   if (visible.length === 0) return "";

@@ -47,25 +47,25 @@ const bundle = {
   ),
 };
 
-it("says where it is, what is missing, once a reason, and what to look at before it is sent", async () => {
+it("shows the path, the missing parts grouped by reason, and what to review before sending", async () => {
   await expect(renderSupportBundleResult(bundle, NO_COLORS)).toMatchFileSnapshot(
     "../../../test/golden/support-bundle.txt",
   );
 });
 
-it("tells whoever is handed it where to look", async () => {
+it("includes a README that guides the recipient", async () => {
   await expect(createBundleReadme(BUNDLE_INFO).content).toMatchFileSnapshot(
     "../../../test/golden/support-readme.txt",
   );
 });
 
-it("makes a name that any file system takes", () => {
+it("generates a name that is valid on any file system", () => {
   expect(formatBundleName("my/cluster of mine", NOW)).toBe(
     "vedette-support-my_cluster_of_mine-20261123T090205Z",
   );
 });
 
-it("is documented field by field in docs/json-output.md", () => {
+it("documents every JSON field in docs/json-output.md", () => {
   const text = readFileSync(new URL("../../../docs/json-output.md", import.meta.url), "utf8");
   const section =
     text.split("\n## ").find((each) => each.startsWith("`vedette support-bundle --json`")) ?? "";
@@ -76,7 +76,7 @@ it("is documented field by field in docs/json-output.md", () => {
   expect(missing).toEqual([]);
 });
 
-/** `a`, `b.c`, `d[].e`, `f`: leaves, as the document names them. */
+/** Yields the paths of a value's leaf fields as docs/json-output.md writes them: `a`, `b.c`, `d[].e`, `f`. */
 function* listFieldPaths(value: unknown, prefix: string): Generator<string> {
   if (Array.isArray(value) && typeof value[0] === "object") yield* listFieldPaths(value[0], `${prefix}[]`);
   else if (typeof value === "object" && value !== null && !Array.isArray(value))

@@ -6,11 +6,14 @@ import type { Colors } from "./colours.ts";
 import { escapeControlChars } from "./text.ts";
 import { shellQuote } from "../../render/shell-word.ts";
 
-/** `vedette support-bundle`: where it is, what is not in it, and what to look at before it is sent. */
+/**
+ * Renders `vedette support-bundle`: the bundle's path, the parts that are missing, and what to review before
+ * sending it.
+ */
 export function renderSupportBundleResult({ path, bytes, manifest }: SupportBundle, colors: Colors): string {
   const { cluster, parts, missing, redaction } = manifest;
   const { known: byValue, looks: byPattern } = redaction.replaced;
-  const files = parts.length + 1; // with MANIFEST.json
+  const files = parts.length + 1; // including MANIFEST.json
   const unpack = colors.cyan(`tar -xzf ${shellQuote(path)}`);
   return [
     `${colors.bold(`support bundle of ${cluster}`)}  ${path}`,
@@ -26,7 +29,10 @@ function renderSection(title: string, lines: readonly string[]): string[] {
   return lines.length === 0 ? [] : ["", title, ...lines.map((line) => `  ${line}`)];
 }
 
-/** One line a reason: without Docker every log is missing for the same one. */
+/**
+ * Renders missing parts with one line per reason. For example, if Docker is unavailable, every log is missing
+ * for the same reason.
+ */
 function groupByReason(missing: readonly MissingBundleFile[]): string[] {
   const partsByReason = new Map<string, string[]>();
   for (const { part, why: reason } of missing)

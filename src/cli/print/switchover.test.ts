@@ -26,7 +26,7 @@ const result: SwitchoverResult = {
   totalMs: 1049,
 };
 
-it("shows the plan with the cluster before and after", async () => {
+it("shows the plan with the roles before and after", async () => {
   const { topology, snapshot } = buildDefaultCluster();
   const plan = planSwitchover(topology, snapshot, "redis-slave-2");
   if (plan === null) throw new Error("no plan");
@@ -35,14 +35,14 @@ it("shows the plan with the cluster before and after", async () => {
   );
 });
 
-it("shows how long writes waited and that none was lost", async () => {
+it("shows how long writes were paused and that none was lost", async () => {
   await expect(renderSwitchoverResult(result, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("switchover"));
   expect(stripVTControlCharacters(renderSwitchoverResult(result, createColors(true)))).toBe(
     renderSwitchoverResult(result, NO_COLORS),
   );
 });
 
-it("does not claim what was not shown", () => {
+it("does not claim zero lost writes if that could not be verified", () => {
   const text = renderSwitchoverResult({ ...result, lost: null, demotionOffset: 2061 }, NO_COLORS);
   expect(text).toContain("from offset 2047 to 2061");
   expect(text).not.toContain("0 acknowledged writes lost");

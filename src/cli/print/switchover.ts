@@ -4,7 +4,7 @@ import { renderTable, alignRight } from "./table.ts";
 import type { Colors } from "./colours.ts";
 import { renderPlanSteps } from "./steps.ts";
 
-/** The plan of a switchover, with the cluster before and after. */
+/** Renders a switchover plan: its steps, and the roles before and after. */
 export function renderSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colors: Colors): string {
   const { from, to, replicas, steps } = plan;
   const rows = [
@@ -15,7 +15,10 @@ export function renderSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colo
   return [stepList, ...renderTable(["", "NOW", "AFTERWARDS"], rows), ""].join("\n");
 }
 
-/** The outcome of a switchover: how long writes waited, that none was lost, and who is where. */
+/**
+ * Renders the result of a switchover: its timeline, the new master, how long writes were paused, and whether
+ * it was verified that no write was lost.
+ */
 export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors): string {
   const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotionOffset, lost } =
     result;

@@ -2,10 +2,13 @@ import { stripVTControlCharacters } from "node:util";
 import Table from "cli-table3";
 import { toSingleLine } from "../../errors.ts";
 
-/** The width that every screen keeps to. */
+/** The maximum width of terminal output, in columns. */
 export const TERMINAL_WIDTH = 100;
 
-/** No lines, columns two blanks apart: what people can read and `awk` can split. */
+/**
+ * A table style without borders and with two spaces between columns, which is readable and easy to split with
+ * `awk`.
+ */
 const BORDERLESS = {
   top: "",
   "top-mid": "",
@@ -27,21 +30,27 @@ const BORDERLESS = {
 interface Column {
   title: string;
   align?: "right";
-  /** Left out, the last one first, when the table would be wider than the screen. */
+  /**
+   * If true, the column is dropped when the table is wider than the terminal. The last optional column is
+   * dropped first.
+   */
   optional?: boolean;
 }
 
-/** A column of numbers. */
+/** Creates a right-aligned table column, for numbers. */
 export function alignRight(title: string): Column {
   return { title, align: "right" };
 }
 
-/** A cell: a dash for what is not known. */
+/** Formats a value for a table cell, or returns a dash if it is null. */
 export function formatOrDash<T>(value: T | null, format: (value: T) => string = String): string {
   return value === null ? "-" : format(value);
 }
 
-/** Lines of a table without borders or trailing blanks. A title alone is a column of words. Cells may hold colour codes. */
+/**
+ * Renders a borderless table as lines without trailing spaces. A header given as a string is a left-aligned
+ * column. Cells may contain color codes.
+ */
 export function renderTable(
   headers: readonly (string | Column)[],
   rows: readonly (readonly string[])[],
@@ -71,7 +80,7 @@ function layOutTable(columns: readonly Column[], rows: readonly (readonly string
     .map((line) => line.trimEnd());
 }
 
-/** `text` broken at blanks into lines of at most `width`; words that are longer stay whole. */
+/** Wraps text at spaces into lines of at most `width` characters. Longer words are not split. */
 export function wrapText(text: string, width: number): string[] {
   const lines: string[] = [];
   let line = "";

@@ -9,13 +9,13 @@ const renderSummary = (steps: readonly Step[]) =>
   renderUpSummary(topology, snapshot, { steps, ms: 1_500, colors: NO_COLORS, via: "make" });
 const startSteps = topology.redis.nodes.map(({ id }): Step => ({ do: "start", node: id, force: false }));
 
-it("a cluster that was started is shown with its addresses and what to type", () => {
+it("shows addresses and suggested commands after starting the cluster", () => {
   expect(renderSummary(startSteps)).toMatch(
     /mymaster is up after 1\.5 s\n[^]*master +redis-master +127[^]*make status/,
   );
 });
 
-it("one that ran already is a line: what was done has been told", () => {
+it("shows one line if the cluster was already running", () => {
   expect(renderSummary(startSteps.slice(1, 2))).toBe("mymaster is up after 1.5 s\n");
   expect(renderSummary([{ do: "reconfigure", nodes: ["redis-master"] }])).toBe(
     "mymaster is up after 1.5 s\n",

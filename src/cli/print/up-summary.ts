@@ -6,8 +6,8 @@ import { renderAuxServiceUrls, type PasswordFiles } from "./companions.ts";
 import type { Colors } from "./colours.ts";
 
 /**
- * The closing summary of `up`: who is who, under which addresses, and what to type next. Where most ran already, the lines about what
- * was started or changed are all that is new.
+ * Renders the summary of `vedette up`: each node's role and address, and suggested next commands. If the
+ * cluster was already running, renders only one line, because the progress output has shown what changed.
  */
 export function renderUpSummary(
   topology: Topology,
@@ -55,7 +55,10 @@ export function renderUpSummary(
   ].join("\n");
 }
 
-/** Whether somebody may not know yet where everything is. */
+/**
+ * Returns true if the user may not know the addresses yet: all Redis nodes or an auxiliary service were
+ * started, or the access settings were migrated.
+ */
 function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean {
   const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
   return (
@@ -68,7 +71,7 @@ function isChangeStep({ do: kind }: Step): boolean {
   return ["start", "stop", "reconfigure", "reload-companion"].includes(kind);
 }
 
-/** The credentials and TLS files that clients need to be let in. */
+/** Describes the credentials and TLS files that clients need in order to connect. */
 function renderAccessSettings({ security: { auth, password, application, tls } }: Topology): string[] {
   const credentials =
     auth === "acl" ? `clients are ${application.name}, with the password` : "clients need the password";

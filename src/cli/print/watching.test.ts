@@ -22,7 +22,7 @@ import { createColors, NO_COLORS, type Colors } from "./colours.ts";
 
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-/** Local times, as logs have them: the screens are the same in every time zone. */
+/** Returns a timestamp in local time, as logs use, so that the output is the same in every time zone. */
 const toLocalTime = (seconds: number, ms = 0) => new Date(2026, 10, 23, 9, 2, seconds, ms).getTime();
 
 const buildLogLines = () => {
@@ -55,23 +55,23 @@ const buildLogLines = () => {
   ]);
 };
 
-describe("logs", () => {
+describe("vedette logs output", () => {
   const names = ["redis-master", "redis-slave-1", "redis-sentinel-1"];
   const render = (colors: Colors) => buildLogLines().map(createLogFormatter(names, colors)).join("\n");
 
-  it("read well, merged, and cannot steer the terminal", async () => {
+  it("merges the logs by time and escapes control characters", async () => {
     await expect(`${render(NO_COLORS)}\n`).toMatchFileSnapshot(getGoldenPath("logs"));
     expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
   });
 
-  it("give each node a colour of its own", () => {
+  it("gives each node its own color", () => {
     const colorPrefixes = render(createColors(true))
       .split("\n")
       .map((line) => line.slice(0, line.indexOf("redis-")));
     expect(new Set(colorPrefixes).size).toBe(names.length);
   });
 
-  it("are one object a line for log shippers", () => {
+  it("renders one JSON object per line for log shippers", () => {
     const [first] = buildLogLines();
     expect(first && formatLogLineJson(first)).toBe(
       JSON.stringify({
@@ -87,7 +87,7 @@ describe("logs", () => {
   });
 });
 
-describe("ps", () => {
+describe("vedette ps output", () => {
   const getUsage = (pid: number) =>
     pid === 900 ? { rssBytes: 70_000_000, cpuMs: 3_723_000 } : { rssBytes: pid * 20_000, cpuMs: pid * 10 };
   const createProcess = (node: string, overrides: Partial<NodeProcess>): NodeProcess => ({
@@ -124,7 +124,7 @@ describe("ps", () => {
     return buildProcessRows(topology, processes, snapshot.steward, getUsage);
   };
 
-  it("reads well", async () => {
+  it("matches the golden file, with the same text in color", async () => {
     const output = renderProcessTable(buildRows(), FIXTURE_NOW, NO_COLORS);
     await expect(output).toMatchFileSnapshot(getGoldenPath("ps"));
     expect(stripVTControlCharacters(renderProcessTable(buildRows(), FIXTURE_NOW, createColors(true)))).toBe(
@@ -132,7 +132,7 @@ describe("ps", () => {
     );
   });
 
-  it("has the same as JSON, in seconds and bytes", () => {
+  it("reports the processes as JSON, in seconds and bytes", () => {
     const { processes } = toProcessListJson("mymaster", buildRows(), FIXTURE_NOW);
     expect(processes[0]).toEqual({
       node: "redis-master",
@@ -150,7 +150,7 @@ describe("ps", () => {
     expect(processes.at(-1)).toMatchObject({ node: "steward", kind: "steward", wanted: true, pid: 900 });
   });
 
-  it("does not miss a steward where nothing is meant to be up", () => {
+  it("does not expect a supervisor if no node should be running", () => {
     const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
     const rows = buildProcessRows(
       topology,
@@ -162,7 +162,7 @@ describe("ps", () => {
   });
 });
 
-describe("info", () => {
+describe("vedette info output", () => {
   const { topology } = parseTopology(
     "redis: { replicas: 1 }\nsentinel: { count: 1 }\n",
     "/srv/vedette.yaml",
@@ -181,13 +181,13 @@ describe("info", () => {
     { node: sentinel, role: "sentinel", info: new Map(), error: null },
   ];
 
-  it("reads well, with the role that each node has now", async () => {
+  it("shows each node's INFO under its current role", async () => {
     const output = renderNodeInfos(infos, NO_COLORS);
     await expect(output).toMatchFileSnapshot(getGoldenPath("info"));
     expect(stripVTControlCharacters(renderNodeInfos(infos, createColors(true)))).toBe(output);
   });
 
-  it("is parsed into sections as JSON", () => {
+  it("parses INFO into sections for JSON output", () => {
     const { nodes } = toNodeInfoJson("mymaster", infos);
     expect(nodes[0]).toMatchObject({
       node: "redis-master",
@@ -198,7 +198,7 @@ describe("info", () => {
   });
 });
 
-describe("monitor", () => {
+describe("vedette monitor output", () => {
   const entry = {
     id: 7,
     time: toLocalTime(5),
@@ -235,12 +235,12 @@ describe("monitor", () => {
     return `${events.map((event) => format(event, toLocalTime(9))).join("\n")}\n`;
   };
 
-  it("reads well, and cannot steer the terminal", async () => {
+  it("matches the golden file and escapes control characters", async () => {
     await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath("monitor"));
     expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
   });
 
-  it("is one object a line as JSON", () => {
+  it("renders one JSON object per event", () => {
     const objects: unknown[] = events.map((event) =>
       JSON.parse(formatMonitorEventJson(event, toLocalTime(9))),
     );

@@ -10,10 +10,13 @@ import type { AclDenial, AclUserDiagnostics } from "./examination.ts";
 import { formatTimeAgo, isRecent } from "./ages.ts";
 import { getAclUserName, ACL_USERS } from "../../topology/users.ts";
 
-/** Refused logins and commands older than this are history: ms. */
+/** Denied logins and commands older than this are not reported (ms). */
 const ACL_LOG_WINDOW_MS = 3_600_000;
 
-/** Access: plain text beside TLS, logins, and recent refusals. */
+/**
+ * Checks for plaintext ports on a TLS cluster, wrong replication or application credentials, and recently
+ * denied requests.
+ */
 export function diagnoseAccess(ctx: DoctorContext): DoctorFinding[] {
   const results = [...checkPlaintextPorts(ctx), ...checkMasterAuth(ctx), checkApplicationPassword(ctx)];
   return [...results, ...ctx.nodes.map((node) => checkRecentDenials(ctx, node))].filter(
@@ -36,7 +39,10 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
     );
 }
 
-/** Nothing is wrong today: the first failover makes this node a replica that its new master refuses. */
+/**
+ * Reports nodes whose `masteruser` or `masterauth` is wrong. This causes no problem until the next failover,
+ * when the new master rejects the node.
+ */
 function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   if (snapshot.operation !== null) return [];
   return nodes
@@ -52,7 +58,7 @@ function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
     );
 }
 
-/** Somebody has changed it where it is kept, and nowhere else. */
+/** Reports an application password that was changed in its source but not applied to the nodes. */
 function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext): DoctorFinding | null {
   const { application, password } = topology.security;
   const rejecting = nodes.filter(
@@ -70,14 +76,20 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   });
 }
 
-/** The exporter has no switch for it, and asks at every scrape. */
+/**
+ * Returns true for the exporter's denied `SLOWLOG GET`. The exporter sends it on every scrape and has no
+ * option to disable it.
+ */
 function isExpectedDenial({ user, what }: AclDenial): boolean {
   return user === "exporter" && what === "slowlog|get";
 }
 
 /**
- * The setting that lets the application listen to all that it was refused, as one line: several libraries subscribe to a pattern at their start, and
- * servers compare those with the rules letter by letter (ACLCheckChannelAgainstList).
+ * Returns a hint with the `security.application.channels` value that would allow all channels that were
+ * denied to the application, or null if none was denied.
+ *
+ * Several client libraries subscribe to a pattern at startup, and Redis compares patterns with the ACL rules
+ * literally (ACLCheckChannelAgainstList).
  */
 function suggestChannelSetting({ topology }: DoctorContext, recent: readonly AclDenial[]): string | null {
   const { application } = topology.security;
@@ -111,12 +123,14 @@ function checkRecentDenials(
 }
 
 /**
- * Does every node let in the same users, with the same rules? A client follows the master, and must be known there. Nodes are
- * compared with each other, and with the topology for anything that they grant beyond it.
+ * Checks that all nodes have the same ACL users and rules, because clients must be able to authenticate to
+ * any node that becomes master.
+ *
+ * Nodes are compared with each other, and with the topology to find permissions that it does not grant.
  */
 export function diagnoseAclUsers(ctx: DoctorContext): DoctorFinding[] {
   const { topology, snapshot, nodes } = ctx;
-  // While passwords are rotated nodes take turns; and each version has its own words for the same rules.
+  // A password rotation updates nodes one at a time, and different versions print the same rules differently.
   const isChanging = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
   const versions = new Set(nodes.map(({ status }) => `${status.product} ${status.version}`));
   if (topology.security.auth !== "acl" || isChanging) return [];
@@ -127,7 +141,10 @@ export function diagnoseAclUsers(ctx: DoctorContext): DoctorFinding[] {
   return [...differing, ...findUnmanagedUsers(ctx, versions.size > 1)];
 }
 
-/** Users outside the topology. `usersDiffer` already reports one that only a minority of nodes has, unless versions differ. */
+/**
+ * Reports ACL users that are not in the topology. `checkUserDrift` already reports a user that only a
+ * minority of nodes has, unless versions differ.
+ */
 function findUnmanagedUsers(
   { topology, snapshot, nodes }: DoctorContext,
   hasMixedVersions: boolean,
@@ -164,7 +181,8 @@ function checkUserDrift(
   const { users, pendingUsers } = node.diagnostics;
   if (users === null) return null;
   const managed = new Set(ACL_USERS.map((user) => getAclUserName(user, topology.security.application)));
-  // A refused user has another password, and an access migration keeps the previous ones on purpose.
+  // A user that fails to authenticate has a different password anyway, and an access migration keeps the
+  // previous ones on purpose.
   const exceeding = users.filter(
     ({ name, refused, excess = [] }) =>
       excess.length > 0 && !refused && !pendingUsers.includes(name) && snapshot.oldWay == null,
@@ -200,7 +218,8 @@ function checkUserDrift(
     evidence: Object.fromEntries(
       Object.entries(mismatches).map(([kind, userNames]) => [kind, userNames.join(", ")]),
     ),
-    // Of nodes that differ in rules nobody can tell which is right, but all can be made so.
+    // When rules differ, it is unknown which node is correct, so the fix applies the configured users to all
+    // nodes.
     remedy: isFixable
       ? { do: "set-users", nodes: mismatches.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
       : null,
@@ -226,7 +245,7 @@ function describeUserMismatches(
   return parts.filter((part) => part !== null).join(", and ");
 }
 
-/** Users of the topology, and those that most other nodes know. */
+/** Lists the users that the node lacks although they are in the topology or on most other nodes. */
 function listMissingUsers(
   nodes: readonly DoctorNodeContext[],
   node: DoctorNodeContext,
@@ -239,7 +258,7 @@ function listMissingUsers(
   );
 }
 
-/** Of `default` OPEN_TO_ALL tells. */
+/** Lists the users that need no password. Skips `default`, which `OPEN_TO_ALL` covers. */
 function listPasswordlessUsers(users: readonly AclUserDiagnostics[]): string[] {
   return users.filter((user) => user.open && user.name !== "default").map(({ name }) => name);
 }
@@ -249,7 +268,13 @@ function listDifferingUsers(nodes: readonly DoctorNodeContext[], node: DoctorNod
   return passwordProtected.map(({ name }) => name).filter((name) => isUserOutlier(nodes, node, name));
 }
 
-/** Whether most others that do not refuse this user have it in another way, or not at all; of two nobody can tell which is right. */
+/**
+ * Returns true if the node's definition of the user differs from that on most other nodes, or they lack the
+ * user.
+ *
+ * Nodes that reject the user's configured password are ignored. With two nodes, both count as outliers
+ * because it is unknown which is correct.
+ */
 function isUserOutlier(nodes: readonly DoctorNodeContext[], node: DoctorNodeContext, name: string): boolean {
   const others = nodes.filter(({ id, diagnostics }) => {
     const user = diagnostics.users?.find((each) => each.name === name);

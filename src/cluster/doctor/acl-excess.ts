@@ -49,14 +49,20 @@ export function findAclExcess(
   ];
 }
 
-/** Whether these rules allow any command of `@admin`. A selector counts as allowing one, because selectors are not evaluated. */
+/**
+ * Returns true if these ACL rules allow any `@admin` command. Any selector counts as allowing one, because
+ * selectors are not evaluated.
+ */
 export function canAdminister(rules: readonly string[], categories: AclCategories): boolean {
   if (rules.some((rule) => rule.startsWith("("))) return true;
   const allowed = expandCommands(rules, categories);
   return (categories.get("admin") ?? []).some((command) => allowed.has(command));
 }
 
-/** A rule for a container such as `config` applies to all its subcommands (ACLChangeSelectorPerm in acl.c). */
+/**
+ * Expands ACL rules to the set of allowed commands. A rule for a container command such as `config` applies
+ * to all its subcommands (ACLChangeSelectorPerm in acl.c).
+ */
 function expandCommands(rules: readonly string[], categories: AclCategories): Set<string> {
   const known = [...new Set([...categories.values()].flat())];
   const subcommands = known.filter((command) => command.includes("|"));

@@ -19,7 +19,7 @@ import { isHealthCheckIneffective } from "./host.ts";
 const MB = 2 ** 20;
 
 describe("a healthy cluster", () => {
-  it("has advice only", () => {
+  it("reports only informational diagnoses", () => {
     expect(diagnoseFixture({}).map(({ code, severity }) => `${severity} ${code}`)).toEqual([
       "info ONE_HOST",
       "info VERSION_UNVERIFIED",
@@ -27,7 +27,7 @@ describe("a healthy cluster", () => {
     ]);
   });
 
-  it("tells of every finding a risk and an action", () => {
+  it("includes a risk and an action in every diagnosis", () => {
     for (const diagnosis of diagnoseFixture({
       fixture: buildDefaultCluster().supervisor({ running: false, pid: null }),
     })) {
@@ -37,10 +37,10 @@ describe("a healthy cluster", () => {
   });
 });
 
-describe("a replica without a link", () => {
+describe("a replica whose replication link is down", () => {
   const withLinkDown = () => buildClusterWithReplica({ link: "down", lagSeconds: 4 });
 
-  it("has a master whose name is not known", () => {
+  it("reports a master host name that does not resolve", () => {
     const diagnosis = expectOneDiagnosis({
       fixture: withLinkDown(),
       replica: { unknownMaster: "db.invalid" },
@@ -49,7 +49,7 @@ describe("a replica without a link", () => {
     expect(diagnosis.message).toMatch(/the host name db\.invalid is not known here$/);
   });
 
-  it("speaks plain text to a cluster with TLS, and is mended", () => {
+  it("offers to enable tls-replication when the replica uses plaintext on a TLS cluster", () => {
     const scenario: DoctorCase = {
       fixture: withLinkDown(),
       topology: createTlsOverride,
@@ -62,7 +62,7 @@ describe("a replica without a link", () => {
     });
   });
 
-  it("is mended where its own login is wrong, and only there", () => {
+  it("offers to fix the replication credentials only when they are wrong", () => {
     expect(expectOneDiagnosis({ fixture: withLinkDown() }).remedy).toBeNull();
     expect(expectOneDiagnosis({ fixture: withLinkDown(), replica: { masterLogin: false } }).remedy).toEqual({
       do: "use-passwords",
@@ -70,7 +70,7 @@ describe("a replica without a link", () => {
     });
   });
 
-  it("because the master closes it again and again", () => {
+  it("reports a sync loop when the master repeatedly closes the link at its output buffer limit", () => {
     const line =
       "Client id=7 addr=127.0.0.1:6380 flags=S db=0 scheduled to be closed ASAP for overcoming of output buffer limits.";
     const scenario = {
@@ -95,12 +95,12 @@ describe("a replica without a link", () => {
   });
 });
 
-describe("a replica that lags", () => {
+describe("a lagging replica", () => {
   const withLaggingReplica = () => buildClusterWithReplica({ lagBytes: 50e6, lagSeconds: 1 });
   const getMessage = (scenario: DoctorCase) =>
     expectOneDiagnosis({ fixture: withLaggingReplica(), ...scenario }).message;
 
-  it("was busy", () => {
+  it("attributes the lag to a recent slow command", () => {
     const slow = [{ time: FIXTURE_NOW - 10_000, ms: 4_000, command: "KEYS" }];
     const diagnosis = diagnoseFixture({ fixture: withLaggingReplica(), replica: { slow } }).find(
       ({ code }) => code === "REPLICA_LAGS",
@@ -108,20 +108,20 @@ describe("a replica that lags", () => {
     expect(diagnosis?.message).toContain("busy with KEYS for 4 s");
   });
 
-  it("reads more slowly than clients write", () => {
+  it("attributes the lag to a large output buffer on the master", () => {
     expect(getMessage({ master: { replicaBuffers: [{ host: "127.0.0.1", bytes: 48e6 }] } })).toContain(
       "48 MB wait at the master",
     );
   });
 
-  it("has a slow disk, or nothing that can be told", () => {
+  it("attributes the lag to delayed fsyncs, and gives no cause without evidence", () => {
     expect(getMessage({ replica: { figures: { aof_delayed_fsync: 3 } } })).toContain("3 delayed fsyncs");
     expect(getMessage({})).toMatch(/limits: 10 MB, 10 s\)$/);
   });
 });
 
-describe("who gets in", () => {
-  it("is nobody in plain text, where there is TLS", () => {
+describe("access checks", () => {
+  it("reports a plaintext port when TLS is enabled", () => {
     const nodes = createClusterBuilder().master("redis-master").sentinels(3);
     const scenario: DoctorCase = { fixture: nodes, topology: createTlsOverride };
     expect(
@@ -132,7 +132,7 @@ describe("who gets in", () => {
     ).not.toContain("error PLAIN_TEXT_OPEN redis-master");
   });
 
-  it("is told of before the failover that shows it", () => {
+  it("reports wrong replication credentials on the master, except during an operation", () => {
     expect(
       expectOneDiagnosis({
         topology: createAclOverride,
@@ -147,7 +147,7 @@ describe("who gets in", () => {
     ).toEqual([]);
   });
 
-  it("is nobody with a password that was changed where it is kept alone", () => {
+  it("reports an application password that was changed only in its source", () => {
     const names = ["operator", "app", "replication", "sentinel", "exporter", "backup"];
     const users = names.map((name) => ({ name, open: false, mark: "", refused: name === "app" }));
     const rejecting = { users, pendingUsers: ["app"] };
@@ -169,7 +169,7 @@ describe("who gets in", () => {
     );
   });
 
-  it("counts who was refused within the hour", () => {
+  it("counts the requests denied in the last hour, except the exporter's SLOWLOG GET", () => {
     const denial = {
       reason: "auth",
       what: "AUTH",
@@ -188,7 +188,7 @@ describe("who gets in", () => {
     expect(summarizeDiagnoses({ master: { refusals: [expectedDenial] } })).toEqual([]);
   });
 
-  it("prints the channels that an application was refused as one line", () => {
+  it("suggests one setting that allows all channels denied to the application", () => {
     const createDenial = (channel: string) => ({
       reason: "channel",
       what: channel,
@@ -208,8 +208,8 @@ describe("who gets in", () => {
   });
 });
 
-describe("replication", () => {
-  it("bridges an interruption", () => {
+describe("replication checks", () => {
+  it("reports a backlog that is too small for the write rate", () => {
     const withWriteRate = (bytes: number) => ({ rates: createNodeRates({ written: bytes }) });
     expect(summarizeDiagnoses({ master: withWriteRate(MB) })).toEqual([]);
     expect(summarizeDiagnoses({ master: withWriteRate(2 * MB) })).toEqual([
@@ -223,7 +223,7 @@ describe("replication", () => {
     );
   });
 
-  it("has needed full copies for lack of it", () => {
+  it("reports recent full resyncs caused by a small backlog", () => {
     const line =
       "Unable to partial resync with replica 127.0.0.1:6380 for lack of backlog (Replica request was: 5).";
     expect(expectOneDiagnosis({ master: { log: createLogEntries(line, 600_000) } }).message).toContain(
@@ -232,7 +232,7 @@ describe("replication", () => {
     expect(summarizeDiagnoses({ master: { log: createLogEntries(line, 4_000_000) } })).toEqual([]);
   });
 
-  it("sends nobody to an address that is not there, and nobody writes to a replica", () => {
+  it("reports unreachable announced addresses and writes sent to a replica", () => {
     const unreachable = { host: "172.28.0.11", port: 6379, node: "redis-master", reason: "no answer" };
     expect(summarizeDiagnoses({ overrides: { deadAddresses: [unreachable] } })).toEqual([
       "warning ADDRESS_UNREACHABLE redis-master",
@@ -244,8 +244,8 @@ describe("replication", () => {
   });
 });
 
-describe("memory", () => {
-  it("of the machine is enough", () => {
+describe("memory checks", () => {
+  it("reports when the memory limits exceed the host's memory", () => {
     const small = { ...HEALTHY_HOST_DIAGNOSTICS, memoryBytes: 1024 * MB };
     expect(summarizeDiagnoses({ overrides: { host: small } })).toEqual(["warning MEMORY_OVERCOMMITTED"]);
     expect(expectOneDiagnosis({ overrides: { host: small } }).action).toContain("maxmemory to 204mb");
@@ -257,7 +257,7 @@ describe("memory", () => {
     ]);
   });
 
-  it("is not fragmented", () => {
+  it("reports fragmentation only when both the ratio and the wasted bytes are high", () => {
     const withFragmentation = (ratio: number, bytes: number) => ({
       figures: { allocator_frag_ratio: ratio, allocator_frag_bytes: bytes },
     });
@@ -271,7 +271,7 @@ describe("memory", () => {
     expect(summarizeDiagnoses({ master: withFragmentation(1.1, 400 * MB) })).toEqual([]);
   });
 
-  it("is not kept by dropping keys, unless it is a cache", () => {
+  it("warns about evictions, but only informs when the node is a cache", () => {
     const withEvictions = (policy: string): DoctorCase => ({
       fixture: buildClusterWithMaster(
         { memoryBytes: 268_435_000 },
@@ -290,7 +290,7 @@ describe("memory", () => {
   });
 });
 
-describe("clients", () => {
+describe("client checks", () => {
   const createEvictionLine = (usedBytes: number) =>
     `Evicting client: id=7 addr=10.0.0.7:5 laddr=10.0.0.1:6379 fd=9 name= tot-mem=${usedBytes} events=r cmd=NULL user=app redir=-1`;
   const createScenario = (clientLimit: string, usedBytes: number): DoctorCase => ({
@@ -300,7 +300,7 @@ describe("clients", () => {
     },
   });
 
-  it("were ended for what they took, unless they may take it now", () => {
+  it("reports evicted clients unless maxmemory-clients now allows their memory usage", () => {
     expect(expectOneDiagnosis(createScenario("25%", 100 * MB)).message).toContain(
       "app from 10.0.0.7:5 took 100 MiB",
     );
@@ -310,12 +310,12 @@ describe("clients", () => {
   });
 });
 
-describe("load", () => {
+describe("load checks", () => {
   const withSlowCommand = (ms: number, agoMs = 60_000) => ({
     slow: [{ time: FIXTURE_NOW - agoMs, ms, command: "KEYS" }],
   });
 
-  it("has slow commands, which are grave when Sentinels would notice", () => {
+  it("reports slow commands, with a warning when they take over half of down-after", () => {
     expect(summarizeDiagnoses({ master: withSlowCommand(99) })).toEqual([]);
     expect(summarizeDiagnoses({ master: withSlowCommand(400) })).toEqual(["info SLOW_COMMANDS redis-master"]);
     expect(summarizeDiagnoses({ master: withSlowCommand(2_600) })).toEqual([
@@ -324,7 +324,7 @@ describe("load", () => {
     expect(summarizeDiagnoses({ master: withSlowCommand(2_600, 4_000_000) })).toEqual([]);
   });
 
-  it("has big keys, or clients without a pool", () => {
+  it("reports big keys and connection churn", () => {
     const found = [{ database: 0, key: "cart", bytes: 11 * MB }];
     expect(summarizeDiagnoses({ replica: { bigKeys: { sampled: 10, found } } })).toEqual([
       "info BIG_KEYS redis-slave-1",
@@ -335,7 +335,7 @@ describe("load", () => {
   });
 });
 
-describe("the host", () => {
+describe("host checks", () => {
   const withHost = (change: object) => ({ overrides: { host: { ...HEALTHY_HOST_DIAGNOSTICS, ...change } } });
 
   it.each([
@@ -343,9 +343,11 @@ describe("the host", () => {
     [{ overcommit: 0, availableBytes: 1_000 }, "warning OVERCOMMIT_OFF"],
     [{ hugePages: "always" }, "info HUGE_PAGES"],
     [{ somaxconn: 128 }, "info SOMAXCONN_LOW"],
-  ])("with %j", (change, expected) => expect(summarizeDiagnoses(withHost(change))).toEqual([expected]));
+  ])("reports the host setting %j", (change, expected) =>
+    expect(summarizeDiagnoses(withHost(change))).toEqual([expected]),
+  );
 
-  it("of which nothing is known has nothing", () => {
+  it("reports nothing when the host settings are unknown", () => {
     expect(
       summarizeDiagnoses(
         withHost({
@@ -359,7 +361,7 @@ describe("the host", () => {
     ).toEqual([]);
   });
 
-  it("has refused a fork", () => {
+  it("warns about memory overcommit after a failed fork", () => {
     const failed = createLogEntries("Can't save in background: fork: Cannot allocate memory", 3_600_000);
     expect(summarizeDiagnoses({ ...withHost({ overcommit: 2 }), master: { log: failed } })).toEqual([
       "warning OVERCOMMIT_OFF",
@@ -380,12 +382,12 @@ describe("the host", () => {
       { log: createLogEntries("Asynchronous AOF fsync is taking too long (disk is busy?).", 700_000) },
     ],
     ["HEALTH_CHECK_BLIND", { healthCheck: ["CMD", "redis-cli", "ping"] }, { healthCheck: null }],
-  ])("of a node: %s", (code, bad, good) => {
+  ])("reports %s only when its condition is met", (code, bad, good) => {
     expect(summarizeDiagnoses({ master: bad })).toEqual([`warning ${code} redis-master`]);
     expect(summarizeDiagnoses({ master: good })).toEqual([]);
   });
 
-  it("lets configurations be written", () => {
+  it("reports a recent failure to save the configuration unless a later rewrite succeeded", () => {
     const line =
       "WARNING: Sentinel was not able to save the new configuration on disk!!!: Read-only file system";
     expect(summarizeDiagnoses({ master: { log: createLogEntries(line) } })).toEqual([
@@ -403,12 +405,12 @@ describe("the host", () => {
     ["redis-cli ping | grep -q PONG", false],
     ['[ "$(redis-cli ping)" = PONG ]', false],
     ["/opt/check.sh", false],
-  ])("knows of a health check whether it can fail: %s", (command, alwaysPasses) => {
+  ])("detects whether a container health check can fail: %s", (command, alwaysPasses) => {
     expect(isHealthCheckIneffective(["CMD-SHELL", command])).toBe(alwaysPasses);
   });
 });
 
-describe("backups", () => {
+describe("backup checks", () => {
   const day = 86_400_000;
   const withBackup = (age: number | null, isVerified: boolean, intervalMs: number | null): DoctorCase => {
     const newest = age === null ? null : { time: FIXTURE_NOW - age, bytes: 5, good: isVerified };
@@ -421,24 +423,25 @@ describe("backups", () => {
   };
 
   it.each([
-    ["none", withBackup(null, false, null), ["info NO_BACKUP"]],
-    ["one of yesterday", withBackup(day, true, day), []],
-    ["one that is late", withBackup(2.1 * day, true, day), ["warning BACKUP_OLD"]],
-    ["an old one without a schedule", withBackup(8 * day, true, null), ["info BACKUP_OLD"]],
-    ["one that was not proven", withBackup(day, false, day), ["warning BACKUP_UNVERIFIED"]],
-    ["one that is dated later than now", withBackup(-day, true, day), ["warning BACKUP_IN_FUTURE"]],
+    ["there is no backup", withBackup(null, false, null), ["info NO_BACKUP"]],
+    ["the daily backup is one day old", withBackup(day, true, day), []],
+    ["a scheduled backup is overdue", withBackup(2.1 * day, true, day), ["warning BACKUP_OLD"]],
+    ["the backup is old and there is no schedule", withBackup(8 * day, true, null), ["info BACKUP_OLD"]],
+    ["the newest backup is unverified", withBackup(day, false, day), ["warning BACKUP_UNVERIFIED"]],
+    ["a backup is dated in the future", withBackup(-day, true, day), ["warning BACKUP_IN_FUTURE"]],
     [
-      "a place that does not answer",
+      "the backup store is unreachable",
       { overrides: { backups: { failed: "no route" } } },
       ["warning NO_BACKUP"],
     ],
-  ] satisfies [string, DoctorCase, string[]][])("%s", (_, scenario, expected) =>
-    expect(summarizeDiagnoses(scenario)).toEqual(expected),
+  ] satisfies [string, DoctorCase, string[]][])(
+    "reports the expected diagnoses when %s",
+    (_, scenario, expected) => expect(summarizeDiagnoses(scenario)).toEqual(expected),
   );
 });
 
-describe("what mends", () => {
-  it("is offered for what the steward or safe start would do", () => {
+describe("automatic fixes", () => {
+  it("offers to start the supervisor and to restore a replica's priority", () => {
     const down = diagnoseFixture({
       fixture: buildDefaultCluster().supervisor({ running: false, pid: null }),
     });

@@ -26,9 +26,11 @@ import { diagnoseSettings } from "./settings.ts";
 import { diagnoseServerVersions } from "./versions.ts";
 
 /**
- * All that is wrong or worth knowing: what `findings` sees, with its causes, and what only a closer look shows. The worst first.
+ * Returns the results of `vedette doctor`, most severe first: the regular findings with their causes, and the
+ * problems that only the collected diagnostics reveal.
  *
- * As there, what follows from something else is left out: keys that are dropped are one finding, not two.
+ * As in `evaluateFindings`, consequences of another problem are omitted. For example, key eviction is not
+ * also reported as high memory usage.
  */
 export function diagnoseCluster(
   topology: Topology,
@@ -48,7 +50,10 @@ export function diagnoseCluster(
     .sort(createSeverityComparator([...FINDING_CODES, ...DOCTOR_CODES]));
 }
 
-/** As long as one of these stands, the cluster cannot be held against the topology. */
+/**
+ * Cluster-wide findings with these codes make a comparison with the topology meaningless, so the doctor
+ * checks are skipped.
+ */
 const BLOCKING_CODES: ReadonlySet<string> = new Set([
   "ELSEWHERE",
   "NOT_APPLIED",
@@ -75,7 +80,7 @@ function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
   ].map((result) => ({ ...result, evidence: result.evidence ?? {}, remedy: result.remedy ?? null }));
 }
 
-/** Whether the closer look has found out what is behind a finding. */
+/** Returns true if a doctor diagnosis identifies the cause of a regular finding and therefore replaces it. */
 function isCauseOf(diagnosis: Diagnosis, { code, node }: Finding): boolean {
   if (diagnosis.code === "EVICTING") return code === "MEMORY_HIGH";
   if (diagnosis.code === "SENTINEL_SETTING")
@@ -87,7 +92,10 @@ function isCauseOf(diagnosis: Diagnosis, { code, node }: Finding): boolean {
   );
 }
 
-/** Of the backups the steward has told already; and who is refused at the master is the replica whose link is down. */
+/**
+ * Returns true if a doctor diagnosis is only a consequence of a regular finding: denied logins from a replica
+ * whose link is down, or an old or unverified backup after a reported backup failure.
+ */
 function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly Diagnosis[]): boolean {
   const hasCode = (expectedCode: string) => baseFindings.some((each) => each.code === expectedCode);
   if (code === "LOGINS_REFUSED")
@@ -95,7 +103,7 @@ function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly D
   return (code === "BACKUP_OLD" || code === "BACKUP_UNVERIFIED") && hasCode("BACKUP_FAILED");
 }
 
-/** As whom replicas go to their master, with users and without. */
+/** The users that replicas authenticate as, with and without ACL users. */
 const REPLICATION_USERS: ReadonlySet<string> = new Set(["replication", "default"]);
 
 function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
@@ -125,7 +133,10 @@ function findCause(ctx: DoctorContext, finding: Finding): FindingCause {
   return { remedy: { do: "set-config", node: config.id, settings: [setting] } };
 }
 
-/** A Sentinel that wants more votes than there are Sentinels was told so by hand. */
+/**
+ * Returns a fix that restores the configured quorum if a Sentinel's quorum was changed manually, for example
+ * to more than the number of Sentinels.
+ */
 function planQuorumFix({ topology, diagnostics }: DoctorContext, id: string): DoctorFix | null {
   const { quorum } = topology.sentinel;
   const effectiveQuorum = diagnostics.sentinels.find(({ node }) => node === id)?.quorum ?? quorum;

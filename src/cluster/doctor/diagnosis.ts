@@ -5,7 +5,7 @@ import type { ClusterDiagnostics, NodeDiagnostics } from "./examination.ts";
 import type { RedisStatus, Snapshot } from "../snapshot.ts";
 import { createClusterView, type ClusterView } from "../view.ts";
 
-/** The remedies that `doctor --fix` applies by itself: steps that lose nothing, and that can be taken back. */
+/** A fix that `doctor --fix` applies automatically. Every fix is reversible and loses no data. */
 export type DoctorFix =
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "use-passwords"; node: NodeId }
@@ -13,20 +13,26 @@ export type DoctorFix =
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
   | { do: "start-steward" };
 
-/** A finding with what a person wants to know at three in the morning. */
+/**
+ * A finding extended with what an on-call engineer needs: the risk, the evidence and an automatic fix if
+ * there is one.
+ */
 export interface Diagnosis extends Omit<Finding, "code"> {
   code: FindingCode | DoctorCode;
-  /** The risk if nothing is done. */
+  /** The risk of ignoring the problem. */
   risk: string;
-  /** The figures behind it, by name; units are in the names. Empty where the message has them all. */
+  /**
+   * The measured values behind the diagnosis, keyed by names that include the unit. Empty if the message
+   * contains them all.
+   */
   evidence: Record<string, number | string>;
   remedy: DoctorFix | null;
 }
 
-/** A diagnosis as a closer look makes it: without figures, or without a remedy, where it has none. */
+/** A diagnosis as a doctor check returns it, with the evidence and the fix optional. */
 export type DoctorFinding = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
 
-/** As `finding`, of what only `doctor` sees. */
+/** Creates a finding that only `vedette doctor` reports. */
 export function createDoctorFinding(
   code: DoctorCode,
   severity: Severity,
@@ -36,13 +42,18 @@ export function createDoctorFinding(
   return { code, severity, node, ...details };
 }
 
-/** The details that a closer look adds to a finding, if anything: the end of its message, and a remedy. */
+/**
+ * The details that `vedette doctor` can add to a regular finding: text to append to its message, and a fix.
+ */
 export interface FindingCause {
   cause?: string;
   remedy?: DoctorFix | null;
 }
 
-/** The codes of the findings that only `doctor` sees, worst subjects first. As with other findings the codes are a contract. */
+/**
+ * The codes of the findings that only `vedette doctor` reports, most serious first. Like other finding codes,
+ * they are a stable interface.
+ */
 export const DOCTOR_CODES = [
   "PLAIN_TEXT_OPEN",
   "FILES_GONE",
@@ -89,27 +100,31 @@ export const DOCTOR_CODES = [
 
 export type DoctorCode = (typeof DOCTOR_CODES)[number];
 
-/** All that is known when a diagnosis is made. */
+/** The input of all doctor checks: the topology, the snapshot and the collected diagnostics. */
 export interface DoctorContext {
   topology: Topology;
   snapshot: Snapshot;
   diagnostics: ClusterDiagnostics;
   view: ClusterView;
-  /** Wall clock ms. */
+  /** When the diagnostics were collected (wall clock ms). */
   now: number;
   nodes: DoctorNodeContext[];
 }
 
-/** One data node that answered: what the topology wants of it, what was seen, and what was found on a closer look. */
+/** The configuration, status and collected diagnostics of one reachable data node. */
 export interface DoctorNodeContext {
   id: string;
   node: RedisNode;
-  /** As it is started: in a container's network it listens, and is announced, in another way than the topology says. */
+  /**
+   * The configuration that the node is started with. In a container network, its bind and announced addresses
+   * differ from those in the topology.
+   */
   launchConfig: RedisNode;
   status: RedisStatus;
   diagnostics: NodeDiagnostics;
 }
 
+/** Builds the input for the doctor checks. Omits data nodes for which no diagnostics were collected. */
 export function createDoctorContext(
   topology: Topology,
   snapshot: Snapshot,
@@ -134,7 +149,7 @@ export function createDoctorContext(
   };
 }
 
-/** The node that is master, by the Sentinels and by itself. */
+/** Returns the node that the Sentinels report as master if it also has the master role, or null otherwise. */
 export function findMasterContext({ nodes, view }: DoctorContext): DoctorNodeContext | null {
   return nodes.find(({ id, status }) => id === view.master?.node && status.role === "master") ?? null;
 }

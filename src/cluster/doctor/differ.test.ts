@@ -7,7 +7,10 @@ import type { NodeDiagnostics, AclUserDiagnostics } from "./examination.ts";
 
 type NodeOverrides = (node: string) => Partial<NodeDiagnostics>;
 
-/** The diagnoses above advice in the seed's cluster, with ACL users, when its nodes are looked at closely. */
+/**
+ * Diagnoses the default topology with ACL users and the given per-node diagnostics. Returns only warnings and
+ * errors.
+ */
 function diagnoseProblems(getOverrides: NodeOverrides): Diagnosis[] {
   const builder = buildDefaultCluster();
   const { topology, snapshot } = builder;
@@ -17,7 +20,7 @@ function diagnoseProblems(getOverrides: NodeOverrides): Diagnosis[] {
   return all.filter(({ severity }) => severity !== "info");
 }
 
-describe("settings", () => {
+describe("setting drift", () => {
   const withSettings =
     (common: Record<string, string>, firstReplica: Record<string, string>): NodeOverrides =>
     (node) => ({
@@ -28,7 +31,7 @@ describe("settings", () => {
       },
     });
 
-  it("that the topology does not name are as all other nodes have them", () => {
+  it("reports an unconfigured setting that differs from all other nodes", () => {
     const [outlier, ...others] = diagnoseProblems(withSettings({ timeout: "0" }, { timeout: "5" }));
     expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", remedy: null });
     expect(outlier?.action).toBe(
@@ -37,7 +40,7 @@ describe("settings", () => {
     expect(others).toEqual([]);
   });
 
-  it("that are each node's own may differ, and so may those of which there are several", () => {
+  it("ignores node-specific settings and settings on which the other nodes disagree", () => {
     expect(
       diagnoseProblems(
         withSettings({ dir: "/a", "slave-priority": "1" }, { dir: "/b", "slave-priority": "2" }),
@@ -46,7 +49,7 @@ describe("settings", () => {
     expect(diagnoseProblems((node) => ({ settings: { timeout: node } }))).toEqual([]);
   });
 
-  it("tell where a node is", () => {
+  it("offers to fix a wrong announced port", () => {
     const [diagnosis] = diagnoseProblems(withSettings({}, { "replica-announce-port": "7000" }));
     expect(diagnosis).toMatchObject({
       code: "SETTING_DRIFT",
@@ -55,7 +58,7 @@ describe("settings", () => {
   });
 });
 
-describe("users", () => {
+describe("ACL user drift", () => {
   const NAMES = ["default", "operator", "app", "replication", "sentinel", "exporter", "backup"];
   const standardUsers = NAMES.map((name): AclUserDiagnostics => ({
     name,
@@ -71,7 +74,7 @@ describe("users", () => {
     user.name === "app" ? { ...user, mark: "b", refused: true } : user,
   );
 
-  it("is wrong where it is refused, however many nodes do so", () => {
+  it("reports every node that rejects a configured password, even if most nodes do", () => {
     const all = diagnoseProblems(withUsers(standardUsers, rejectingApp));
     expect(all.map(({ node }) => node)).toEqual(["redis-master", "redis-slave-2", "redis-slave-3"]);
   });
@@ -98,10 +101,10 @@ describe("users", () => {
   });
 
   it.each<[string, NodeOverrides, Partial<Diagnosis> | null]>([
-    ["the same everywhere", withUsers(standardUsers), null],
-    ["one more everywhere", withUsers([...standardUsers, bob], [...standardUsers, bob]), null],
+    ["all nodes have the same users", withUsers(standardUsers), null],
+    ["all nodes have the same extra user", withUsers([...standardUsers, bob], [...standardUsers, bob]), null],
     [
-      "one that is missing",
+      "a node lacks a configured user",
       withUsers(standardUsers.filter(({ name }) => name !== "app")),
       {
         severity: "warning",
@@ -110,7 +113,7 @@ describe("users", () => {
       },
     ],
     [
-      "other rules",
+      "a node has different rules for a user",
       withUsers(standardUsers.map((user) => (user.name === "app" ? { ...user, mark: "other" } : user))),
       {
         action: "vedette doctor --fix",
@@ -121,26 +124,26 @@ describe("users", () => {
       },
     ],
     [
-      "one with another password than the topology has",
+      "a node rejects a configured password",
       withUsers(rejectingApp),
       { severity: "error", remedy: { do: "set-users", nodes: ["redis-slave-1"] } },
     ],
     [
-      "one who needs no password",
+      "a node has a user without a password",
       withUsers([...standardUsers, { ...bob, open: true }]),
       { severity: "error", remedy: null },
     ],
     [
-      "one who is known here alone",
+      "only one node has an extra user",
       withUsers([...standardUsers, bob]),
       { severity: "warning", remedy: null },
     ],
     [
-      "one who is known to all others",
+      "only one node lacks an extra user",
       withUsers(standardUsers, [...standardUsers, bob]),
       { message: "redis-slave-1 does not know bob" },
     ],
-  ])("with %s", (_, getOverrides, expected) => {
+  ])("reports the expected diagnosis when %s", (_, getOverrides, expected) => {
     const fields = { code: "USERS_DIFFER", node: "redis-slave-1", ...expected };
     expect(diagnoseProblems(getOverrides)).toEqual(
       expected === null ? [] : [expect.objectContaining(fields)],

@@ -10,14 +10,17 @@ import {
   type DoctorFinding,
 } from "./diagnosis.ts";
 
-/** A setting in force that is not as it should be. */
+/** A setting whose effective value differs from the expected one. */
 interface SettingDifference {
   name: string;
   actual: string;
   expected: string;
 }
 
-/** Does a node run with what the topology says, and with what all others have where that says nothing? */
+/**
+ * Reports the settings of a node that differ from the configured value or, for unconfigured settings, from
+ * the value on all other nodes. Returns null if none differs.
+ */
 export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): DoctorFinding | null {
   const configDrift = findConfigDrift(node);
   const peerDrift = findPeerDrift(ctx, node);
@@ -62,15 +65,15 @@ function describeDifferences(differences: readonly SettingDifference[]): string 
     .join("; ");
 }
 
-/** The settings for which a lower value deletes keys. */
+/** Settings whose change can evict keys. */
 const EVICTION_SETTINGS = new Set(["maxmemory", "maxmemory-policy"]);
 
 interface DriftReport {
-  /** The differences that can be set back while the node runs, without losing anything. */
+  /** The differences that can be corrected at runtime without losing data. */
   fixable: SettingDifference[];
   configDrift: SettingDifference[];
   peerDrift: SettingDifference[];
-  /** Bytes. */
+  /** The bytes of keys that applying the configured memory settings would evict. */
   evictedBytes: number;
 }
 
@@ -99,7 +102,10 @@ function suggestKeepingMemoryLimit(node: string, { configDrift, evictedBytes }: 
   return `write ${currentSettings} into vedette.yaml (redis.config), then vedette up: with what it says now ${node} would drop ${evictedSize} of keys at once`;
 }
 
-/** Where the topology says nothing nobody can tell who is right: the odd one may be the one that was not changed. */
+/**
+ * Suggests adding the differing settings to the configuration file. Without a configured value, the correct
+ * one is unknown: the outlier may be the only node that was not changed.
+ */
 function suggestConfiguringSettings({ peerDrift }: DriftReport): string | null {
   const names = peerDrift.map(({ name }) => name).join(", ");
   return peerDrift.length === 0
@@ -107,7 +113,7 @@ function suggestConfiguringSettings({ peerDrift }: DriftReport): string | null {
     : `write what is right of ${names} into vedette.yaml (redis.config), then vedette up`;
 }
 
-/** Settings that CONFIG SET refuses as immutable (config.c, IMMUTABLE_CONFIG). */
+/** Settings that `CONFIG SET` rejects as immutable (`IMMUTABLE_CONFIG` in config.c). */
 const IMMUTABLE_SETTINGS = new Set(
   `aclfile always-show-logo aof_rewrite_cpulist appenddirname appendfilename bgsave_cpulist bio_cpulist daemonize databases
   disable-thp enable-debug-command enable-module-command enable-protected-configs io-threads io-threads-do-reads rdbchecksum
@@ -115,12 +121,18 @@ const IMMUTABLE_SETTINGS = new Set(
   unixsocketperm`.split(/\s+/),
 );
 
-/** The settings that have findings of their own, change while the cluster works, or cannot be told from CONFIG GET. */
+/**
+ * Settings that are not compared because they have their own findings, change during normal operation, or
+ * cannot be read with `CONFIG GET`.
+ */
 const IGNORED_SETTINGS = new Set(
   "appendonly replica-priority include loadmodule rename-command masteruser".split(" "),
 );
 
-/** An examination does not have what is secret. */
+/**
+ * Returns true if a setting is not compared. This includes secrets, which are redacted in the collected
+ * diagnostics.
+ */
 const isIgnoredSetting = (name: string) => IGNORED_SETTINGS.has(name) || isSensitiveDirective(name);
 
 function findConfigDrift(nodeContext: DoctorNodeContext): SettingDifference[] {
@@ -133,7 +145,10 @@ function findConfigDrift(nodeContext: DoctorNodeContext): SettingDifference[] {
   });
 }
 
-/** By name, the arguments of each line that counts. */
+/**
+ * Returns the expected settings of a node, mapping each name to the arguments of every directive that takes
+ * effect.
+ */
 function getExpectedSettings({ node, launchConfig }: DoctorNodeContext): Map<string, string[][]> {
   const expected = new Map<string, string[][]>([
     ["bind", [launchConfig.bind]],
@@ -147,10 +162,16 @@ function getExpectedSettings({ node, launchConfig }: DoctorNodeContext): Map<str
   return expected;
 }
 
-/** The settings that are each node's own, and older names of those that are compared under their newer one. */
+/**
+ * Matches node-specific settings, and the legacy `slave` aliases of settings that are compared under their
+ * newer names.
+ */
 const NODE_SPECIFIC_SETTING = /slave|^(?:replicaof|dir|port|pidfile|logfile)$|^tls-/;
 
-/** Of what the topology does not name, such as `timeout`, the others tell what is usual: at least two, and all alike. */
+/**
+ * Finds unconfigured settings, such as `timeout`, that differ from the other nodes. Requires at least two
+ * other nodes that all have the same value.
+ */
 function findPeerDrift(
   { nodes }: DoctorContext,
   { id, diagnostics }: DoctorNodeContext,
@@ -175,19 +196,25 @@ function findPeerDrift(
   });
 }
 
-/** The last line wins, but for those of which each says something of its own. */
+/**
+ * Adds a directive to the earlier ones of the same name. The last one wins, except for `save` and
+ * `client-output-buffer-limit`, which accumulate.
+ */
 function mergeDirective(name: string, args: Directive["args"], previous: string[][] = []): string[][] {
   return name === "save" || name === "client-output-buffer-limit" ? [...previous, args] : [args];
 }
 
 function isSameSettingValue(name: string, actual: string, expected: string): boolean {
-  if (name === "min-replicas-to-write" && Number(actual) >= START_FENCE_MIN_REPLICAS) return true; // kept from writes for a moment
+  if (name === "min-replicas-to-write" && Number(actual) >= START_FENCE_MIN_REPLICAS) return true; // the node is temporarily fenced
   if (name === "client-output-buffer-limit") return areBufferLimitsApplied(actual, expected);
   if (name === "notify-keyspace-events") return sortLetters(actual) === sortLetters(expected);
   return normalizeValue(actual) === normalizeValue(expected);
 }
 
-/** CONFIG GET gives all classes, and bytes; the topology names those that it changes. */
+/**
+ * Returns true if the configured client output buffer limits are in effect. `CONFIG GET` lists all client
+ * classes in bytes, while the topology lists only the classes that it changes.
+ */
 function areBufferLimitsApplied(actual: string, expected: string): boolean {
   const effective = parseBufferLimits(actual);
   return [...parseBufferLimits(expected)].every(([name, value]) => effective.get(name) === value);

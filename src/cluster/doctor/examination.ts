@@ -2,25 +2,30 @@ import type { NodeId } from "../../topology/model.ts";
 import type { InstalledServer } from "../build.ts";
 
 /**
- * The evidence that `doctor` looks at beyond a snapshot: settings in force, logs, the host, backups. As a snapshot it is taken once and
- * judged afterwards, and what could not be seen is null. It holds no secrets: `CONFIG GET` gives them away, so they are
- * replaced when they are read.
+ * The data that `vedette doctor` collects in addition to a snapshot: effective settings, logs, host settings
+ * and backups.
+ *
+ * Like a snapshot, it is collected once and evaluated afterwards, and unavailable values are null. It
+ * contains no secrets: those that `CONFIG GET` returns are redacted when they are read.
  */
 export interface ClusterDiagnostics {
-  /** Wall clock ms. */
+  /** When the diagnostics were collected (wall clock ms). */
   examinedAt: number;
   host: HostDiagnostics;
-  /** The data nodes that answered. */
+  /** The data nodes that replied. */
   nodes: NodeDiagnostics[];
-  /** The Sentinels that answered. */
+  /** The Sentinels that replied. */
   sentinels: SentinelDiagnostics[];
   access: AccessDiagnostics;
-  /** Addresses that Sentinels tell to clients and that nothing here can connect to. */
+  /** Addresses that the Sentinels announce to clients but that this host cannot connect to. */
   deadAddresses: { host: string; port: number; node: NodeId; reason: string }[];
-  /** Whether a client of the proxy comes to a master; null when none runs. */
+  /** Whether a connection through the proxy reaches a master, or null if no proxy is running. */
   proxyLeads: boolean | null;
   backups: BackupDiagnostics;
-  /** The systemd unit that starts the cluster at boot, and its programs that are not there; null without one. */
+  /**
+   * The systemd unit that starts the cluster at boot, or null if there is none. `missing` lists the
+   * executables that it references but that do not exist.
+   */
   service: {
     file: string;
     unit: string;
@@ -28,20 +33,25 @@ export interface ClusterDiagnostics {
     missing: string[];
     /** Running nodes and Sentinels that are not in the unit's cgroup, or whose cgroup cannot be read. */
     nodesOutside: NodeId[];
-    /** The supervisor's pid if the same applies to it. */
+    /**
+     * The supervisor's PID if it is not in the unit's cgroup or its cgroup cannot be read, otherwise null.
+     */
     supervisorPidOutside: number | null;
   } | null;
-  /** The server with which nodes would start now; null where that cannot be had. */
+  /** The server that nodes would run if they started now, or null if it cannot be determined. */
   installed: InstalledServer | null;
-  /** With the local runtime: the server binary, with symbolic links resolved. Otherwise, or when it is not found, null. */
+  /**
+   * The path of the server binary, with symbolic links resolved. Null if it is not found or the runtime is
+   * not local.
+   */
   serverPath: string | null;
 }
 
-/** The access that the running processes allow, regardless of the topology file. */
+/** The access that the running processes actually allow, regardless of the configuration file. */
 export interface AccessDiagnostics {
-  /** The data nodes and Sentinels that answered. */
+  /** The data nodes and Sentinels that replied. */
   nodes: NodeAccess[];
-  /** False if no proxy runs. */
+  /** False if no proxy is running. */
   proxyAcceptsPlaintext: boolean;
 }
 
@@ -51,74 +61,97 @@ export interface NodeAccess {
   acceptsPlaintext: boolean;
 }
 
-/** The machine on which `doctor` runs; with containers on Linux it is theirs, too. */
+/**
+ * The memory and kernel settings of the host that runs `vedette doctor`. On Linux, they also apply to
+ * containers.
+ */
 export interface HostDiagnostics {
-  /** `MemTotal` and `MemAvailable`: bytes. */
+  /** `MemTotal` and `MemAvailable` from `/proc/meminfo`, in bytes. */
   memoryBytes: number | null;
   availableBytes: number | null;
-  /** `vm.overcommit_memory`. */
+  /** The kernel setting `vm.overcommit_memory`. */
   overcommit: number | null;
-  /** The mode of transparent huge pages that is chosen: `always`, `madvise` or `never`. */
+  /** The transparent huge pages mode: `always`, `madvise` or `never`. */
   hugePages: string | null;
-  /** `net.core.somaxconn`. */
+  /** The kernel setting `net.core.somaxconn`. */
   somaxconn: number | null;
 }
 
 export interface NodeDiagnostics {
   node: NodeId;
-  /** `CONFIG GET *`; a secret is "(set)" where there is one and "" where there is none. */
+  /** The result of `CONFIG GET *`. Secrets are redacted to `(set)`, or are empty if unset. */
   settings: Record<string, string>;
-  /** The fields of `INFO everything` as numbers, those that are. */
+  /** The numeric fields of `INFO everything`. */
   figures: Record<string, number>;
-  /** Per second, between two looks. Null when it restarted or stopped answering in between. */
+  /** Per-second rates between two samples. Null if the node restarted or stopped replying in between. */
   rates: NodeActivityRates | null;
   /** The slow log, newest first. */
   slow: SlowCommand[];
   bigKeys: { sampled: number; found: BigKey[] } | null;
-  /** Its users and their rights; null where it does not tell. */
+  /** The node's ACL users, or null if they could not be read. */
   users: AclUserDiagnostics[] | null;
-  /** The refusals by ACL or password, newest first. */
+  /** The denied commands and failed logins from `ACL LOG`, newest first. */
   refusals: AclDenial[];
-  /** Clients that write to it though it is a replica. */
+  /** Clients that send writes to this node although it is a replica. */
   astray: string[];
-  /** Of a master: what waits in the connection of each replica that it has; the port is not the one at which it listens. Bytes. */
+  /**
+   * On a master, the output buffer size of each replica connection, in bytes. The connection's port is not
+   * the replica's listening port.
+   */
   replicaBuffers: { host: string; bytes: number }[];
-  /** By how much its clock is ahead of the one of this machine: ms, at least so much; negative when behind. */
+  /** A lower bound for how far the node's clock is ahead of this host's, in ms. Negative if it is behind. */
   clockAheadMs: number | null;
-  /** The last lines of its log, oldest first. */
+  /** The last lines of the node's log, oldest first. */
   log: DiagnosticLogLine[];
-  /** How many files its process may have open (the soft limit). */
+  /** The soft limit on open files of the node's process. */
   fileLimit: number | null;
-  /** Of the file system that holds its data: bytes. */
+  /** The free and total space of the file system that holds the node's data, in bytes. */
   disk: { freeBytes: number; totalBytes: number } | null;
-  /** Whether what it has written is where its next start looks for it; null where that cannot be seen. */
+  /**
+   * Whether the node's data files are where its next start will look for them, or null if that cannot be
+   * checked.
+   */
   files: boolean | null;
-  /** Whether it would go to a master with a login that nodes let in; null where it does not tell. */
+  /**
+   * Whether the other nodes would accept this node's `masteruser` and `masterauth`, or null if those could
+   * not be read.
+   */
   masterLogin: boolean | null;
-  /** Users whose passwords or rules have changed in the topology, and not yet here. */
+  /**
+   * Users whose passwords or rules have changed in the topology but have not been applied to this node yet.
+   */
   pendingUsers: string[];
-  /** The host name of the master that it follows, when it does not resolve here; null when it does, or is an address. */
+  /**
+   * The host name of this replica's master if it does not resolve from this host. Null if it resolves or is
+   * an IP address.
+   */
   unknownMaster: string | null;
-  /** The health check of its container, as the engine runs it; null where there is none. */
+  /**
+   * The health check command of the node's container as the container engine runs it, or null if there is
+   * none.
+   */
   healthCheck: readonly string[] | null;
 }
 
 export interface NodeActivityRates {
   seconds: number;
-  /** Connections that were opened, without those of the exporter and the steward as far as they can be told. */
+  /**
+   * New connections per second, excluding those of the exporter and the supervisor where they can be
+   * identified.
+   */
   connections: number;
   evicted: number;
-  /** Writes that were refused because the node is a replica. */
+  /** Writes per second that were rejected because the node is a replica. */
   readOnlyErrors: number;
-  /** How fast the replication offset grows: bytes. */
+  /** Growth of the replication offset, in bytes per second. */
   written: number;
 }
 
 export interface SlowCommand {
-  /** Wall clock ms. */
+  /** When the command ran (wall clock ms). */
   time: number;
   ms: number;
-  /** Its name alone: arguments are users' data. */
+  /** The command name only. Arguments are omitted because they contain user data. */
   command: string;
 }
 
@@ -130,31 +163,33 @@ export interface BigKey {
 
 export interface AclUserDiagnostics {
   name: string;
-  /** It comes in without a password. */
+  /** True if the user can authenticate without a password. */
   open: boolean;
-  /** The same where passwords and rules are, and tells neither. */
+  /**
+   * A fingerprint of the user's passwords and rules, which allows comparing nodes without revealing either.
+   */
   mark: string;
-  /** It is one of the topology's, and does not get in with the password that this has for it. */
+  /** True if the user is in the topology and the node rejects its configured password. */
   refused: boolean;
-  /** For a user of the topology: the passwords and permissions that it has beyond those in the topology. */
+  /** For a user in the topology, the passwords and permissions that it has beyond the configured ones. */
   excess?: string[];
-  /** For any other user: whether it may run administrative commands. */
+  /** For a user that is not in the topology, whether it may run administrative commands. */
   isAdmin?: boolean;
 }
 
 export interface AclDenial {
   reason: string;
-  /** The command, key or channel that was asked for; `AUTH` of a login. */
+  /** The denied command, key or channel, or `AUTH` for a failed login. */
   what: string;
   user: string;
   count: number;
-  /** Wall clock ms of the last time. */
+  /** When the denial last occurred (wall clock ms). */
   time: number;
   client: string | null;
 }
 
 export interface DiagnosticLogLine {
-  /** Wall clock ms. */
+  /** When the line was logged (wall clock ms), or null if unknown. */
   time: number | null;
   message: string;
 }
@@ -164,24 +199,24 @@ export interface SentinelDiagnostics {
   quorum: number | null;
   failoverTimeoutMs: number | null;
   parallelSyncs: number | null;
-  /** Where it tells others to find it: "" and 0 when they are to find out; null before Redis 6.2. */
+  /** The Sentinel's `announce-ip` and `announce-port`, empty and 0 if unset. Null before Redis 6.2. */
   announced: { host: string; port: number } | null;
   log: DiagnosticLogLine[];
 }
 
-/** `failed`: why the place of the backups could not be asked. */
+/** A summary of the backup store's contents, or the error if the store could not be read. */
 export type BackupDiagnostics =
   | {
       newest: BackupStatus | null;
       newestGood: BackupStatus | null;
-      /** Those that say they were made later than now; they are not the newest. */
+      /** Backups whose timestamp is in the future. They never count as the newest backup. */
       ahead: { id: string; time: number }[];
       expectedEveryMs: number | null;
     }
   | { failed: string };
 
 export interface BackupStatus {
-  /** Wall clock ms. */
+  /** When the backup was created (wall clock ms). */
   time: number;
   bytes: number;
   good: boolean;

@@ -10,13 +10,22 @@ import { getMaxClients } from "../../topology/model.ts";
 import { formatBytes } from "../../topology/units.ts";
 import type { NodeDiagnostics, SentinelDiagnostics } from "./examination.ts";
 
-/** File descriptors that Redis keeps for itself beside its clients (CONFIG_MIN_RESERVED_FDS). */
+/**
+ * File descriptors that Redis reserves for itself in addition to client connections
+ * (`CONFIG_MIN_RESERVED_FDS`).
+ */
 const RESERVED_FDS = 32;
 const CLOCK_SKEW_THRESHOLD_MS = 1000;
-/** The disk space that logs, snapshots and the like may need beside the data set: bytes. */
+/**
+ * Free disk space required in addition to the size of the data set, for logs, snapshots and similar files
+ * (bytes).
+ */
 const DISK_HEADROOM_BYTES = 64 * 2 ** 20;
 
-/** The machine's effects on the cluster. What has done no harm yet is advice. */
+/**
+ * Checks the host's kernel settings, disks, clocks, file limits and systemd unit. Kernel settings that have
+ * caused no harm yet are reported as `info`.
+ */
 export function diagnoseHost(ctx: DoctorContext): DoctorFinding[] {
   return [
     checkOvercommitSetting(ctx),
@@ -59,7 +68,10 @@ function checkOvercommitSetting({ nodes, diagnostics, now }: DoctorContext): Doc
   });
 }
 
-/** A package that repairs a hole helps nobody before the servers are started anew. */
+/**
+ * Reports nodes that run a different server build than the installed one. A security update has no effect
+ * until the servers are restarted.
+ */
 function checkPendingUpgrade({
   topology,
   snapshot,
@@ -77,7 +89,10 @@ function checkPendingUpgrade({
   });
 }
 
-/** Nobody notices before the next boot. */
+/**
+ * Reports a systemd unit that references a missing executable, which would otherwise go unnoticed until the
+ * next boot.
+ */
 function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): DoctorFinding | null {
   const [missing] = service?.missing ?? [];
   if (service === null || missing === undefined) return null;
@@ -88,7 +103,10 @@ function checkServiceExecutables({ diagnostics: { service } }: DoctorContext): D
   });
 }
 
-/** `systemctl start` does not move running processes into the unit; only a restart from within the unit does. */
+/**
+ * Reports processes that run outside the systemd unit. `systemctl start` does not move running processes into
+ * the unit; only a restart from within the unit does.
+ */
 function checkServiceCgroup({ diagnostics: { service } }: DoctorContext): DoctorFinding | null {
   if (service === null) return null;
   const { unit, user, nodesOutside, supervisorPidOutside: pid } = service;
@@ -131,7 +149,8 @@ function checkSomaxconn({ nodes, diagnostics }: DoctorContext): DoctorFinding | 
 
 function checkFileLimit({ id, node, status, diagnostics }: DoctorNodeContext): DoctorFinding | null {
   const { fileLimit: limit } = diagnostics;
-  // A server that finds too few when it starts takes fewer clients, and says so in its log alone (adjustOpenFilesLimit).
+  // With too few file descriptors, Redis lowers `maxclients` at startup and only logs it
+  // (adjustOpenFilesLimit).
   const maxClients = Math.max(getMaxClients(node), status.maxClients ?? 0);
   const requiredFds = maxClients + RESERVED_FDS;
   if (limit === null || limit >= requiredFds) return null;
@@ -181,7 +200,12 @@ function checkSlowFsync(
   });
 }
 
-/** `redis-cli ping` prints NOAUTH, LOADING or MASTERDOWN and exits with 0; only `-e`, or a look at the answer, can fail. */
+/**
+ * Returns true if a container health check passes on any reply from the server.
+ *
+ * `redis-cli ping` exits with 0 even when it prints `NOAUTH`, `LOADING` or `MASTERDOWN`. The check can fail
+ * only if it uses `-e` or inspects the output.
+ */
 export function isHealthCheckIneffective(command: readonly string[]): boolean {
   const text = command.join(" ");
   if (!/redis-cli|valkey-cli/.test(text)) return false;
@@ -205,11 +229,16 @@ function checkContainerHealthCheck({
 const CONFIG_SAVE_FAILED_PATTERN =
   /Could not rename tmp config|not able to save the new configuration|CONFIG REWRITE failed|Rewriting config.* failed|Could not create tmp config/i;
 
-/** It could again, or begins anew. */
+/** Matches log lines that supersede an earlier failure: a successful save, or a restart. */
 const CONFIG_SAVE_OK_PATTERN =
   /new configuration saved on disk|CONFIG REWRITE executed with success|, just started/i;
 
-/** Sentinel's state and CONFIG REWRITE go through a file beside the old one and a rename: a single mounted file cannot. */
+/**
+ * Reports a node or Sentinel that recently failed to save its configuration.
+ *
+ * Sentinel and `CONFIG REWRITE` write a temporary file and rename it, which fails if the configuration is
+ * mounted as a single file.
+ */
 function checkConfigSaved(
   { now }: DoctorContext,
   { node, log }: NodeDiagnostics | SentinelDiagnostics,

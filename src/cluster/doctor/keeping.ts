@@ -7,12 +7,15 @@ import {
 } from "./diagnosis.ts";
 import { formatTimeAgo, formatCoarseDuration } from "./ages.ts";
 
-/** A backup by a schedule is late after so many of its periods. */
+/** A scheduled backup is overdue after this many schedule intervals. */
 const OVERDUE_INTERVALS = 2;
-/** How old the last good one may be where there is no schedule: ms. */
+/** The maximum age of the newest verified backup when there is no schedule (ms). */
 const MAX_UNSCHEDULED_AGE_MS = 7 * 86_400_000;
 
-/** Would there be something to restore? What nobody has promised is advice. */
+/**
+ * Checks that a recent, verified backup exists. A cluster without any backup, or with an old one and no
+ * schedule, gets only an `info` finding.
+ */
 export function diagnoseBackups({ topology, diagnostics: { backups }, now }: DoctorContext): DoctorFinding[] {
   if ("failed" in backups)
     return [
@@ -69,7 +72,10 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
   return results;
 }
 
-/** Does each node find at its next start what it has written? An unlinked file goes on being written. */
+/**
+ * Reports nodes whose data files were deleted while they run. Redis keeps writing to an unlinked file, so the
+ * data would be missing at the next start.
+ */
 export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   if (snapshot.operation !== null) return [];
   const affected = nodes.filter(isAofMissing);
@@ -84,7 +90,10 @@ export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): Do
   );
 }
 
-/** While a replica copies its master its file is made anew. */
+/**
+ * Returns true if the node's AOF is missing. Ignores replicas that are not in sync, because a full resync
+ * recreates the file.
+ */
 function isAofMissing({ node, status, diagnostics }: DoctorNodeContext): boolean {
   const usesAof = node.appendOnly && status.persistence?.aofEnabled === true;
   return usesAof && diagnostics.files === false && (status.role === "master" || status.link === "up");

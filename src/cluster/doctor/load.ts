@@ -7,13 +7,13 @@ import {
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./ages.ts";
 import { HOUR_MS, formatBytes } from "../../topology/units.ts";
 
-/** A command that takes longer is worth a word: ms. */
+/** Commands that take at least this long are reported (ms). */
 const SLOW_COMMAND_MS = 100;
 const BIG_KEY_BYTES = 10 * 2 ** 20;
-/** New connections a second that no pool makes. */
+/** A rate of new connections per second that indicates clients without a connection pool. */
 const CHURN_CONNECTIONS_PER_SECOND = 20;
 
-/** The load that clients put on the nodes. */
+/** Checks each node for slow commands, big keys and connection churn. */
 export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
   return ctx.nodes.flatMap((node) =>
     [checkSlowCommands(ctx, node), checkBigKeys(node), checkConnectionChurn(node)].filter(
@@ -22,7 +22,10 @@ export function diagnoseClientLoad(ctx: DoctorContext): DoctorFinding[] {
   );
 }
 
-/** For a Sentinel a node that is busy for `downAfter` is a node that is down. */
+/**
+ * Reports the slow commands of the last hour. It is a warning from half of `downAfter`, because Sentinel
+ * considers a node down that is blocked for the full period.
+ */
 function checkSlowCommands(
   { topology, now }: DoctorContext,
   { id, diagnostics }: DoctorNodeContext,

@@ -9,10 +9,17 @@ import {
 } from "./diagnosis.ts";
 import { formatSize, HOUR_MS, formatBytes } from "../../topology/units.ts";
 
-/** Of the machine's memory, for all nodes on it together: the rest is for forks, buffers and the system. */
+/**
+ * The fraction of a memory limit above which it counts as full. For the host's memory, the rest is needed for
+ * forks, buffers and the OS.
+ */
 const MAX_MEMORY_FRACTION = 0.8;
 const FRAGMENTATION_THRESHOLD = { ratio: 1.4, bytes: 32 * 2 ** 20 };
 
+/**
+ * Checks for memory limits that are missing or exceed the host's memory, fragmentation, and evicted keys or
+ * clients.
+ */
 export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
   return [
     checkTotalMaxMemory(ctx),
@@ -52,7 +59,10 @@ function checkMissingMaxMemory({ nodes }: DoctorContext): DoctorFinding[] {
     );
 }
 
-/** Figures of the allocator alone: the ratio to rss says much of a small or swapped process and little of this. */
+/**
+ * Reports fragmentation based on the allocator's metrics only. The RSS-based ratio is misleading for small or
+ * swapped processes.
+ */
 function checkFragmentation({
   id,
   status,
@@ -70,7 +80,10 @@ function checkFragmentation({
   });
 }
 
-/** evictClients of Redis writes down whom it ends. What the present limit would let through is settled. */
+/**
+ * Reports clients that Redis evicted in the last hour, as logged by `evictClients`. Ignores those that the
+ * current `maxmemory-clients` would allow.
+ */
 function checkEvictedClients(
   { now }: DoctorContext,
   { id, diagnostics: { log, settings, figures } }: DoctorNodeContext,
@@ -96,7 +109,7 @@ function checkEvictedClients(
   });
 }
 
-/** Bytes. */
+/** Returns `maxmemory-clients` in bytes, or Infinity if there is no limit. */
 function getClientMemoryLimit({
   maxmemory,
   "maxmemory-clients": clients = "0",
@@ -109,7 +122,10 @@ function getClientMemoryLimit({
 /** The default backlog takes at most a quarter of `maxmemory`. Above this share it is a likely reason for a full node. */
 const LARGE_BACKLOG_SHARE = 1 / 3;
 
-/** Returns the end of a message about a full node if its replication backlog takes much of `maxmemory`, otherwise "". */
+/**
+ * Returns a suffix for a message about a full node if its replication backlog takes a large share of
+ * `maxmemory`, or an empty string otherwise.
+ */
 export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null): string {
   const node = nodes.find((each) => each.id === id);
   const backlog = node?.diagnostics.figures["mem_replication_backlog"] ?? 0;

@@ -21,7 +21,7 @@ function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) 
   return evaluateProductionChecklist(inputs).find((each) => each.item === item);
 }
 
-it("lets a machine die on Kubernetes where a data node and most Sentinels are on others", () => {
+it("passes host redundancy only if a data node and a Sentinel majority survive any host failure", () => {
   const evaluatePlacement = (hosts: string) =>
     evaluateItem("machines", "runtime: kubernetes\nredis: { replicas: 2 }", (ids) => ({
       machines: new Map(ids.map((id, index) => [id, hosts[index] ?? ""])),
@@ -40,7 +40,7 @@ it("lets a machine die on Kubernetes where a data node and most Sentinels are on
   });
 });
 
-it("takes a webhook whose address is in a file for a receiver", () => {
+it("accepts a webhook URL in a file as an alert receiver", () => {
   const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";
   expect(evaluateItem("alerts", yaml, () => ({ companions: auxServices }) as Partial<Snapshot>)?.result).toBe(
@@ -60,7 +60,7 @@ it("fails the partition check when the nodes do not run with the configured min-
   expect(evaluateItem("writes", "durability: fenced", () => ({}))?.result).toBe("fail");
 });
 
-describe("the security checks with security: on in the topology file", () => {
+describe("security checks when the configuration file has security: on", () => {
   const { topology } = parseTopology("security: on", "/srv/vedette.yaml", "vedette.yaml");
   const { snapshot } = buildDefaultCluster();
   const secure = createClusterDiagnostics({ topology, snapshot });
@@ -99,7 +99,7 @@ describe("the security checks with security: on in the topology file", () => {
     ["a port forwarder accepts plaintext", {}, { ...legacy, doors: [endpoint] }, ["pass", "fail"]],
     ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, null, ["pass", "fail"]],
     ["a node does not answer", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
-  ])("report the running state when %s", (_, access, legacyAccess, results) => {
+  ])("reflects the running state when %s", (_, access, legacyAccess, results) => {
     const items = evaluateProductionChecklist({
       topology,
       snapshot: { ...snapshot, oldWay: legacyAccess },

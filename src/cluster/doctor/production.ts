@@ -6,25 +6,30 @@ import { formatList } from "../view.ts";
 import { formatTimeAgo, formatCoarseDuration, isRecent } from "./ages.ts";
 import { diagnoseServerVersions } from "./versions.ts";
 
-/** When what a person should try was last tried with success: wall clock ms, null for never. */
+/** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
 export interface LastSuccessfulTests {
   failover: number | null;
   restore: number | null;
 }
 
-/** One item of the checklist. `unseen`: only its owner can tell. */
+/**
+ * One item of the production checklist. The result `unseen` means that Vedette cannot verify the item, so the
+ * operator must.
+ */
 export interface ChecklistItem {
-  /** A stable name, for scripts. */
+  /** A stable identifier for scripts. */
   item: string;
   title: string;
   result: "pass" | "fail" | "unseen";
   /** The observed state. */
   seen: string;
-  /** The change that makes it pass, or how to check it; empty when it passed. */
+  /** How to make the item pass, or how to verify it manually. Empty if it passed. */
   how: string;
 }
 
-/** A trial that is older proves little of what runs today: ms. */
+/**
+ * The maximum age of a failover or restore test (ms). An older test says little about the current deployment.
+ */
 const MAX_TEST_AGE_MS = 90 * 86_400_000;
 
 type ChecklistResult = Pick<ChecklistItem, "result" | "seen" | "how">;
@@ -35,7 +40,10 @@ interface ChecklistInputs {
   lastTests: LastSuccessfulTests;
 }
 
-/** The High Availability Checklist, and what a Sentinel group needs beside it, as far as one can see from here. */
+/**
+ * Evaluates the production checklist: general high availability practices and the requirements of Sentinel,
+ * as far as they can be verified from this host.
+ */
 export function evaluateProductionChecklist(inputs: ChecklistInputs): ChecklistItem[] {
   const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
   return CHECKLIST.map(([item, title, check]) => ({
@@ -45,7 +53,7 @@ export function evaluateProductionChecklist(inputs: ChecklistInputs): ChecklistI
   }));
 }
 
-/** The checklist items that only nodes can answer. */
+/** The checklist items that cannot be evaluated unless a data node replies. */
 const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
   "limits",
   "pooling",
@@ -89,7 +97,10 @@ const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then v
 const APPLY_SECURITY_HINT =
   "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
 
-/** A security check cannot pass for a node that did not answer. Null if all answered. */
+/**
+ * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
+ * all replied.
+ */
 function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs): ChecklistResult | null {
   const unanswered = listAllNodes(topology)
     .map(({ id }) => id)
@@ -98,7 +109,7 @@ function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs
   return fail(`cannot tell: ${formatList(unanswered)} did not answer`, "vedette status, then vedette up");
 }
 
-/** Names the nodes, or all of them in short. */
+/** Lists the nodes by name, or returns `all nodes` if every node is included. */
 function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string {
   return nodes.length === listAllNodes(topology).length
     ? "all nodes"
@@ -241,7 +252,10 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
   );
 }
 
-/** Reporting without acting is a valid choice, so the default does not fail the checklist. */
+/**
+ * Rates `supervise.restrictApplication`. Reporting an overload without acting is a valid choice, so the
+ * default does not fail the checklist.
+ */
 function checkOverloadPolicy({ topology: { supervise, security } }: ChecklistInputs): ChecklistResult {
   if (!supervise.restrictApplication)
     return {
@@ -325,10 +339,12 @@ function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult 
     : fail(observed, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
 }
 
+/** Returns true if no checklist item failed. Items that could not be verified do not count as failures. */
 export function isProductionReady(items: readonly ChecklistItem[]): boolean {
   return items.every(({ result }) => result !== "fail");
 }
 
+/** Converts the production checklist to its `--json` output. */
 export function toChecklistJson(cluster: string, items: readonly ChecklistItem[]) {
   return { schema: 1, cluster, ready: isProductionReady(items), items };
 }

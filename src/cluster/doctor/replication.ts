@@ -11,9 +11,16 @@ import {
 import { formatCoarseDuration, isRecent, countRecentLogLines } from "./ages.ts";
 import { HOUR_MS, formatBytes } from "../../topology/units.ts";
 
-/** An interruption that a backlog should bridge: a restart of a replica, or of a switch. Seconds. */
+/**
+ * How many seconds of writes the replication backlog should hold to cover a replica or network switch
+ * restart. Below `warn` is a warning, below `advise` an `info` finding.
+ */
 const MIN_BACKLOG_SECONDS = { warn: 10, advise: 60 };
 
+/**
+ * Checks the replication backlog size, the addresses that Sentinels announce, proxy routing, and writes sent
+ * to replicas.
+ */
 export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
   return [
     checkBacklogSize(ctx),
@@ -23,7 +30,10 @@ export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
   ].filter((each) => each !== null);
 }
 
-/** Writes that a replica missed and that are no longer in the backlog cost a full copy. */
+/**
+ * Reports a replication backlog that is too small. A replica needs a full resync once the writes that it
+ * missed have left the backlog.
+ */
 function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   const master = findMasterContext(ctx);
   if (master === null || ctx.topology.redis.nodes.length < 2) return null;
@@ -60,7 +70,10 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
   );
 }
 
-/** A proxy that hangs, or that knows too few Sentinels. Without a master it is right to lead nowhere. */
+/**
+ * Reports a proxy that does not route to the master, because it hangs or knows too few Sentinels. Skipped
+ * when there is no master.
+ */
 function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
   const proxy = ctx.snapshot.companions.find(({ kind }) => kind === "proxy");
   if (proxy === undefined || ctx.diagnostics.proxyLeads !== false || findMasterContext(ctx) === null)
@@ -72,10 +85,13 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
   });
 }
 
-/** Clients by their addresses. */
+/** The maximum number of client addresses listed in a message. */
 const MAX_LISTED_CLIENTS = 3;
 
-/** A client that goes on writing to a node that is no master does not ask the Sentinels, or holds on to a connection. */
+/**
+ * Reports clients that write to a replica. Such a client either does not query the Sentinels or kept its
+ * connection after a failover.
+ */
 function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
   return nodes
     .filter(
@@ -102,7 +118,10 @@ function formatRate(rate = 0): string {
   return rate >= 10 ? String(Math.round(rate)) : rate.toFixed(1);
 }
 
-/** The cause of a lag, as far as figures tell; "" when they do not. */
+/**
+ * Returns a message suffix with the likely cause of a replica's lag, or an empty string if the metrics show
+ * none.
+ */
 export function describeLagCause(ctx: DoctorContext, { node }: Finding): string {
   const replica = ctx.diagnostics.nodes.find((each) => each.node === node);
   if (replica === undefined) return "";
@@ -120,19 +139,25 @@ export function describeLagCause(ctx: DoctorContext, { node }: Finding): string 
   return "";
 }
 
-/** Replicas that copy for ever; in place of REPLICA_SYNCING and REPLICA_LINK_DOWN. */
+/**
+ * Reports replicas that are stuck in a full resync loop. This diagnosis replaces `REPLICA_SYNCING` and
+ * `REPLICA_LINK_DOWN`.
+ */
 export function diagnoseSyncLoops(ctx: DoctorContext): DoctorFinding[] {
   return ctx.nodes
     .filter(({ status }) => status.role === "replica" && (status.link === "down" || status.link === "sync"))
     .flatMap((node) => checkSyncLoop(ctx, node) ?? []);
 }
 
-/** The cause that a closer look finds for a replica without a link, beside its own log. */
+/**
+ * Finds a cause for a replica's broken link that its log does not show: an unresolvable host name, wrong
+ * credentials or a TLS mismatch.
+ */
 export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): FindingCause {
   const replica = ctx.nodes.find(({ id }) => id === node);
   if (replica === undefined) return {};
   const { unknownMaster, masterLogin, settings } = replica.diagnostics;
-  // Redis logs `Unable to connect to MASTER: Success` then: the errors of name servers are no errno.
+  // In this case Redis logs `Unable to connect to MASTER: Success`, because resolver errors do not set errno.
   if (unknownMaster !== null) return { cause: `; the host name ${unknownMaster} is not known here` };
   if (masterLogin === false)
     return {
@@ -150,7 +175,10 @@ export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): Findin
 
 const BUFFER_LIMIT_PATTERN = /overcoming of output buffer limits/i;
 
-/** The copy takes so long that the writes meanwhile do not fit: the master closes the link and it begins anew. */
+/**
+ * Reports a full resync that never completes: the writes during the transfer exceed the output buffer limit,
+ * so the master closes the link and the sync restarts.
+ */
 function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFinding | null {
   const master = findMasterContext(ctx);
   if (master === null) return null;

@@ -11,7 +11,7 @@ import {
 } from "../../../test/kit/diagnosed.ts";
 import { createClusterDiagnostics } from "../../../test/kit/examination.ts";
 
-describe("settings in force", () => {
+describe("checks of effective settings", () => {
   const withDirectives = (directives: Record<string, string[]>) =>
     buildClusterWithReplica({}, { directives });
   const listDrift = (actual: Record<string, string>, directives: Record<string, string[]>): string[] =>
@@ -21,25 +21,29 @@ describe("settings in force", () => {
     });
 
   it.each([
-    ["sizes in other units", { maxmemory: "268435456" }, { maxmemory: ["256mb"] }],
-    ["letters in another order", { "notify-keyspace-events": "AKE" }, { "notify-keyspace-events": ["KEA"] }],
+    ["a size in a different unit", { maxmemory: "268435456" }, { maxmemory: ["256mb"] }],
     [
-      "limits of one class only",
+      "flags in a different order",
+      { "notify-keyspace-events": "AKE" },
+      { "notify-keyspace-events": ["KEA"] },
+    ],
+    [
+      "buffer limits configured for only one client class",
       {
         "client-output-buffer-limit": "normal 0 0 0 slave 536870912 268435456 120 pubsub 33554432 8388608 60",
       },
       { "client-output-buffer-limit": ["replica", "512mb", "256mb", "120"] },
     ],
-    ["a fence that is up", { "min-replicas-to-write": "1000" }, { "min-replicas-to-write": ["0"] }],
+    ["a temporarily fenced node", { "min-replicas-to-write": "1000" }, { "min-replicas-to-write": ["0"] }],
     [
-      "a password of a module, which is not told",
+      "a redacted module password",
       { "search-oss-global-password": "(set)" },
       { "search-oss-global-password": ["hunter2"] },
     ],
-    ["what this server does not know", {}, { "some-new-setting": ["1"] }],
-  ])("are the same with %s", (_, actual, directives) => expect(listDrift(actual, directives)).toEqual([]));
+    ["a setting that the server does not support", {}, { "some-new-setting": ["1"] }],
+  ])("reports no drift for %s", (_, actual, directives) => expect(listDrift(actual, directives)).toEqual([]));
 
-  it("are compared with what a container is started with: protected mode would shut its peers out", () => {
+  it("expects protected mode to be off in containers, where it would block the other nodes", () => {
     const scenario: DoctorCase = {
       fixture: withDirectives({ "protected-mode": ["yes"] }),
       replica: { settings: createNodeSettings({ "protected-mode": "no" }) },
@@ -48,7 +52,7 @@ describe("settings in force", () => {
     expect(summarizeDiagnoses({ ...scenario, topology: () => ({ runtime: "docker" }) })).toEqual([]);
   });
 
-  it("differ, and are set back with all their values", () => {
+  it("offers to restore all drifted settings, except during an operation", () => {
     const scenario: DoctorCase = {
       fixture: withDirectives({ maxmemory: ["256mb"], appendfsync: ["everysec"] }),
       replica: { settings: createNodeSettings({ maxmemory: "104857600", appendfsync: "no" }) },
@@ -72,7 +76,7 @@ describe("settings in force", () => {
     ).toEqual([]);
   });
 
-  it("that would delete keys are not set back by themselves", () => {
+  it("does not automatically restore a maxmemory value that would evict keys", () => {
     const common = { "maxmemory-policy": ["allkeys-lru"], appendfsync: ["everysec"] };
     const diagnoseWithUsage = (memoryBytes: number) =>
       diagnoseFixture({
@@ -94,7 +98,7 @@ describe("settings in force", () => {
     expect(full?.action).toContain("would drop 20.6 MiB of keys at once");
   });
 
-  it("that have a master refuse writes are set back", () => {
+  it("offers to restore min-replicas-to-write when it makes the master reject writes", () => {
     const built = buildClusterWithMaster({ minReplicas: { toWrite: 5, good: 1 } });
     expect(
       diagnoseFixture({ fixture: built }).find(({ code }) => code === "TOO_FEW_REPLICAS")?.remedy,
@@ -105,7 +109,7 @@ describe("settings in force", () => {
     });
   });
 
-  it("that append no more are set back, unless the topology wants them", () => {
+  it("offers to enable AOF again unless the topology disables it", () => {
     const off = { aofEnabled: false, lastSaveOk: true, lastAofWriteOk: true, lastAofRewriteOk: true };
     expect(expectOneDiagnosis({ fixture: buildClusterWithReplica({ persistence: off }) })).toMatchObject({
       code: "AOF_OFF",
@@ -117,7 +121,7 @@ describe("settings in force", () => {
     ).toEqual([]);
   });
 
-  it("that Redis reads at its start wait for one, and keep no other from being set", () => {
+  it("advises a restart for immutable settings and still fixes the others", () => {
     const built = withDirectives({ databases: ["32"], maxmemory: ["256mb"] });
     const diagnoseWithSettings = (actual: Record<string, string>) =>
       expectOneDiagnosis({ fixture: built, replica: { settings: createNodeSettings(actual) } });
@@ -131,7 +135,7 @@ describe("settings in force", () => {
     });
   });
 
-  it("of a master with priority 0", () => {
+  it("reports a master with priority 0, as info if it is configured that way", () => {
     const zero = { settings: createNodeSettings({ "replica-priority": "0" }) };
     expect(summarizeDiagnoses({ master: zero })).toEqual(["warning MASTER_PRIORITY_ZERO redis-master"]);
     expect(
@@ -139,7 +143,7 @@ describe("settings in force", () => {
     ).toEqual(["info MASTER_PRIORITY_ZERO redis-master"]);
   });
 
-  it("of a Sentinel", () => {
+  it("offers to restore a Sentinel's configured quorum", () => {
     const good = createClusterDiagnostics(buildDefaultCluster());
     const [first, ...others] = good.sentinels;
     if (first === undefined) throw new Error("no Sentinel");
@@ -153,7 +157,7 @@ describe("settings in force", () => {
     });
   });
 
-  it("of a Sentinel that wants more votes than there are is what is behind a lost quorum", () => {
+  it("attributes a lost quorum to a quorum setting above the number of Sentinels", () => {
     const built = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")

@@ -9,9 +9,9 @@ import {
 import { checkSettingDrift } from "./drift.ts";
 import type { SentinelDiagnostics } from "./examination.ts";
 
-/** Is in force what the topology says? */
+/** Checks that the effective settings of the data nodes and Sentinels match the topology. */
 export function diagnoseSettings(ctx: DoctorContext): DoctorFinding[] {
-  // An operation sets things for a while: a pause of writes, a fence, a method of saving.
+  // Operations change settings temporarily, for example to pause writes, fence a node or change how it saves.
   if (ctx.snapshot.operation !== null) return [];
   return [
     ...ctx.nodes.flatMap((node) => [checkSettingDrift(ctx, node), checkMasterPriority(ctx, node)]),
@@ -20,7 +20,10 @@ export function diagnoseSettings(ctx: DoctorContext): DoctorFinding[] {
   ].filter((each) => each !== null);
 }
 
-/** `findings` tells of replicas; a master that became one with priority 0 was forced, or set by hand. */
+/**
+ * Reports a master with `replica-priority` 0, which was either forced to be master or changed manually.
+ * `evaluateFindings` covers replicas.
+ */
 function checkMasterPriority(
   { view }: DoctorContext,
   { id, node, diagnostics }: DoctorNodeContext,
@@ -62,8 +65,11 @@ function checkSentinelSettings({ topology }: DoctorContext, reported: SentinelDi
 }
 
 /**
- * Never "" as what to set: unlike in its file, that is then the address that it tells the others (sentinel.c,
- * sentinelSendHello). Its own address does as well.
+ * Returns the actual and expected `announce-ip` and `announce-port` of a Sentinel.
+ *
+ * The expected address is never empty. Unlike in the configuration file, an empty value set at runtime is
+ * announced to peers as is (sentinelSendHello in sentinel.c). The Sentinel's own address is equivalent to
+ * leaving it unset.
  */
 function compareAnnouncedAddress(
   topology: Topology,

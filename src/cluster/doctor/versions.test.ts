@@ -51,7 +51,7 @@ it.each<[ServerEngine, string, string]>([
   ["redis", "7.4.2", "registry.example/redis:7.4.2"],
   ["redis", "7.0.15", ENGINE_IMAGES.redis],
   ["valkey", "12.0.0", "valkey/valkey:12.0.0"],
-])("cannot tell for %s %s from %s, and keeps the cluster healthy", (product, version, origin) => {
+])("reports %s %s from %s as unverified and keeps the cluster healthy", (product, version, origin) => {
   const { diagnoses, result } = diagnoseServers(product, version, origin);
   expect(diagnoses).toMatchObject([
     { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot tell/) },

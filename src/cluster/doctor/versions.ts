@@ -15,10 +15,13 @@ const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
 
 const PRODUCT_NAMES: Record<ServerEngine, string> = { redis: "Redis", valkey: "Valkey" };
 
-/** Package managers install here. Builds from source go to /usr/local or /opt. */
+/** Matches the paths that package managers install to. Builds from source go to /usr/local or /opt. */
 const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;
 
-/** An image from the makers of Redis or Valkey. The group is the release line in its tag, if there is one. */
+/**
+ * Matches an official Redis or Valkey image. The capture group is the release line in its tag, if there is
+ * one.
+ */
 const OFFICIAL_IMAGE = /^(?:docker\.io\/)?(?:(?:library\/)?redis|valkey\/valkey):(\d+\.\d+)?/;
 
 type Inputs = Pick<DoctorContext, "topology" | "snapshot" | "diagnostics">;
@@ -28,7 +31,10 @@ interface Server extends ServerBuild {
   version: string;
 }
 
-/** Checks the versions of all nodes and Sentinels that answer. Returns at most one diagnosis per product and version. */
+/**
+ * Checks all reachable nodes and Sentinels for missing security fixes. Returns at most one diagnosis per
+ * product and version.
+ */
 export function diagnoseServerVersions(inputs: Inputs): DoctorFinding[] {
   const groups = new Map<string, { server: Server; nodes: string[] }>();
   for (const { node, product: name, version, build } of [

@@ -16,7 +16,10 @@ import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../trouble.ts";
 import { formatReasonSuffix, getExitHint, getWaitingNodeHint } from "./cure.ts";
 import { createMaxClientsFinding } from "./full.ts";
 
-/** Why a node is not `up`. A master that is down or silent is MASTER_DOWN already. */
+/**
+ * Returns the finding that explains why a data node is not up, or null if it is up. A master that is down or
+ * unreachable is left to `MASTER_DOWN`.
+ */
 export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Finding | null {
   const isMaster = view.master?.node === node.node;
   if (node.authError) return createAuthFailureFinding(view, node, "NODE_AUTH");
@@ -30,7 +33,7 @@ export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Fin
   return createNotRunningFinding(view, node, "NODE_DOWN", "it was stopped on request, or never started");
 }
 
-/** Why a Sentinel does not answer. */
+/** Returns the finding that explains why a Sentinel does not reply. */
 export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelStatus): Finding {
   if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
@@ -102,7 +105,11 @@ function createSentinelHungFinding({ node, reason, pid }: SentinelStatus): Findi
   });
 }
 
-/** @param unwanted why, of one that is not meant to be up */
+/**
+ * Creates the finding for a data node or Sentinel that has no process.
+ *
+ * @param stoppedReason the reason to show if the node is not supposed to be running
+ */
 function createNotRunningFinding(
   view: ClusterView,
   status: RedisStatus | SentinelStatus,
@@ -124,7 +131,10 @@ function createNotRunningFinding(
 type ProcessSummary = Pick<NodeProcess, "node" | "pid" | "reason" | "failing">;
 type CodeAndSeverity = Pick<Finding, "code" | "severity">;
 
-/** A node or companion that ended again and again and runs now: it may end again, so that whoever was told of it is not told yet that it is over. */
+/**
+ * Reports nodes and auxiliary services that are running again after a crash loop. They may exit again, so the
+ * finding stays active until they have been up for a full restart window.
+ */
 export function checkRecentCrashLoops({
   topology,
   snapshot: { nodes, sentinels, companions: auxServices },
@@ -145,14 +155,17 @@ export function checkRecentCrashLoops({
   ];
 }
 
-/** Without a proxy its clients reach nothing; without any other companion nobody is harmed yet. */
+/**
+ * Returns the finding code and severity for an auxiliary service that is down. Only the proxy is an error,
+ * because its clients lose access.
+ */
 export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSeverity {
   return kind === "proxy"
     ? { code: "PROXY_DOWN", severity: "error" }
     : { code: "COMPANION_DOWN", severity: "warning" };
 }
 
-/** Of one that is down and keeps ending: why, and when it is tried again. */
+/** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */
 export function describeCrashLoop({ node, reason, failing }: ProcessSummary, snapshot: Snapshot): string {
   const cause = failing?.why ?? reason;
   return `${node} does not stay up${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(failing ?? null, snapshot)}`;

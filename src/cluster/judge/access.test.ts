@@ -3,7 +3,7 @@ import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { evaluateFindings } from "../findings.ts";
 import type { LegacyAccessStatus } from "../upkeep-seen.ts";
 
-it("one finding stands for a cluster that lets us in nowhere", () => {
+it("reports a single finding when all nodes and Sentinels reject the password", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({
     ...node,

@@ -2,10 +2,10 @@ import { createFinding, type Finding } from "../finding.ts";
 import type { ClusterView } from "../view.ts";
 import type { LegacyEndpoint } from "../upkeep-seen.ts";
 
-/** Does the password keep out who does not have it? */
+/** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
 export function checkAnonymousAccess(view: ClusterView): Finding[] {
   const { nodes, sentinels, oldWay: legacyAccess } = view.snapshot;
-  // As long as clients may come as before, which is told in a finding of its own.
+  // Anonymous access is expected while legacy access is enabled, which has its own finding.
   if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
   return [...nodes, ...sentinels]
     .filter(({ open }) => open)
@@ -17,7 +17,10 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
     );
 }
 
-/** The steward has taken them from the application: that is for a person to undo, who knows which script it was. */
+/**
+ * Reports that the supervisor has blocked the application from running scripts. An operator must fix the
+ * script and lift the block.
+ */
 export function checkScriptBlock({ topology, snapshot: { scriptsRefused } }: ClusterView): Finding | null {
   if (!scriptsRefused) return null;
   const { since, ended } = scriptsRefused;
@@ -27,7 +30,10 @@ export function checkScriptBlock({ topology, snapshot: { scriptsRefused } }: Clu
   });
 }
 
-/** Instead of one finding a node, and all that follows from it: nothing can be told of a cluster that does not let us in. */
+/**
+ * Returns one finding if all running nodes and Sentinels reject the password. It replaces all other checks,
+ * because nothing else can be observed.
+ */
 export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
   const running = listRunningServers(view);
   if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
@@ -37,7 +43,12 @@ export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
   });
 }
 
-/** The cure for a node with another password. Alone with a new one it could neither follow the others nor be followed. */
+/**
+ * Returns the advice for a node that runs with a different password than the configured one.
+ *
+ * If all nodes do, they must restart together: a single node with the new password could not replicate with
+ * the others.
+ */
 export function getPasswordMismatchHint(view: ClusterView, node: string): string {
   const running = listRunningServers(view);
   const isClusterWide = running.length > 1 && running.every(({ authError, open }) => authError || open);
@@ -53,7 +64,10 @@ function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
   return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
 }
 
-/** Clients may come in as before the addresses, users or TLS were changed: somebody has to end that one day. */
+/**
+ * Reports that legacy access from before a change of addresses, users or TLS is still enabled, as a reminder
+ * to disable it.
+ */
 export function checkLegacyAccess(view: ClusterView): Finding | null {
   const { oldWay: legacyAccess, observedAt } = view.snapshot;
   if (!legacyAccess) return null;
@@ -80,7 +94,7 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
   });
 }
 
-/** Whether legacy access should be disabled by now, and no `vedette up` is still doing that. */
+/** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
 function isClosingInterrupted({ snapshot: { oldWay: legacyAccess, operation } }: ClusterView): boolean {
   return legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
 }

@@ -5,7 +5,10 @@ import { describePause } from "../pause.ts";
 import { formatList, type ClusterView } from "../view.ts";
 import { getConfiguredEvictionPolicy } from "./nodes.ts";
 
-/** Findings about states that are as configured and still worth knowing. Only the steward and a mix of versions are more than advice. */
+/**
+ * Reports deployment properties that are worth knowing even if they are intended, such as node placement and
+ * disabled persistence. All are `info`, except a stopped supervisor and mixed versions.
+ */
 export function checkDeployment(view: ClusterView): Finding[] {
   return [
     checkSupervisorRunning(view),
@@ -30,7 +33,10 @@ function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
   });
 }
 
-/** Somebody asked for it and it ends by itself: no reason to fail a health check in the middle of maintenance. */
+/**
+ * Reports a failover pause as `info`. The user requested it and it expires on its own, so it must not fail
+ * health checks during maintenance.
+ */
 function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): Finding | null {
   if (pause === null) return null;
   return createFinding("PAUSED", "info", null, {
@@ -39,7 +45,10 @@ function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): F
   });
 }
 
-/** A replica that is older than its master may not be able to read what it sends. */
+/**
+ * Reports data nodes that run different versions. A replica that is older than its master may be unable to
+ * load the master's data.
+ */
 function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
   const byVersion = new Map<string, string[]>();
   for (const { node, product, version } of snapshot.nodes) {
@@ -63,7 +72,10 @@ function checkSingleHost({ topology, snapshot: { machines } }: ClusterView): Fin
   });
 }
 
-/** Replicas elsewhere are no help then: nobody could promote them. Advice alone, for with two machines there is no other way. */
+/**
+ * Reports a host whose loss would leave no Sentinel majority to promote the replicas on other hosts. Only
+ * `info`, because it is unavoidable with two hosts.
+ */
 function checkSentinelPlacement({ topology, snapshot: { machines } }: ClusterView): Finding | null {
   const { nodes } = topology.sentinel;
   const sharedHost = [...new Set(machines?.values())].find((host) => {
@@ -81,7 +93,12 @@ function checkSentinelPlacement({ topology, snapshot: { machines } }: ClusterVie
 const getRelocationHint = (node = "") =>
   `vedette restart ${node}, after deleting its PersistentVolumeClaim where that disk is the machine's own`;
 
-/** Kubernetes spreads pods as far as there are machines: of the default's four nodes two share one of three. */
+/**
+ * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
+ *
+ * Kubernetes spreads pods only as far as there are hosts: with the default four nodes on three hosts, two
+ * share a host.
+ */
 function checkDataNodePlacement({ topology, snapshot: { machines } }: ClusterView): Finding | null {
   const { nodes } = topology.redis;
   const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
@@ -92,7 +109,8 @@ function checkDataNodePlacement({ topology, snapshot: { machines } }: ClusterVie
     if (colocatedCount < 2 || remaining === 0) return null;
     if (remaining - 1 < needed)
       return "when that machine dies, too few replicas are left, and all writes are refused";
-    // A master that most of its replicas hear takes itself for within reach (assets/pod.sh, `guard`).
+    // A master that can reach most of its replicas does not consider itself isolated (`guard` in
+    // assets/pod.sh).
     return (colocatedCount - 1) * 2 > nodes.length - 1
       ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
       : null;

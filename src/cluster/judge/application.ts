@@ -6,7 +6,7 @@ import type { RedisStatus } from "../snapshot.ts";
 import type { OverloadEvent } from "../upkeep-seen.ts";
 import { getActiveOperation, type ClusterView } from "../view.ts";
 
-/** Far more than the scripts of a normal application need (bytes). */
+/** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
 const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
 
 /** How long a recorded overload is reported (ms). It must exceed the `for` of VedetteFindingError, or a single event never alerts. */
@@ -36,7 +36,10 @@ export function describeOverload({ cause, node }: OverloadEvent): string {
   return `${node === null ? "" : `${node}: `}${OVERLOADS[cause].problem}`;
 }
 
-/** True when the node's cache of Lua scripts, which counts toward `maxmemory`, exceeds the limit. */
+/**
+ * Returns true if the node's Lua script cache, which counts toward `maxmemory`, exceeds
+ * `SCRIPT_CACHE_LIMIT_BYTES`.
+ */
 export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
   return (scriptBytes ?? 0) > SCRIPT_CACHE_LIMIT_BYTES;
 }

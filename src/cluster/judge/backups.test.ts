@@ -14,7 +14,7 @@ const listBackupFindings = (change: Partial<Snapshot>, config = topology) =>
     .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL|KEYS/.test(code))
     .map(({ code, message }) => `${code}: ${message}`);
 
-it("a backup or a drill that the schedule wanted is told when it failed, and only while there is a schedule", () => {
+it("reports failed scheduled backups, pruning and drills only while a schedule is configured", () => {
   const at = Date.parse("2026-01-31T02:00:00Z");
   const nightly = withBackup({ schedule: "0 2 * * *", drill: "0 3 1 * *" });
   const succeeded = { handled: 1, at, running: false, tries: 1, failed: null };
@@ -29,7 +29,7 @@ it("a backup or a drill that the schedule wanted is told when it failed, and onl
   ]);
 });
 
-it("keys that have gone since the last backup are told at once, with the backup that has them", () => {
+it("reports a key-count drop immediately and names the backup that has the keys", () => {
   const { observedAt } = snapshot;
   const baseline = {
     id: "dump-1",
@@ -61,7 +61,7 @@ it("keys that have gone since the last backup are told at once, with the backup 
   expect(listBackupFindings({ keysKept: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
 });
 
-describe("the archive", () => {
+describe("the AOF archive check", () => {
   const { observedAt } = snapshot;
   const createArchiveStatus = (agoMs: number | null, error: string | null = null) => ({
     node: "redis-slave-1",
@@ -70,7 +70,7 @@ describe("the archive", () => {
     failed: error,
   });
 
-  it("is behind after three of its intervals, and says why", () => {
+  it("reports an archive that is more than three intervals behind, with the reason", () => {
     expect(listBackupFindings({ archive: createArchiveStatus(180_000) }, archiving)).toEqual([]);
     expect(listBackupFindings({ archive: createArchiveStatus(180_001) }, archiving)[0]).toMatch(
       /^ARCHIVE_BEHIND: the archive ends at .*: nobody adds to it$/,
@@ -80,13 +80,13 @@ describe("the archive", () => {
     ]);
   });
 
-  it("has some seconds, however short its interval is", () => {
+  it("allows 15 s of lag even with a very short interval", () => {
     const frequent = { ...archiving, backup: { ...archiving.backup, archiveEveryMs: 1_000 } };
     expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);
     expect(listBackupFindings({ archive: createArchiveStatus(15_001) }, frequent)).toHaveLength(1);
   });
 
-  it("is nobody's concern before it begins, without a wish for it, and while an operation is under way", () => {
+  it("reports nothing before the first archive, when archiving is disabled, or during an operation", () => {
     expect(listBackupFindings({ archive: null }, archiving)).toEqual([]);
     expect(listBackupFindings({ archive: createArchiveStatus(999_999) })).toEqual([]);
     const operation = { name: "restore", pid: 1, since: observedAt, token: 1 } as Snapshot["operation"];

@@ -3,7 +3,10 @@ import { createFinding, type Finding } from "../finding.ts";
 import { detectMasterKeyCountDrop } from "../key-fall.ts";
 import type { ClusterView } from "../view.ts";
 
-/** Data that would be lost with all machines. */
+/**
+ * Reports key-count drops, failed scheduled backups, pruning and restore drills, and an AOF archive that has
+ * fallen behind.
+ */
 export function checkBackups(view: ClusterView): Finding[] {
   return [
     checkKeyCountDrop(view),
@@ -14,7 +17,10 @@ export function checkBackups(view: ClusterView): Finding[] {
   ].filter((each) => each !== null);
 }
 
-/** Replicas delete what the master does, and the next backups lack it, too: somebody has to see it before they are all there is. */
+/**
+ * Reports a large drop in the key count. Deletions reach the replicas and all later backups, so an operator
+ * must notice while an earlier backup still exists.
+ */
 function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null {
   const { keysKept } = snapshot;
   const currentDrop = detectMasterKeyCountDrop(snapshot);
@@ -24,7 +30,7 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
   const backupArgs =
     place === (backup.s3 === null ? backupDir : formatS3Url(backup.s3)) ? id : `${id} --to ${place}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
-  // There may be as many again, and they need not be the same.
+  // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";
   return createFinding("KEYS_FELL", severity, null, {
     message:
@@ -35,7 +41,10 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
   });
 }
 
-/** The backup that the schedule wanted last was not made. One by hand proves nothing of the next one: another's credentials made it. */
+/**
+ * Reports that the last scheduled backup failed. A successful manual backup does not clear this, because it
+ * may use different credentials.
+ */
 function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): Finding | null {
   if (!backup?.failed || topology.backup.schedule === null) return null;
   return createFinding("BACKUP_FAILED", "warning", null, {
@@ -44,7 +53,9 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): 
   });
 }
 
-/** The backup itself was made: so this is told apart from it. */
+/**
+ * Reports that pruning old backups failed. This is a separate finding because the backup itself succeeded.
+ */
 function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Finding | null {
   if (!prune?.failed || topology.backup.schedule === null) return null;
   return createFinding("PRUNE_FAILED", "warning", null, {
@@ -55,10 +66,16 @@ function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Fin
 
 const MIN_ARCHIVE_LAG_LIMIT_MS = 15_000;
 
-/** An archive may miss its time while a node restarts or a large base is written, and nobody need be called for that. */
+/**
+ * How many intervals the archive may fall behind before it is reported. A node restart or a large base file
+ * can delay it harmlessly.
+ */
 const MAX_ARCHIVE_LAG_INTERVALS = 3;
 
-/** More would be lost now than the topology allows. */
+/**
+ * Reports an AOF archive that is so far behind that a point-in-time recovery would lose more than the
+ * configuration allows.
+ */
 function checkArchiveLag({
   topology,
   snapshot: { archive, observedAt, operation },

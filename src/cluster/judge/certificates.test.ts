@@ -21,7 +21,7 @@ function listExpiryFindings(days: number | null, config = secured, reason: strin
     );
 }
 
-it("a certificate is told of 30 days before its end, urgently 3 days before, and afterwards", () => {
+it("warns 30 days before a certificate expires, and reports an error from 3 days before", () => {
   expect([listExpiryFindings(null), listExpiryFindings(31)]).toEqual([[], []]);
   expect(listExpiryFindings(29)).toEqual(["warning redis-slave-1 is valid: vedette certs renew"]);
   expect(listExpiryFindings(2)).toEqual(["error redis-slave-1 is valid: vedette certs renew"]);
@@ -34,7 +34,7 @@ it("a certificate is told of 30 days before its end, urgently 3 days before, and
   expect(listExpiryFindings(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
 });
 
-it("certificates that have all run out are one finding, and the only one: everything else follows from it", () => {
+it("reports a single finding when all certificates have expired", () => {
   const reason = "connecting: certificate has expired";
   const nodes = snapshot.nodes.map((each) => ({ ...each, state: "unreachable" as const, reason }));
   const sentinels = snapshot.sentinels.map((each) => ({ ...each, up: false, reason }));

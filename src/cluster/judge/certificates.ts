@@ -3,15 +3,24 @@ import { createFinding, type Finding } from "../finding.ts";
 import type { ClusterView } from "../view.ts";
 import { DAY_MS } from "../../topology/units.ts";
 
-/** So long before its end a certificate is told of. Vedette's own are made for a year. */
+/**
+ * How long before its expiry a certificate is reported (ms). Certificates that Vedette generates are valid
+ * for one year.
+ */
 export const CERTIFICATE_EXPIRY_WARNING_MS = 30 * DAY_MS;
 
-/** Below this nobody should wait for the next working day. */
+/**
+ * With less validity left than this (ms), the finding is an error, because renewal cannot wait for the next
+ * working day.
+ */
 const CERTIFICATE_EXPIRY_ERROR_MS = 3 * DAY_MS;
 
 const EXPIRED_ERROR_PATTERN = /certificate has expired/;
 
-/** Once it has run out nobody connects any more, not even replicas and Sentinels. */
+/**
+ * Reports certificates that have expired or will soon. After expiry, no client can connect, including
+ * replicas and Sentinels.
+ */
 export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Finding[] {
   const { nodes, sentinels, observedAt } = snapshot;
   const { tls } = topology.security;
@@ -35,7 +44,10 @@ export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Fin
   });
 }
 
-/** Instead of a finding for each node, and for all that follows from it. */
+/**
+ * Returns one finding if the certificates of all running nodes and Sentinels have expired. It replaces the
+ * per-node findings and their consequences.
+ */
 export function checkAllCertificatesExpired({ topology, snapshot }: ClusterView): Finding | null {
   const { tls } = topology.security;
   const running = [...snapshot.nodes, ...snapshot.sentinels].filter(({ pid }) => pid !== null);
@@ -49,7 +61,10 @@ export function checkAllCertificatesExpired({ topology, snapshot }: ClusterView)
   };
 }
 
-/** It cannot be asked to read a new one. */
+/**
+ * Creates the finding for an expired certificate. The node needs a restart, because Vedette cannot connect to
+ * make it reload the certificate.
+ */
 function createExpiredFinding(node: string, tls: TlsSettings): Finding {
   return createFinding("CERTIFICATE_EXPIRES", "error", node, {
     message: `the certificate of ${node} has run out, and nobody connects to it any more`,

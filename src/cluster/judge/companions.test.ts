@@ -22,13 +22,13 @@ function evaluateServices(...auxServices: AuxServiceStatus[]) {
   return { found, check };
 }
 
-describe("what watches the cluster", () => {
-  it("is no finding while it runs", () => {
+describe("auxiliary service checks", () => {
+  it("reports nothing while the services are running", () => {
     expect(evaluateServices(seen())).toMatchObject({ found: [], check: { ok: true } });
     expect(evaluateServices()).toEqual({ found: [], check: undefined });
   });
 
-  it("is missed when it is meant to be up, and only then", () => {
+  it("reports a stopped or crash-looping service only if it should be running", () => {
     expect(evaluateServices(createStopped({ reason: "exit code 1" }))).toMatchObject({
       found: [
         { code: "COMPANION_DOWN", severity: "warning", message: expect.stringContaining("exit code 1") },
@@ -51,7 +51,7 @@ describe("what watches the cluster", () => {
     expect(evaluateServices(createStopped({ wanted: false })).found).toEqual([]);
   });
 
-  it("is told once for all whose ports somebody else has, with the keys that give them others", () => {
+  it("reports one finding for services with the same port conflict and names the settings to change", () => {
     const portConflict = "cluster shop in /srv has the same ports";
     const all = [1, 2, 3, 4].map((i) =>
       createStopped({ node: `redis-exporter-${i}`, kind: "exporter", blocked: portConflict }),
@@ -70,7 +70,7 @@ describe("what watches the cluster", () => {
     expect(evaluateServices(createStopped({ blocked: portConflict, wanted: false })).found).toEqual([]);
   });
 
-  it("is no more than a note where it is the console alone", () => {
+  it("reports only info when just the console has a port conflict", () => {
     const portConflict = "port 6500 is taken by node (pid 7)";
     expect(
       evaluateServices(createStopped({ node: "redis-console", kind: "console", blocked: portConflict }))
@@ -83,7 +83,7 @@ describe("what watches the cluster", () => {
     ]);
   });
 
-  it("is told of where it still is, while the topology has it elsewhere", () => {
+  it("reports a proxy that still listens on its previous address", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const proxied = {
       ...topology,
@@ -100,7 +100,7 @@ describe("what watches the cluster", () => {
     expect(getFindingsForUrl("redis://127.0.0.1:7001").map(({ code }) => code)).not.toContain("PROXY_DOWN");
   });
 
-  it("does not take another steward's figures for ours without a word", () => {
+  it("reports when the supervisor's metrics port is taken", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const supervisor = { ...snapshot.steward, unserved: "its port is taken" };
     const codes = evaluateFindings(topology, { ...snapshot, steward: supervisor }).map(({ code }) => code);
@@ -108,7 +108,7 @@ describe("what watches the cluster", () => {
     expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
   });
 
-  it("is advice, once for all, when the program is not here", () => {
+  it("reports one informational finding for all services whose binary is not installed", () => {
     const exporters = Array.from({ length: 7 }, (_, i) =>
       createStopped({
         node: `redis-exporter-${i}`,
@@ -135,7 +135,7 @@ function listDeliveryFindings(alertmanager: string, receivers: AlertDeliveryFail
 const MAIL = 'email: { to: ops@example.com, from: r@example.com, smarthost: "mail.example.com:587" }';
 const WEBHOOK = "webhook: https://hooks.example.com/secret";
 
-it("alerts that reach nobody are told with the reason, and without the link", () => {
+it("reports undelivered alerts with the reason and without the webhook URL", () => {
   const failure = { id: "webhook[0]", why: "lookup hooks.example.com: no such host" };
   expect(listDeliveryFindings(`{ ${WEBHOOK} }`, [failure])).toEqual([
     `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.why}`,
@@ -145,7 +145,7 @@ it("alerts that reach nobody are told with the reason, and without the link", ()
   ]);
 });
 
-it("a way that the topology has no more is no matter", () => {
+it("ignores delivery failures of receivers that are no longer configured", () => {
   expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", why: null }])).toEqual([]);
   expect(listDeliveryFindings("off", [{ id: "webhook[0]", why: null }])).toEqual([]);
 });

@@ -8,8 +8,10 @@ import { describeCrashLoop, classifyAuxServiceOutage } from "./absence.ts";
 import { listAlertChannels } from "../../topology/monitoring.ts";
 
 /**
- * A companion that watches the cluster and does not run. It harms nobody now: nobody would be told of what does. A proxy is another
- * matter: its clients reach nothing.
+ * Reports auxiliary services that are down, cannot start, or listen on the wrong address.
+ *
+ * A monitoring service that is down is at most a warning: clients are unaffected, but the next failure would
+ * go unreported. A proxy that is down is an error, because its clients lose access.
  */
 export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[] {
   const allStopped = snapshot.companions.filter((service) => service.state === "stopped");
@@ -27,7 +29,7 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
     ...groupByReason(expected, "blocked").map(([reason, services]) =>
       createPortConflictFinding(reason, services),
     ),
-    // Grafana is for those who have it: `up` and `status` say in a word that it is not installed.
+    // Grafana is optional, and `up` and `status` already mention briefly that it is not installed.
     ...groupByReason(
       stopped.filter(({ kind }) => kind !== "grafana"),
       "missing",
@@ -35,7 +37,10 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
   ].filter((service) => service !== null);
 }
 
-/** At its port Prometheus may find the steward of another cluster, and take its figures for ours. */
+/**
+ * Reports that the supervisor cannot serve its metrics. Prometheus might then scrape another cluster's
+ * supervisor on that port and attribute its metrics to this cluster.
+ */
 function checkSupervisorMetrics({ running, unserved: reason }: SupervisorStatus): Finding | null {
   if (!running || reason == null) return null;
   return createFinding("COMPANION_BLOCKED", "warning", null, {
@@ -44,7 +49,10 @@ function checkSupervisorMetrics({ running, unserved: reason }: SupervisorStatus)
   });
 }
 
-/** A client that goes where the topology has the companion finds nobody, or a stranger who takes what he is given. */
+/**
+ * Reports a service that still listens on its previous address. Clients of the configured address would reach
+ * nothing, or send their data to a foreign process.
+ */
 function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Finding | null {
   const { node, kind, state, url } = service;
   const config = listAuxServices(topology).find(({ id }) => id === node);
@@ -58,7 +66,7 @@ function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Fin
   };
 }
 
-/** Those that one reason keeps from running make one finding. */
+/** Groups services by the reason why they cannot run, so that each reason produces one finding. */
 function groupByReason(
   services: readonly AuxServiceStatus[],
   key: "missing" | "blocked",
@@ -114,7 +122,7 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
     ...(consoles.length > 0 ? ["console: off"] : []),
     ...(monitors.length > 0 ? ["monitoring: off"] : []),
   ];
-  // Without the page nobody is harmed, and nobody would be told less.
+  // A console that cannot start affects neither clients nor alerting.
   const severity = monitors.length === 0 ? "info" : "warning";
   return createFinding("COMPANION_BLOCKED", severity, getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
@@ -134,7 +142,7 @@ function getSoleServiceId([first, ...others]: readonly AuxServiceStatus[]): stri
   return others.length > 0 ? null : (first?.node ?? null);
 }
 
-/** `7 exporters and redis-prometheus` */
+/** Lists services by name and summarizes many exporters, for example `7 exporters and redis-prometheus`. */
 function formatServiceList(services: readonly AuxServiceStatus[]): string {
   const exporters = services.filter(({ kind }) => kind === "exporter");
   const others = services.filter(({ kind }) => kind !== "exporter").map(({ node }) => node);
@@ -144,7 +152,9 @@ function formatServiceList(services: readonly AuxServiceStatus[]): string {
   ]);
 }
 
-/** Alerts that nobody gets: everything that watches runs, and is of no use. */
+/**
+ * Reports alerts that could not be delivered. Monitoring can be fully running and still notify no receiver.
+ */
 export function checkAlertDelivery({ topology, snapshot: { undelivered } }: ClusterView): Finding | null {
   const settings = topology.monitoring?.alertmanager ?? null;
   if (settings === null || !undelivered) return null;

@@ -2,7 +2,10 @@ import { describe, expect, it } from "vitest";
 import { createClusterBuilder, createUnreachableStatus } from "../../../test/kit/cluster.ts";
 import { evaluateFindings } from "../findings.ts";
 
-/** The advice for a node that keeps ending with these words: of a replica beside its master, and of the only node. */
+/**
+ * Returns the suggested actions for a node that keeps exiting with this log error: first as a replica of a
+ * healthy master, then as the only node.
+ */
 function getActions(exitError: string, runtime: "local" | "docker" = "local", appendOnly = true) {
   const status = { ...createUnreachableStatus("down"), gaveUp: true, complaints: { end: exitError } };
   const withHealthyMaster = createClusterBuilder()
@@ -18,7 +21,7 @@ function getActions(exitError: string, runtime: "local" | "docker" = "local", ap
   });
 }
 
-describe("data that is whole", () => {
+describe("intact data that the server cannot load", () => {
   it.each([
     ["Can't handle RDB format version 12", "install the newer Redis again that has written its data"],
     ["Unknown command 'HPEXPIREAT' reading the append only file a.incr.aof", "that knows HPEXPIREAT"],
@@ -34,7 +37,7 @@ describe("data that is whole", () => {
       "FATAL: Data file was created with a Redis server configured to handle more than 16 databases. Exiting",
       "set redis.config.databases to as many as there were",
     ],
-  ])("is never replaced, on no node: %s", (logError, expected) => {
+  ])("never suggests replacing the data after: %s", (logError, expected) => {
     for (const action of [...getActions(logError), ...getActions(logError, "local", false)]) {
       expect(action).toContain(expected);
       expect(action).toMatch(/then vedette up: the data is well$/);
@@ -42,24 +45,24 @@ describe("data that is whole", () => {
     }
   });
 
-  it("is read again by another image in containers", () => {
+  it("suggests a newer image with the Docker runtime", () => {
     expect(getActions("Can't handle RDB format version 12", "docker")[0]).toContain(
       "set docker.images.redis to",
     );
   });
 });
 
-describe("damaged data", () => {
+describe("corrupt data", () => {
   const [CORRUPT_AOF, CORRUPT_BASE] = [
     "Bad file format reading the append only file appendonly.aof.2.incr.aof",
     "Internal error in RDB reading offset 0, function at rdb.c:3241 -> Unexpected EOF reading RDB file",
   ];
 
-  it("of a replica is replaced by its master's", () => {
+  it("suggests a reinit for a replica", () => {
     expect(getActions(CORRUPT_AOF)[0]).toBe("vedette reinit redis-slave-1");
   });
 
-  it("of the only node is set aside before anything is changed", () => {
+  it("suggests keeping a copy before repairing or restoring the only node", () => {
     expect(getActions(CORRUPT_AOF)[1]).toMatch(
       /^cp -a (\S+\/appendonlydir) \1\.damaged && redis-check-aof --fix \1\/appendonly\.aof\.manifest,.* then vedette start redis-master$/,
     );
@@ -84,7 +87,7 @@ function getAction(builder: ClusterBuilder, code = "NODE_WAITING"): string | und
   return evaluateFindings(builder.topology, builder.snapshot).find((each) => each.code === code)?.action;
 }
 
-it("never advises to start a master that waits: it runs already", () => {
+it("does not suggest a plain start for a master that waits in safe start", () => {
   const held = createClusterBuilder()
     .master("redis-master", createWaitingStatus("it is held back from starting as master"))
     .down("redis-slave-1")
@@ -92,7 +95,7 @@ it("never advises to start a master that waits: it runs already", () => {
   expect(getAction(held, "MASTER_DOWN")).toMatch(/^vedette sentinel-status; if waiting does not end, /);
 });
 
-it("brings the Sentinels back that a node waits for, and forces nobody", () => {
+it("suggests restoring the quorum instead of forcing a master when Sentinels are down", () => {
   const withOneSentinel = () =>
     createClusterBuilder()
       .master("redis-master", createWaitingStatus("only 1 of 3 Sentinels answer, and 2 must name the master"))
@@ -107,7 +110,7 @@ it("brings the Sentinels back that a node waits for, and forces nobody", () => {
   );
 });
 
-it("does not have an empty node become master, which would empty all others", () => {
+it("does not suggest forcing an empty node to be master", () => {
   const empty = createClusterBuilder()
     .master(
       "redis-master",

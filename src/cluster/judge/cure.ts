@@ -8,7 +8,10 @@ import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
 import { classifyFailure, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../trouble.ts";
 import { findRedisNodeConfig, type ClusterView } from "../view.ts";
 
-/** The cure for a node that has ended and said why; null when its words do not tell. */
+/**
+ * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
+ * is not recognized.
+ */
 export function getExitHint(
   view: ClusterView,
   { node, port, complaints: logErrors }: RedisStatus | SentinelStatus,
@@ -33,11 +36,14 @@ export function getExitHint(
   }
 }
 
-/** The cure for a replica without a link. */
+/**
+ * Returns the suggested fix for a replica whose replication link is down, based on the error in its log.
+ * Returns null if the cause is not recognized.
+ */
 export function getLinkDownHint(node: string, master: string, logError: string | undefined): string | null {
   if (classifyFailure(logError) === "wrong password")
     return `vedette restart ${node}, which has it log in with the password of vedette.yaml`;
-  // A master that cannot write answers everybody so, its replicas too.
+  // A master that cannot write to disk returns this error to all clients, including its replicas.
   const isMasterError = /\b(?:from master|MASTER aborted|MISCONF)\b/.test(logError ?? "");
   const affectedNode = isMasterError ? master : node;
   return (
@@ -47,7 +53,10 @@ export function getLinkDownHint(node: string, master: string, logError: string |
   );
 }
 
-/** The obstacle between a replica and its master, by the words of replication.c. */
+/**
+ * Returns the suggested fix when a replica cannot connect to its master, based on the error messages of
+ * replication.c.
+ */
 function getConnectivityHint(node: string, master: string, logError: string): string | null {
   if (/DENIED|protected mode/i.test(logError))
     return "security: on in vedette.yaml, then vedette restart --all-at-once: without a password a node lets in its own machine alone";
@@ -60,9 +69,12 @@ function getConnectivityHint(node: string, master: string, logError: string): st
   return null;
 }
 
-/** The cure for a node that runs and cannot write its files. */
+/**
+ * Returns the suggested fix for a running node that cannot write its data files, or null if the cause is not
+ * recognized.
+ */
 export function getDiskWriteHint(node: string, logError: string | undefined): string | null {
-  const retryStep = `then vedette connect ${node} -- BGSAVE`; // by itself it tries at the next `save` line that is due
+  const retryStep = `then vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
   switch (classifyFailure(logError)) {
     case "full disk":
       return `free disk space where ${node} keeps its data, ${retryStep}`;
@@ -73,7 +85,10 @@ export function getDiskWriteHint(node: string, logError: string | undefined): st
   }
 }
 
-/** Data that is whole, and that this server cannot read: nothing of it may be replaced. */
+/**
+ * Returns the suggested fix for intact data that this server cannot load. The fix must never replace that
+ * data.
+ */
 function getIncompatibleDataHint({ topology }: ClusterView, logError: string): string {
   const restartStep = "then vedette up: the data is well";
   const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
@@ -91,7 +106,9 @@ function getIncompatibleDataHint({ topology }: ClusterView, logError: string): s
     : `${upgradeStep}, or load the module, that knows ${command}, ${restartStep}`;
 }
 
-/** From another node if there is one, since that loses nothing. */
+/**
+ * Returns the suggested fix for corrupt data. Prefers a reinit from another node, because that loses nothing.
+ */
 function getCorruptDataHint(view: ClusterView, id: string, logError: string): string | null {
   const { topology, snapshot, master, masterUp } = view;
   const node = findRedisNodeConfig(view, id);
@@ -106,17 +123,20 @@ function getCorruptDataHint(view: ClusterView, id: string, logError: string): st
 }
 
 /**
- * An append-only file begins with an RDB, its base, of which nothing can be cut off. Whatever is changed is set aside before:
- * it may be all that there is.
+ * Returns the suggested fix for corrupt data that no other node can supply.
+ *
+ * An AOF starts with an RDB base file, which cannot be repaired by truncation. Every suggestion copies the
+ * files first, because they may be the only copy of the data.
  */
 function getFileRepairHint({ topology }: ClusterView, node: RedisNode, logError: string): string {
   const dataDir = topology.runtime === "local" ? node.dataDir : CONTAINER_DATA_DIR;
-  // A pod whose server does not start has no container in which to type.
+  // A pod whose server cannot start has no container in which to run the repair.
   if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(logError))
     return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${dataDir} before you try to fix it`;
   const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
   const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
-  // The manifest comes first because older checkers mistake an increment with a key such as "file:1" for a manifest.
+  // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
+  // for a manifest.
   const fallback =
     "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
   return `${buildAofRepairCommand(topology, node, dir, manifest)}, which cuts off what cannot be read (${fallback}), then vedette start ${node.id}`;
@@ -132,7 +152,7 @@ function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string,
   return `docker run --rm -it --volumes-from ${container} ${images.redis} sh -c ${shellQuoteIfNeeded(repairCommand)}`;
 }
 
-/** The configuration that the server reads and rewrites. */
+/** Returns the location of the configuration file that the server reads and rewrites. */
 function describeServerConfPath({ topology }: ClusterView, id: string): string {
   const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
   return topology.runtime === "local"
@@ -140,12 +160,15 @@ function describeServerConfPath({ topology }: ClusterView, id: string): string {
     : `${CONTAINER_NODE_DIR}/${kind}.conf of its container`;
 }
 
-/** A reason as the end of a sentence, where there is one. */
+/** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */
 export function formatReasonSuffix(reason: string | null | undefined): string {
   return reason == null ? "" : `: ${reason}`;
 }
 
-/** The command that brings missing Sentinels back. */
+/**
+ * Returns the commands that restore the quorum: a restart of each hung Sentinel, or `vedette up` if none
+ * hangs.
+ */
 export function getQuorumHint({ snapshot }: ClusterView): string {
   const hung = snapshot.sentinels.filter(isHung).map(({ node }) => node);
   return hung.length === 0 ? "vedette up" : hung.map((id) => `vedette restart ${id}`).join(", then ");
@@ -158,14 +181,18 @@ function isHung(sentinel: SentinelStatus): boolean {
   );
 }
 
-/** The way out for a node that safe start holds back. To start it does nothing: its process is there. */
+/**
+ * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
+ * nothing, because its process is already running.
+ */
 export function getWaitingNodeHint(view: ClusterView, { node, reason }: RedisStatus): string {
   const { quorum } = view.snapshot;
   if (quorum.reachable < quorum.needed)
     return `${getQuorumHint(view)}: it goes on by itself once the Sentinels answer`;
-  // Beside a living master a forced one would be a second. A failover gives the Sentinels an epoch that every node trusts.
+  // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
+  // that every node trusts.
   if (view.masterUp) return "vedette sentinel-status; if waiting does not end: vedette switchover";
-  // As master it would empty all others.
+  // An empty node that became master would erase the data on all other nodes.
   const forceHint = /data directory is empty/.test(reason ?? "")
     ? "vedette up --force-master NODE, with the node that has the data"
     : `if ${node} holds the data that you want: vedette start ${node} --force-master`;

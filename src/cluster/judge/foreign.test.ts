@@ -20,19 +20,22 @@ it.each([
   [1, "warning", "the next failover would promote it first", /not yours/],
   [100, "warning", "a failover may promote it", /not yours/],
   [0, "info", "it is never promoted", undefined],
-] as const)("a server that copies the master with priority %i", (priority, severity, consequence, reason) => {
-  const builder = buildDefaultCluster().foreignReplica({ priority });
-  const found = evaluateFindings(builder.topology, builder.snapshot).filter(
-    ({ code }) => code === "FOREIGN_REPLICA",
-  );
-  expect(found).toMatchObject([{ severity, message: expect.stringContaining(`10.0.0.9:6379 copies`) }]);
-  expect(found[0]?.message).toContain(consequence);
-  for (const operation of ["testFailover", "switchover"] as const)
-    if (reason === undefined) expect(getRefusalReason(builder, operation)).toBeUndefined();
-    else expect(getRefusalReason(builder, operation)).toMatch(reason);
-});
+] as const)(
+  "reports an unmanaged replica with priority %i and refuses a failover if it is promotable",
+  (priority, severity, consequence, reason) => {
+    const builder = buildDefaultCluster().foreignReplica({ priority });
+    const found = evaluateFindings(builder.topology, builder.snapshot).filter(
+      ({ code }) => code === "FOREIGN_REPLICA",
+    );
+    expect(found).toMatchObject([{ severity, message: expect.stringContaining(`10.0.0.9:6379 copies`) }]);
+    expect(found[0]?.message).toContain(consequence);
+    for (const operation of ["testFailover", "switchover"] as const)
+      if (reason === undefined) expect(getRefusalReason(builder, operation)).toBeUndefined();
+      else expect(getRefusalReason(builder, operation)).toMatch(reason);
+  },
+);
 
-it("one that says that its link is down may be promoted all the same, so nobody asks for a failover", () => {
+it("refuses a failover even if the unmanaged replica reports its link as down", () => {
   const builder = buildDefaultCluster().foreignReplica({ linkUp: false });
   for (const operation of ["testFailover", "switchover"] as const)
     expect(getRefusalReason(builder, operation)).toMatch(
@@ -41,7 +44,7 @@ it("one that says that its link is down may be promoted all the same, so nobody 
   expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
 });
 
-it("that has gone is an entry to be forgotten, which a Sentinel does not find again", () => {
+it("reports an unmanaged replica that is down as a stale entry", () => {
   const builder = buildDefaultCluster().foreignReplica({
     linkUp: false,
     flags: ["slave", "s_down", "disconnected"],
@@ -51,22 +54,18 @@ it("that has gone is an entry to be forgotten, which a Sentinel does not find ag
 });
 
 it.each([
-  ["copies the master", {}, "info ADOPTING"],
-  ["was not asked since a failover", { linkUp: false, runId: null }, "info ADOPTING"],
-  ["copies nobody", { linkUp: false }, "warning ADOPTING"],
-  [
-    "has ended",
-    { linkUp: false, runId: null, flags: ["slave", "s_down", "disconnected"] },
-    "warning ADOPTING",
-  ],
-])("one that is adopted and %s is nothing to be forgotten by a reset", (_, entry, expected) => {
+  ["replicates from the master", {}, "info ADOPTING"],
+  ["has not been polled since a failover", { linkUp: false, runId: null }, "info ADOPTING"],
+  ["does not replicate", { linkUp: false }, "warning ADOPTING"],
+  ["is down", { linkUp: false, runId: null, flags: ["slave", "s_down", "disconnected"] }, "warning ADOPTING"],
+])("reports only ADOPTING, not a stale entry, for an adopted server that %s", (_, entry, expected) => {
   const { topology, snapshot } = buildDefaultCluster().foreignReplica(entry);
   const externalMaster = { host: "10.0.0.9", port: 6379, copied: true };
   const found = listCodes({ topology, snapshot: { ...snapshot, guest: externalMaster } });
   expect(found.filter((code) => code !== "info ONE_HOST")).toEqual([expected]);
 });
 
-it("a program without a port is harmless, as long as it copies and after it has gone", () => {
+it("treats a replication client without a port as harmless", () => {
   const builder = buildDefaultCluster().foreignReplica({
     port: 0,
     linkUp: false,
@@ -80,7 +79,7 @@ it("a program without a port is harmless, as long as it copies and after it has 
   ]);
 });
 
-it("a Sentinel that is none of ours and lives is told of once; a reset would find it again", () => {
+it("reports a live unmanaged Sentinel once, and a dead one as a stale entry", () => {
   const unmanaged = { host: "10.0.0.9", port: 26379 };
   const listWarnings = (up: boolean) => {
     const { topology, snapshot } = buildDefaultCluster();
@@ -97,7 +96,7 @@ it("a Sentinel that is none of ours and lives is told of once; a reset would fin
   expect(listWarnings(false).map(({ code }) => code)).toEqual(["SENTINEL_STALE_ENTRY"]);
 });
 
-it("one that has become master can be left for the best of ours", () => {
+it("allows a switchover from an unmanaged master to a managed replica", () => {
   const builder = buildDefaultCluster().reportedMaster({ host: "10.0.0.9", port: 6379, node: null });
   const { topology } = builder;
   const nodes = builder.snapshot.nodes.map((node) => ({

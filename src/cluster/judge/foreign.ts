@@ -12,7 +12,10 @@ import { listForeignSentinels, listReplicationToolHosts, listForeignReplicas } f
 import type { Topology } from "../../topology/model.ts";
 import { isExternalMaster } from "../guest.ts";
 
-/** Does anybody else have an address of ours? The node itself is then down, or will be at its next start. */
+/**
+ * Reports foreign processes that listen on node addresses. The affected node is down, or will fail at its
+ * next start.
+ */
 export function checkForeignListeners(view: ClusterView): Finding[] {
   const displaced = listDisplacedNodes(view.snapshot);
   const [first, another] = displaced;
@@ -35,7 +38,10 @@ export function checkForeignListeners(view: ClusterView): Finding[] {
   ];
 }
 
-/** Sentinel knows nodes by their address, and sends REPLICAOF to whoever answers there (sentinelRefreshInstanceInfo). */
+/**
+ * Returns true if a Sentinel lists the address as a replica. Sentinel identifies nodes by address and sends
+ * `REPLICAOF` to any server that listens there (sentinelRefreshInstanceInfo).
+ */
 function isListedAsReplica(
   { topology, reachableSentinels }: ClusterView,
   other: RedisStatus | SentinelStatus,
@@ -46,15 +52,18 @@ function isListedAsReplica(
 }
 
 /**
- * Another node than the one that is meant answers at an address of the topology, or lets nobody in who comes as that says:
- * nothing else can be judged.
+ * Reports that the running nodes do not match the configured addresses or access settings. No other check is
+ * meaningful then, because queries reach the wrong node or are rejected.
  */
 export function checkAddressMismatch({ snapshot: { elsewhere } }: ClusterView): Finding | null {
   if (elsewhere == null) return null;
   return createFinding("ELSEWHERE", "error", null, { message: elsewhere, action: getDriftAdvice(elsewhere) });
 }
 
-/** The file was edited, and the cluster serves as before. */
+/**
+ * Reports changes to the configuration file that have not been applied. The cluster keeps serving with its
+ * previous settings.
+ */
 export function checkUnappliedChanges({ snapshot: { unapplied } }: ClusterView): Finding | null {
   if (unapplied == null) return null;
   return createFinding("NOT_APPLIED", "info", null, {
@@ -63,7 +72,10 @@ export function checkUnappliedChanges({ snapshot: { unapplied } }: ClusterView):
   });
 }
 
-/** Sentinels of somebody else that watch this cluster's master: one of a machine that was given up, most often. */
+/**
+ * Reports unmanaged Sentinels that monitor this cluster's master. They are usually left over on a
+ * decommissioned host.
+ */
 export function checkForeignSentinels({
   topology,
   reachableSentinels,
@@ -83,7 +95,10 @@ export function checkForeignSentinels({
 
 type ReplicaEntry = SentinelStatus["replicas"][number];
 
-/** Servers that copy the master and are no nodes of ours: Sentinel knows no difference, and may promote one. */
+/**
+ * Reports unmanaged servers that replicate from the master. Sentinel treats them like any other replica and
+ * may promote one.
+ */
 export function checkForeignReplicas(view: ClusterView): Finding[] {
   const { topology, reachableSentinels, snapshot } = view;
   const all = reachableSentinels
@@ -124,28 +139,34 @@ function createForeignReplicaFinding(
   });
 }
 
-/** How it is kept from being promoted. */
+/** Returns advice on how to prevent an unmanaged replica from being promoted. */
 export function getPreventPromotionHint({ security }: Topology, { host, port }: Address): string {
-  // To forbid it one would have to log in there.
+  // Changing its priority would require authenticating to the unmanaged server.
   if (security.auth !== "off")
     return "stop it, and vedette rotate password unless you know who gave it one; a node of this cluster belongs into vedette.yaml";
   return `stop it, or type redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; a node of this cluster belongs into vedette.yaml`;
 }
 
-/** How a master that is not ours is replaced without its help; the writes that it took last may be lost. */
+/**
+ * Returns the command that replaces an unmanaged master without its cooperation. Its most recent writes may
+ * be lost.
+ */
 export function getForcedFailoverCommand({ topology, reachableSentinels }: ClusterView): string {
   const sentinel = reachableSentinels[0]?.node ?? topology.sentinel.nodes[0].id;
   return `vedette connect ${sentinel} -- SENTINEL FAILOVER ${topology.name}`;
 }
 
-/** The lowest above 0 wins (sentinelSelectSlave). */
+/**
+ * Returns the lowest priority above 0 among the managed replicas and `others`, which is the one that Sentinel
+ * prefers (sentinelSelectSlave).
+ */
 function getBestPriority({ snapshot }: ClusterView, others: readonly ReplicaEntry[]): number {
   const managed = snapshot.nodes.filter(({ role }) => role === "replica");
   const priorities = [...managed, ...others].map(({ priority }) => priority ?? 0);
   return Math.min(...priorities.filter((priority) => priority > 0));
 }
 
-/** Each server once, however many Sentinels know it. */
+/** Removes duplicate addresses, since several Sentinels may list the same server. */
 function dedupeAddresses<T extends Address>(topology: Topology, all: readonly T[]): T[] {
   return all.filter((address, i) => i === all.findIndex((other) => isSameNode(topology, address, other)));
 }

@@ -2,10 +2,13 @@ import { findNode, getDirectiveValue, type NodeId, type Topology } from "../../t
 import { createFinding, type Finding } from "../finding.ts";
 import type { ClusterView } from "../view.ts";
 
-/** Of `maxclients`: the rest is soon gone when a failover makes every client connect anew. */
+/**
+ * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
+ * failover makes all clients reconnect.
+ */
 const CLIENT_WARNING_FRACTION = 0.8;
 
-/** Nodes and Sentinels that will soon turn clients away. */
+/** Reports data nodes and Sentinels that are close to `maxclients`. */
 export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[] {
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
@@ -16,7 +19,10 @@ export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[
   });
 }
 
-/** It goes on for those whom it has let in, Sentinels and replicas among them: nobody promotes another for it. */
+/**
+ * Creates the finding for a node that has reached `maxclients`. It still serves existing connections,
+ * including those of Sentinels and replicas, so no failover occurs.
+ */
 export function createMaxClientsFinding({ topology }: ClusterView, id: string): Finding {
   const node = findNode(topology, id);
   const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
@@ -28,7 +34,7 @@ export function createMaxClientsFinding({ topology }: ClusterView, id: string): 
 
 function getMaxClientsHint(topology: Topology, id: NodeId): string {
   const kind = findNode(topology, id)?.kind ?? "redis";
-  // A Sentinel reads it only when it starts.
+  // A Sentinel reads `maxclients` only at startup.
   const applyCommand = kind === "redis" ? "vedette up" : `vedette restart ${id}`;
   return `end clients that nobody needs; to let more in, raise ${kind}.config.maxclients in vedette.yaml, then ${applyCommand}`;
 }

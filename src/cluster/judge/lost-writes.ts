@@ -3,7 +3,7 @@ import { createFinding, type Finding } from "../finding.ts";
 import type { LostWritesStatus, UnreadableLostWrites } from "../upkeep-seen.ts";
 import type { ClusterView } from "../view.ts";
 
-/** `1 write (80 B)` */
+/** Formats the amount of lost writes, for example `1 write (80 B)`. */
 export function formatLostWriteAmount({
   commands,
   gone,
@@ -17,7 +17,9 @@ function formatWriteCount(count: number): string {
   return `${count} ${count === 1 ? "write" : "writes"}`;
 }
 
-/** `redis-slave-1 took over without 1 write (80 B) of redis-master` */
+/**
+ * Describes a loss of writes, for example `redis-slave-1 took over without 1 write (80 B) of redis-master`.
+ */
 export function describeLostWrites(
   lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "gone" | "bytes">,
 ): string {
@@ -27,7 +29,10 @@ export function describeLostWrites(
     : `${to} took over without ${formatLostWriteAmount(lost)} of ${node}`;
 }
 
-/** Redis says nothing of writes that it drops, and their clients were told that they are done. */
+/**
+ * Reports writes that were lost in a failover. Redis discards them silently, although it had acknowledged
+ * them to clients.
+ */
 export function checkLostWrites({
   snapshot: { lostWrites = [], lostWritesUnread = [] },
 }: ClusterView): Finding[] {
@@ -46,7 +51,10 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
   });
 }
 
-/** Without its record nobody knows which keys were written to since, so nothing is put back. */
+/**
+ * Creates the finding for lost writes whose record is unreadable. They cannot be replayed, because the record
+ * is needed to determine which keys have changed since.
+ */
 export function createUnreadableRecordFinding({ id, node, why }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${why}`,

@@ -12,7 +12,7 @@ import { findFailoverBlocker } from "../replaceable.ts";
 import { getExitHint, getWaitingNodeHint } from "./cure.ts";
 import { getForcedFailoverCommand } from "./foreign.ts";
 
-/** Is there one master, the one that the Sentinels name, and does it take writes? */
+/** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
 export function checkMaster(view: ClusterView): Finding[] {
   return [
     checkMasterMajority(view),
@@ -27,7 +27,10 @@ export function checkMaster(view: ClusterView): Finding[] {
   ].filter((entry) => entry !== null);
 }
 
-/** Too few Sentinels to name anybody is NO_QUORUM, and a failover that has not been told yet is no dispute. */
+/**
+ * Reports that the Sentinels have no majority for one master. Skipped during a failover, and when too few
+ * Sentinels are reachable, which is `NO_QUORUM`.
+ */
 function checkMasterMajority({
   topology,
   snapshot,
@@ -50,7 +53,7 @@ function checkMasterMajority({
 function checkUnmanagedMaster(view: ClusterView): Finding | null {
   const { master } = view.snapshot;
   if (master === null || master.node !== null || isExternalMaster(view.snapshot, master)) return null;
-  // A replica that the Sentinels have not polled yet is fit a moment later.
+  // Fall back to any linked replica: one that the Sentinels have not polled yet becomes eligible shortly.
   const candidate = selectFailoverCandidate(view) ?? listLinkedReplicas(view)[0]?.node ?? null;
   return createFinding("MASTER_UNKNOWN", "error", null, {
     message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this cluster`,
@@ -63,7 +66,7 @@ function checkUnmanagedMaster(view: ClusterView): Finding | null {
   });
 }
 
-/** Meant so, until the old server is not needed any more. */
+/** Reports the stage of an adoption. The finding is expected until the external server is decommissioned. */
 function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView): Finding | null {
   const { guest: externalMaster, master } = snapshot;
   if (!externalMaster) return null;
@@ -78,13 +81,15 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
       `the master is ${server}, which ${topology.name} copies to take its place`,
       "vedette switchover makes a node of the cluster master; vedette adopt --back leaves that server as it was",
     );
-  // A failover makes each Sentinel forget what it knew of a replica: one without a run id it has not asked since.
+  // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
+  // since.
   const canBeReplicating = ({ linkUp, flags, runId }: SentinelStatus["replicas"][number]) =>
     runId === null ? !flags.includes("s_down") : linkUp && !isFlaggedUnreachable(flags);
   const isReplicating = reachableSentinels.some(({ replicas }) =>
     replicas.some((entry) => isExternalMaster(snapshot, entry) && canBeReplicating(entry)),
   );
-  // The Sentinels' knowledge is up to ten seconds old: they may have asked while it waited for the proxy, as a master still.
+  // Sentinel data is up to 10 s old and may date from when the external server was still a master, waiting
+  // for the proxy.
   const replicaCount = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
   const isCounted =
     reachableSentinels.length > 0 &&
@@ -105,7 +110,10 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
   );
 }
 
-/** A master that rejects our password, is full or still loads has its own finding. */
+/**
+ * Reports a master that is down and whether a failover will follow. A master that rejects the password, has
+ * reached `maxclients` or is loading has its own finding.
+ */
 function checkMasterDown(view: ClusterView): Finding | null {
   const { master, masterUp, isFailingOver, topology, snapshot } = view;
   if (master === null || masterUp || master.authError || isAtMaxClients(master)) return null;
@@ -113,7 +121,8 @@ function checkMasterDown(view: ClusterView): Finding | null {
   const { pause } = snapshot;
   const others = snapshot.nodes.filter(({ node, state }) => node !== master.node && state === "up");
   const blocker = findFailoverBlocker(topology, snapshot, master.node);
-  // A Sentinel begins one also where there is nobody to promote (sentinelFailoverSelectSlave then gives it up).
+  // A Sentinel starts a failover even with no replica to promote, and sentinelFailoverSelectSlave then aborts
+  // it.
   const isInProgress = isFailingOver && others.length > 0;
   const willFailOver = pause === null && blocker === null;
   const forecast = isInProgress
@@ -133,7 +142,10 @@ function checkMasterDown(view: ClusterView): Finding | null {
   });
 }
 
-/** A node that hangs, or waits to start, runs already: `start` would do nothing. */
+/**
+ * Returns the command that brings the master back. `start` does nothing for a node that hangs or waits in
+ * safe start, because its process is already running.
+ */
 function getMasterRecoveryHint(view: ClusterView, status: RedisStatus): string {
   const { node, state, reason } = status;
   if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
@@ -151,7 +163,10 @@ function describeDownState({ state, reason }: RedisStatus): string {
   return reason === null ? stateText : `${stateText} (${reason})`;
 }
 
-/** The node that everybody is sent to refuses writes: configurations were put back after a failover. */
+/**
+ * Reports that the node that the Sentinels return to clients is a replica and rejects writes. This happens
+ * when older configuration files are restored after a failover.
+ */
 function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Finding | null {
   if (master === null || master.role !== "replica" || isFailingOver) return null;
   const sourceName = master.follows === null ? "another node" : formatNodeOrAddress(topology, master.follows);
@@ -161,7 +176,10 @@ function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Find
   });
 }
 
-/** Masters beside the named one. A fenced one takes no writes and is reported as such. */
+/**
+ * Reports writable masters other than the one that the Sentinels report. Fenced masters accept no writes and
+ * have their own finding.
+ */
 function checkStaleMasters(view: ClusterView): Finding[] {
   const { snapshot, master, isFailingOver } = view;
   const writable = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
@@ -212,14 +230,17 @@ function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
     );
 }
 
-/** `min-replicas-to-write` unmet: the master answers NOREPLICAS to every write. A linked replica that hangs does not count. */
+/**
+ * Reports a master that replies `NOREPLICAS` to every write because `min-replicas-to-write` is not met. A
+ * connected replica that hangs does not count toward the minimum.
+ */
 function checkMinReplicas(view: ClusterView): Finding | null {
   const { master, snapshot } = view;
   if (master === null || master.minReplicas === null || master.fenced) return null;
   const { toWrite, good } = master.minReplicas;
   if (good >= toWrite) return null;
   const hung = snapshot.nodes.find(({ node, state }) => node !== master.node && state === "unreachable");
-  // More than the topology asks for: `up` would change nothing.
+  // The value was raised manually above the configured one, which `vedette up` would not correct.
   const isManuallyRaised = toWrite > (findRedisNodeConfig(view, master.node)?.minReplicas.toWrite ?? toWrite);
   return createFinding("TOO_FEW_REPLICAS", "error", master.node, {
     message: `${master.node} refuses writes: ${good} replicas acknowledge them, min-replicas-to-write asks for ${toWrite}`,

@@ -5,14 +5,14 @@ import type { RedisStatus } from "../snapshot.ts";
 
 const FULL = { memoryBytes: 300e6, maxMemoryBytes: 256e6, evictionPolicy: "allkeys-lru" };
 
-/** The findings about one node: 0 is the master. */
+/** Applies a change to the node at `index` and returns its findings. Index 0 is the master. */
 function checkNode(index: number, change: Partial<RedisStatus>) {
   const { topology, snapshot } = buildDefaultCluster();
   const { node } = Object.assign(snapshot.nodes[index]!, change);
   return evaluateFindings(topology, snapshot).filter((each) => each.node === node);
 }
 
-it("names the tracking table when it has more names than a full node has keys", () => {
+it("reports the tracking table when a full node has more tracked names than keys", () => {
   const tracked = { ...FULL, keys: {}, trackedKeys: 300 };
   expect(checkNode(0, tracked)).toMatchObject([{ code: "TRACKING_TABLE_LARGE", severity: "error" }]);
   expect(checkNode(1, tracked)).toMatchObject([{ code: "TRACKING_TABLE_LARGE", severity: "warning" }]);

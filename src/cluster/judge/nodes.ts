@@ -7,14 +7,17 @@ import { formatBytes } from "../../topology/units.ts";
 import { getDirectiveValue } from "../../topology/model.ts";
 import { checkNodeAvailability } from "./absence.ts";
 
-/** A replica further behind than this would lose too much if it were promoted: bytes, seconds. */
+/** The replication lag above which a replica is reported, because promoting it would lose too much data. */
 const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
-/** Time for a replica to find its master after its start: no reason to read its log yet. */
+/**
+ * How long a replica may take to connect to its master after it starts. Until then, the finding suggests
+ * waiting instead of reading the log.
+ */
 const LINK_STARTUP_GRACE_SECONDS = 5;
-/** Part of `maxmemory`. */
+/** The fraction of `maxmemory` above which memory usage is reported. */
 const MEMORY_WARNING_FRACTION = 0.9;
 
-/** Is each data node there, in its place, and able to keep its data? */
+/** Checks the availability, replication, memory and persistence of each data node. */
 export function checkDataNodes(view: ClusterView): Finding[] {
   return view.snapshot.nodes.flatMap((node) => {
     const liveFindings =
@@ -28,7 +31,9 @@ export function checkDataNodes(view: ClusterView): Finding[] {
   });
 }
 
-/** At most one finding a replica: the first of these explains the rest. */
+/**
+ * Checks a replica's replication state. Returns only the first problem, because it explains the later ones.
+ */
 function checkReplica(view: ClusterView, node: RedisStatus): Finding | null {
   if (node.role !== "replica" || node.node === view.master?.node) return null;
   if (view.isFailingOver) return null;
@@ -81,7 +86,10 @@ function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding |
   });
 }
 
-/** Safe start keeps a replica at priority 0 until it has the data; then it must get its own back. */
+/**
+ * Reports a synced replica that still has priority 0. Safe start sets priority 0 until the initial sync
+ * completes and should then restore the configured value.
+ */
 function checkReplicaPriority(view: ClusterView, node: RedisStatus): Finding | null {
   const priority = findRedisNodeConfig(view, node.node)?.priority ?? 0;
   if (node.priority !== 0 || priority === 0) return null;
@@ -92,8 +100,11 @@ function checkReplicaPriority(view: ClusterView, node: RedisStatus): Finding | n
 }
 
 /**
- * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes or is evicted, so on a
- * full node more names than keys means that eviction cannot free the table. Replicas have their own table and may be promoted.
+ * Reports a node whose memory is filled by the `CLIENT TRACKING` table.
+ *
+ * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes
+ * or is evicted, so on a full node more names than keys means that eviction cannot free the table. Replicas
+ * have their own table and may be promoted.
  */
 function checkTrackingTable(status: RedisStatus): Finding | null {
   const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = status;
@@ -113,13 +124,19 @@ function countKeys({ keys }: RedisStatus): number | null {
   return keys === null ? null : Object.values(keys).reduce((sum, count) => sum + count, 0);
 }
 
-/** At `maxmemory` with nothing to evict, Redis answers OOM to every command that needs memory (processCommand). */
+/**
+ * Returns true if the node is at `maxmemory` with nothing to evict. Redis then replies OOM to every command
+ * that needs memory (processCommand).
+ */
 function isOutOfMemory(status: RedisStatus, policy: string | null): boolean {
   const isFull = (status.memoryBytes ?? 0) >= (status.maxMemoryBytes || Infinity);
   return isFull && (policy === "noeviction" || countKeys(status) === 0);
 }
 
-/** Of a master only, since replicas ignore maxmemory. A full cache is how a cache works: advice. */
+/**
+ * Reports a master that is near `maxmemory`; replicas ignore that limit. A full cache that evicts keys is
+ * normal and only `info`.
+ */
 function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | null {
   const { node, role, memoryBytes, maxMemoryBytes } = status;
   if (role !== "master" || memoryBytes === null || maxMemoryBytes === null || maxMemoryBytes === 0)
@@ -144,7 +161,7 @@ function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | nul
   });
 }
 
-/** `maxmemory-policy` as configured; Redis's own default is `noeviction`. */
+/** Returns the node's configured `maxmemory-policy`, or the Redis default `noeviction`. */
 export function getConfiguredEvictionPolicy(view: ClusterView, node: string): string {
   return (
     getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
@@ -152,7 +169,7 @@ export function getConfiguredEvictionPolicy(view: ClusterView, node: string): st
   );
 }
 
-/** Redis refuses writes when a snapshot fails (stop-writes-on-bgsave-error). */
+/** Reports a failed RDB save, after which Redis may reject writes (`stop-writes-on-bgsave-error`). */
 function checkLastSave({ node, persistence, complaints: logErrors }: RedisStatus): Finding | null {
   if (persistence === null || persistence.lastSaveOk) return null;
   return createFinding("SAVE_FAILING", "error", node, {
@@ -163,8 +180,11 @@ function checkLastSave({ node, persistence, complaints: logErrors }: RedisStatus
 }
 
 /**
- * `CONFIG SET appendonly no` leaves the old file behind, and a start reads it and nothing else: an RDB beside it, however new,
- * is not looked at. While a replica copies its master Redis itself has it off (replication.c, readSyncBulkPayload).
+ * Reports a node that has AOF disabled although the topology enables it.
+ *
+ * `CONFIG SET appendonly no` leaves the old AOF behind, and the next start loads only that file, even if a
+ * newer RDB exists. Replicas that are not in sync are skipped, because Redis disables AOF during a full
+ * resync (readSyncBulkPayload in replication.c).
  */
 function checkAofEnabled(view: ClusterView, { node, role, link, persistence }: RedisStatus): Finding | null {
   const isAofConfigured = findRedisNodeConfig(view, node)?.appendOnly === true;

@@ -8,7 +8,7 @@ import { formatList, formatNodeOrAddress, isSameNode, type ClusterView } from ".
 import { getQuorumHint } from "./cure.ts";
 import { createSentinelDownFinding } from "./absence.ts";
 
-/** Can the Sentinels decide, do they agree, and do they know the cluster as it is? */
+/** Checks that the Sentinels have a quorum, agree on the master, and have an accurate view of the cluster. */
 export function checkSentinels(view: ClusterView): Finding[] {
   return [
     ...checkSentinelQuorum(view),
@@ -36,7 +36,10 @@ function checkSentinelQuorum(view: ClusterView): Finding[] {
     );
 }
 
-/** Without a quorum nobody names a master; a Sentinel that is left still knows who it was. */
+/**
+ * Returns a message suffix if the last known master is not up. Without a quorum there may be no agreed
+ * master, but a remaining Sentinel still knows the last one.
+ */
 function describeLastMasterDown({ snapshot, reachableSentinels }: ClusterView): string {
   const lastMaster = reachableSentinels.find(({ masterNode }) => masterNode !== null)?.masterNode;
   const status = snapshot.nodes.find(({ node }) => node === lastMaster);
@@ -45,7 +48,10 @@ function describeLastMasterDown({ snapshot, reachableSentinels }: ClusterView): 
     : `; ${status.node}, the last master, does not answer, so that nobody takes writes`;
 }
 
-/** A majority that names a master, and a minority that does not. Without a majority it is NO_MASTER. */
+/**
+ * Reports Sentinels that disagree with the majority about the master or have an older config epoch. Without a
+ * majority, the finding is `NO_MASTER` instead.
+ */
 function checkSentinelAgreement({
   topology,
   snapshot,
@@ -70,7 +76,10 @@ function checkSentinelAgreement({
   });
 }
 
-/** A Sentinel that watches nothing knows nothing, and needs no list of what. */
+/**
+ * Checks one reachable Sentinel's view of the cluster. A Sentinel that does not monitor the master gets only
+ * that finding.
+ */
 function checkReachableSentinel(view: ClusterView, sentinel: SentinelStatus): (Finding | null)[] {
   if (sentinel.master === null) return [createNotMonitoringFinding(view, sentinel)];
   return [
@@ -98,7 +107,10 @@ function checkTilt({ topology }: ClusterView, { node, tilt: isInTilt }: Sentinel
   });
 }
 
-/** It holds a node for down that answers us: wrong credentials, an address that only we can reach. */
+/**
+ * Reports a Sentinel that considers a node down although Vedette can reach it. Typical causes are wrong
+ * credentials or an address that the Sentinel cannot reach.
+ */
 function checkFalseDownFlags(view: ClusterView, sentinel: SentinelStatus): Finding | null {
   const { snapshot, topology, isFailingOver } = view;
   if (isFailingOver) return null;
@@ -115,7 +127,7 @@ function checkFalseDownFlags(view: ClusterView, sentinel: SentinelStatus): Findi
   });
 }
 
-/** A replica that a Sentinel has not met is no candidate of its failover. */
+/** Reports replicas that a Sentinel has not discovered and therefore could not promote. */
 function checkReplicaDiscovery(
   { snapshot, topology }: ClusterView,
   sentinel: SentinelStatus,
@@ -156,7 +168,10 @@ function checkPeerDiscovery(
   });
 }
 
-/** Somebody used SENTINEL SET: failovers come by this number, and not by the one in the file. */
+/**
+ * Reports a quorum that was changed with `SENTINEL SET`. Failovers use that value instead of the one in the
+ * configuration file.
+ */
 function checkQuorumSetting({ topology }: ClusterView, { node, quorum }: SentinelStatus): Finding | null {
   const expected = topology.sentinel.quorum;
   if (quorum == null || quorum === expected) return null;
@@ -167,8 +182,11 @@ function checkQuorumSetting({ topology }: ClusterView, { node, quorum }: Sentine
 }
 
 /**
- * Sentinel's lists only grow. A stale peer counts as a voter, a stale replica as a candidate. A server that is adopted has a
- * finding of its own, dead or alive: right after a failover its link seems to be down, until the Sentinel has asked it.
+ * Reports stale entries in a Sentinel's lists. Sentinel never removes entries, so a stale peer counts as a
+ * voter and a stale replica as a candidate.
+ *
+ * An adopted server is skipped because it has its own finding. Right after a failover, its link appears down
+ * until the Sentinel polls it.
  */
 function checkStaleEntries({ topology, snapshot }: ClusterView, sentinel: SentinelStatus): Finding | null {
   const replicas = sentinel.replicas.filter((each) => !isExternalMaster(snapshot, each));

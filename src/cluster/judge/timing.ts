@@ -6,9 +6,12 @@ import { getDesiredSentinelTiming, planSentinelTimingSteps } from "../sentinel-t
 import type { SentinelStatus } from "../snapshot.ts";
 import { formatList, type ClusterView } from "../view.ts";
 
-/** Sentinels that do not run with the topology's periods and down-after: restarted, set by hand, or too old. */
+/**
+ * Reports Sentinels whose periods or down-after differ from the topology because they were restarted, changed
+ * manually, or run a version that is too old.
+ */
 export function checkSentinelTiming({ topology, snapshot, reachableSentinels }: ClusterView): Finding[] {
-  // An operation sets periods of its own and takes them back.
+  // Operations change the periods temporarily and restore them afterwards.
   if (snapshot.operation !== null) return [];
   const action = snapshot.steward.running ? "vedette status --watch" : "vedette up";
   const desired = getDesiredSentinelTiming(topology.sentinel, snapshot.pause, snapshot.observedAt);
@@ -18,7 +21,10 @@ export function checkSentinelTiming({ topology, snapshot, reachableSentinels }: 
   );
 }
 
-/** It cannot be given other periods, and without them not the down-after that was asked for. */
+/**
+ * Reports a Sentinel without `SENTINEL DEBUG`. It cannot shorten its periods and therefore cannot use the
+ * configured down-after.
+ */
 function checkTimingSupported(desired: Topology["sentinel"], { node, periods, downAfterMs }: SentinelStatus) {
   if (periods !== null || downAfterMs === null || desired.downAfterMs >= desired.startDownAfterMs)
     return null;
@@ -54,17 +60,22 @@ function describeDifference(name: string, actual: number | null, expected: numbe
     : `${name} ${prettyMs(actual)} (expected ${prettyMs(expected)})`;
 }
 
-/** A Sentinel is right again by itself after as long as its clock was set back: ms that are worth no restart. */
+/**
+ * Backward clock jumps up to this size are ignored (ms). A Sentinel recovers on its own after the length of
+ * the jump, so a restart is not worthwhile.
+ */
 const TOLERATED_CLOCK_JUMP_MS = 10_000;
-/** ms. */
+/** Sentinel's default ping period (ms). */
 const DEFAULT_PING_PERIOD_MS = 1_000;
 
 /**
- * By how much a Sentinel's clock was set back since somebody last answered it: ms; 0 when it was not. It sends the next PING
- * when its clock says so (sentinelSendPeriodicCommands), and takes nobody for silent whom it has not asked.
+ * Returns how far a Sentinel's clock was set back since it last received a reply, in ms, or 0 for no jump or
+ * a tolerated one.
  *
- * Of a master that was named since then nothing tells it but the other Sentinels: to that one it does not connect before its
- * clock has caught up (sentinelReconnectInstance), and takes it for down.
+ * Sentinel schedules each PING by its clock (sentinelSendPeriodicCommands) and never flags an instance that
+ * it has not pinged. If the master changed after the jump, only the peer entries reveal the jump: the
+ * Sentinel does not connect to the new master until its clock catches up (sentinelReconnectInstance), and
+ * considers it down.
  */
 function getClockSetBackMs({ up, silentMs, peers }: SentinelStatus): number {
   const jumpMs = -Math.min(0, ...[silentMs, ...peers.map((peer) => peer.silentMs)].map((ms) => ms ?? 0));
@@ -72,8 +83,10 @@ function getClockSetBackMs({ up, silentMs, peers }: SentinelStatus): number {
 }
 
 /**
- * Whether a Sentinel asks nobody, since its clock was set back. An answer that was on its way at that moment bears the new
- * time; then nothing lies in its future but its own last PING.
+ * Returns true if a Sentinel has stopped sending PINGs because its clock was set back.
+ *
+ * A reply that was in flight during the jump gets the new time, so only the Sentinel's own last PING lies in
+ * the future. That case shows as a long time since the last reply with no PING pending.
  */
 export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
   const { up, silentMs, pendingMs, flags, periods } = sentinel;
@@ -82,6 +95,10 @@ export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
   return up && (getClockSetBackMs(sentinel) > 0 || hasStoppedPinging);
 }
 
+/**
+ * Reports Sentinels whose clock was set back. Such a Sentinel sends no PINGs and would not detect a hung
+ * master.
+ */
 export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterView): Finding[] {
   return reachableSentinels.filter(isSentinelClockSetBack).map((sentinel) => {
     const jumpMs = getClockSetBackMs(sentinel);

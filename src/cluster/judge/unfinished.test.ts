@@ -13,7 +13,7 @@ const evaluateSnapshot = (overrides: Partial<Snapshot>) => {
   };
 };
 
-it("a restore is told until it is committed, and keeps old data from being deleted", () => {
+it("reports a restore and refuses a reinit until the restore is committed", () => {
   expect(evaluateSnapshot({ restore: null }).reinit).toBeNull();
   expect(evaluateSnapshot({ restore: { what: "dump-1", whole: true } })).toMatchObject({
     codes: ["RESTORE_NOT_COMMITTED", "ONE_HOST"],
@@ -21,7 +21,7 @@ it("a restore is told until it is committed, and keeps old data from being delet
   });
 });
 
-it("a restore that was cut short stands for all that follows from it", () => {
+it("reports an interrupted restore as the only finding", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));
   const modified = { ...snapshot, nodes, restore: { what: "dump-1", whole: false } };
@@ -45,7 +45,7 @@ const listRotationFindings = (overrides: Partial<Snapshot>) =>
     ({ code }) => code === "ROTATION_UNFINISHED",
   );
 
-it("tells of a rotation that waits for somebody, and not of one that is at work", () => {
+it("reports an unfinished password rotation only while no rotation is running", () => {
   const rotation = { users: ["application"], since: Date.UTC(2026, 0, 31) };
   expect(listRotationFindings({})).toEqual([]);
   expect(listRotationFindings({ rotation })).toMatchObject([

@@ -1,7 +1,12 @@
 import { createFinding, type Finding } from "../finding.ts";
 import { formatList, type ClusterView } from "../view.ts";
 
-/** Old data that is kept needs room and a decision; a restore that was cut short has left the cluster in pieces. */
+/**
+ * Reports a restore that is incomplete or not yet committed.
+ *
+ * An incomplete restore is an error, because nodes hold inconsistent data. An uncommitted one is `info`: the
+ * previous data uses disk space until the user commits or rolls back.
+ */
 export function checkUnfinishedRestore({ snapshot: { restore, operation } }: ClusterView): Finding | null {
   if (!restore) return null;
   const { what, whole } = restore;
@@ -19,7 +24,10 @@ export function checkUnfinishedRestore({ snapshot: { restore, operation } }: Clu
   });
 }
 
-/** An old password that still lets people in is forgotten easily. */
+/**
+ * Reports a password rotation that has not been finished, because an old password that is still valid is
+ * easily forgotten.
+ */
 export function checkUnfinishedRotation({ snapshot: { rotation, operation } }: ClusterView): Finding | null {
   if (!rotation || operation?.kind === "rotate") return null;
   const since = rotation.since === null ? "" : ` since ${new Date(rotation.since).toISOString()}`;

@@ -13,7 +13,7 @@ import { formatDateAndMinute } from "../times.ts";
 import { renderDrillRunSection, type DrillEventDescriber } from "./run.ts";
 import { listMetricRangeRows, formatMetricMedian } from "../../operations/drill/figures.ts";
 
-/** A drill's report, of the same record that `--json` prints. */
+/** Renders a standalone HTML drill report from the same result that `--json` prints. */
 export function renderDrillReportPage(
   suite: DrillSuite,
   describeEvent: DrillEventDescriber,
@@ -85,7 +85,10 @@ function renderOverview({ scenarios }: DrillSuite): Html {
   </section>`;
 }
 
-/** A passed drill with lost writes must say why that is no failure. */
+/**
+ * Returns an explanation if a scenario lost writes that its checks tolerate, so that a passed drill does not
+ * hide the loss. Returns null otherwise.
+ */
 function explainToleratedLoss({ runs }: ScenarioResult): string | null {
   const checks = runs.filter((run) => run.writes.lost !== 0).flatMap((run) => run.checks);
   const skippedCheck = checks.find((check) => check.id === "lostWrites" && check.ok === null);

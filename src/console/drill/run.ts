@@ -15,10 +15,10 @@ import {
 } from "../html.ts";
 import { renderThroughputChart } from "./throughput.ts";
 
-/** Everything about one run: figures, charts, story, checks. */
+/** Renders the report section for one drill run: summary tiles, charts, timeline, checks and measurements. */
 export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: DrillRun): Html {
   const { fromMs, bucketMs, acknowledged, lost, failed } = run.throughput;
-  // The last bucket is not full, and would look like a drop.
+  // The last bucket is incomplete and would look like a drop in throughput.
   const dropLastBucket = (counts: number[]) => counts.slice(0, -1);
   const completeBuckets = {
     ...run.throughput,
@@ -102,10 +102,13 @@ function renderNodeTable({ nodes, before }: DrillRun): Html {
   );
 }
 
-/** An event as a sentence without its node. */
+/** Describes a drill event in one sentence, without the name of its node. */
 export type DrillEventDescriber = (event: DrillEvent) => string;
 
-/** The Sentinel events that belong to the story of a failover; the first Sentinel to report one is enough. */
+/**
+ * The Sentinel events that mark the main phases of a failover. Only the first Sentinel's report of each is
+ * shown.
+ */
 const KEY_SENTINEL_EVENTS = [
   "+sdown",
   "+odown",
@@ -117,7 +120,7 @@ const KEY_SENTINEL_EVENTS = [
   "-failover-abort-not-elected",
 ];
 
-/** The turning points at once, and everything that was noted on demand. */
+/** Renders the key events of a drill run, followed by a collapsed list of all events. */
 function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRun): Html {
   return html`<h3>What happened</h3>
     ${renderEventList(describeEvent, selectKeyDrillEvents(events))}
@@ -127,6 +130,10 @@ function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: Dri
     </details>`;
 }
 
+/**
+ * Returns the key events of a drill run. Omits state changes other than becoming master, minor Sentinel
+ * events, and duplicate reports from several Sentinels.
+ */
 export function selectKeyDrillEvents(events: readonly DrillEvent[]): DrillEvent[] {
   const listed = new Set<string>();
   return events.filter((event) => {

@@ -16,10 +16,13 @@ const ACKNOWLEDGED_HEIGHT = 120;
 const FAILED_HEIGHT = 46;
 const BASELINE_Y = TOP + ACKNOWLEDGED_HEIGHT;
 const HEIGHT = BASELINE_Y + FAILED_HEIGHT + 24;
-/** A gap that is shorter says nothing: ms. */
+/** Write gaps shorter than this are insignificant and are not shaded. */
 const MIN_SHADED_GAP_MS = 150;
 
-/** Acknowledged writes a second upwards, with those that were lost later; failed attempts downwards; and the longest time without any. */
+/**
+ * Renders a drill's write throughput as an SVG chart. Acknowledged writes per second, including those lost
+ * later, are above the baseline, and failed attempts are below it. The longest write gap is shaded.
+ */
 export function renderThroughputChart(
   throughput: DrillThroughput,
   writes: DrillWriteMetrics,
@@ -82,7 +85,8 @@ function renderWriteGap(axis: TimeAxis, fromMs: number, toMs: number): Html {
   const from = timeToX(axis, fromMs);
   const to = timeToX(axis, toMs);
   const text = `no write for ${((toMs - fromMs) / 1_000).toFixed(2)} s`;
-  // Beside a gap that is too narrow for it the text would run out of the picture at its right end.
+  // Clamp the label's position. Otherwise the label of a narrow gap near the edge would extend beyond the
+  // chart.
   const middle = Math.min(Math.max((from + to) / 2, axis.left + 60), axis.left + axis.width - 60);
   return html`<rect
       class="gap"
@@ -94,7 +98,7 @@ function renderWriteGap(axis: TimeAxis, fromMs: number, toMs: number): Html {
     <text class="gap-label" x="${roundToTenth(middle)}" y="${TOP - 8}" text-anchor="middle">${text}</text>`;
 }
 
-/** A filled outline of steps, one a bucket. */
+/** Builds the SVG path of a filled step chart, with one step per bucket. */
 function buildStepAreaPath(
   { fromMs, bucketMs }: DrillThroughput,
   counts: readonly number[],

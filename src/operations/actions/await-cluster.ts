@@ -7,22 +7,36 @@ import { WaitReporter } from "./wait-teller.ts";
 import { pollLastValue } from "../../clock.ts";
 
 export interface AwaitClusterOptions {
-  /** The conditions that a look does not meet yet: one sentence each, the most important first. */
+  /**
+   * Returns the conditions that a snapshot does not meet yet, one sentence each, with the most important
+   * first.
+   */
   missing: (snapshot: Snapshot) => string[];
-  /** How long nothing may move: ms. Loading, copying and saving take as long as they come further. */
+  /**
+   * The maximum time without progress, in ms. Loading, syncing and saving may take any time as long as they
+   * advance.
+   */
   stallTimeoutMs: number;
   /** Counts progress that the snapshots do not show. Each increase restarts the timeout. */
   progress?: () => number;
   signal?: AbortSignal;
-  /** True ends the waiting at once: what is missing will not come by itself. */
+  /**
+   * Returns true to stop waiting immediately, because the unmet conditions will not resolve by themselves.
+   */
   shouldGiveUp?: (snapshot: Snapshot, missing: readonly string[]) => boolean;
-  /** Whether to say what is waited for. */
+  /** Whether to report the unmet conditions while waiting. */
   reportProgress?: boolean;
-  /** In place of what is missing, where that is said: "3 replicas to sync". Null has no such words. */
+  /**
+   * Returns a short summary to report instead of the unmet conditions, such as "3 replicas to sync", or null
+   * if there is none.
+   */
   summarize?: (snapshot: Snapshot) => string | null;
 }
 
-/** Waits until nothing is missing, or nothing has moved for too long. Returns the last look, and what still is missing in it. */
+/**
+ * Waits until all conditions are met or there has been no progress for too long. Returns the last snapshot
+ * and its unmet conditions.
+ */
 export async function awaitCluster(
   ctx: Context,
   options: AwaitClusterOptions,

@@ -11,9 +11,12 @@ import { appendHistory, type Context } from "../context.ts";
 import { isProxyRoutingToMaster } from "../inspect/proxied.ts";
 import { findCorruptAuxServiceFiles } from "../reasons.ts";
 
-// Steps about what watches the cluster, or leads clients to it.
+// Steps for the auxiliary services: monitoring, the console and the proxy.
 
-/** Tells a failure and goes on: a cluster that serves must not be held up by what stands beside it. It stays a finding. */
+/**
+ * Runs `work` and reports a failure instead of throwing, because an auxiliary service must not block a
+ * working cluster. The problem remains visible as a finding.
+ */
 async function runOrReport(ctx: Context, failureMessage: string, work: () => Promise<void>): Promise<void> {
   try {
     await work();
@@ -22,12 +25,14 @@ async function runOrReport(ctx: Context, failureMessage: string, work: () => Pro
   }
 }
 
+/** Updates the configuration of all enabled auxiliary services. A failure is reported, not thrown. */
 export async function prepareAuxServices(ctx: Context): Promise<void> {
   await runOrReport(ctx, "could not prepare monitoring, proxy or console", () =>
     ctx.runtime.companions.prepare(),
   );
 }
 
+/** Starts an auxiliary service unless it is already running. A failure is reported, not thrown. */
 export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
   await runOrReport(ctx, `could not start ${id}`, async () => {
     const { pid, already } = await repairAndStart(ctx, id);
@@ -36,8 +41,8 @@ export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
 }
 
 /**
- * Starts one. A part of its data on which it has ended would end it again, and nobody would be told of anything: that is set
- * aside before, where somebody can look into it, and told.
+ * Starts an auxiliary service after moving aside any corrupted data that made it exit. Otherwise it would
+ * exit again, and no alerts would be sent. The data is kept for inspection, and the move is reported.
  */
 async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; already: boolean }> {
   const { companions: auxServices } = ctx.runtime;
@@ -51,11 +56,14 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
   return auxServices.start(id);
 }
 
-/** The companions for who brings back what has ended. */
+/**
+ * Returns the auxiliary service host for the process restarter. Its `start` first moves corrupted data aside.
+ */
 export function createRepairingAuxServiceHost(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
   return { inspect: () => ctx.runtime.companions.inspect(), start: (id) => repairAndStart(ctx, id) };
 }
 
+/** Reloads an auxiliary service's configuration. A failure is reported, not thrown. */
 export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> {
   await runOrReport(ctx, `could not reload ${id}`, async () => {
     await ctx.runtime.companions.reload(id);
@@ -63,17 +71,24 @@ export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> 
   });
 }
 
-/** It was held while no Sentinel ran. */
+/**
+ * Returns the proxy to normal operation after it was held while no Sentinel was running. Reloads it, or
+ * starts it if it is not running.
+ */
 export async function releaseProxy(ctx: Context): Promise<void> {
   await prepareAuxServices(ctx);
   await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
 }
 
+/** Returns true if the proxy process is running. */
 export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
   return (await runtime.companions.inspect()).some(({ node, pid }) => node === PROXY_ID && pid !== null);
 }
 
-/** Has a running proxy take what was noted since it read its configuration: runtimes/state/proxy-for-now.ts. */
+/**
+ * Applies the temporary overrides that were recorded since the running proxy read its configuration; see
+ * `runtimes/state/proxy-for-now.ts`.
+ */
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
   const { companions: auxServices } = ctx.runtime;
   if (ctx.topology.proxy === null) return;
@@ -83,7 +98,7 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
     )
   )
     return;
-  await prepareAuxServices(ctx); // first: the steward may start the next one
+  await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
   await auxServices.drainProxy();
   await releaseProxy(ctx);
   await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
@@ -91,7 +106,7 @@ export async function applyProxyOverrides(ctx: Context): Promise<void> {
 
 const PROXY_READY_TIMEOUT_MS = 10_000;
 
-/** A page that each answers once it works. */
+/** The readiness endpoint of each auxiliary service. */
 const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
   console: "/liveness",
   exporter: "/health",
@@ -100,10 +115,13 @@ const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
   grafana: "/api/health",
 };
 
-/** Waits until all that run answer, and tells of those that do not, or have ended. */
+/**
+ * Waits until all running auxiliary services are ready, and reports those that do not respond or have exited.
+ */
 export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise<void> {
   const { companions: auxServices } = ctx.runtime;
-  // A companion that goes on as it was is not where the topology has it.
+  // Skip services whose configuration change is blocked, because they do not listen on the configured
+  // address.
   const blockedIds = (await auxServices.getPendingChanges())
     .filter(({ blocked }) => blocked !== undefined)
     .map(({ id }) => id);
@@ -128,7 +146,7 @@ function reportNotReady(ctx: Context, { node, url, pid, wanted, missing, blocked
     ctx.report(`${node} has ended: vedette logs ${node}`);
 }
 
-/** How long one page may take: ms. */
+/** The timeout of one readiness request. */
 const PROBE_TIMEOUT_MS = 2_000;
 
 async function isReady(ctx: Context, { kind, url }: AuxServiceStatus): Promise<boolean> {
@@ -142,7 +160,7 @@ async function isReady(ctx: Context, { kind, url }: AuxServiceStatus): Promise<b
   }
 }
 
-/** `fetch` cannot be told of the cluster's own authority. */
+/** Sends a readiness request with `https.get`, because `fetch` cannot be given the cluster's own CA. */
 function isReadyOverTls(probeUrl: string, tls: ConnectionOptions): Promise<boolean> {
   return new Promise((resolve) => {
     get(probeUrl, { ...tls, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }, (response) =>

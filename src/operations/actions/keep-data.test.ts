@@ -17,14 +17,17 @@ const COMPLETE_AOF = {
 
 interface FakeNodeOptions {
   state?: NodeProcess["state"];
-  /** Its persistence once it was told to append again. */
+  /** The `INFO persistence` fields after `CONFIG SET appendonly yes`. */
   after?: object;
-  /** The kind of file that its next start reads. */
+  /** The kind of file that the node's next start loads. */
   loads?: "appendonly" | "rdb";
   save?: string;
 }
 
-/** The commands sent, before its end, to a node that says this of its persistence. */
+/**
+ * Returns the `CONFIG SET` and `SAVE` commands sent before stopping a node that reports the given
+ * `INFO persistence` fields.
+ */
 async function getSentCommands(
   persistence: object,
   { state = "running", after = COMPLETE_AOF, loads = "appendonly", save = "60 1" }: FakeNodeOptions = {},
@@ -45,7 +48,7 @@ async function getSentCommands(
       inspect: async () => [{ node: node.id, state }],
       startsFromAof: async () => loads === "appendonly",
       getProgress: async () => null,
-      // The topology has another address by now.
+      // The running node's address differs from the one in the topology.
       getEffectiveAccess: async () => ({
         nodes: new Map([[node.id, { ...server.address, reach: server.address }]]),
         access: { username: null, password: null, tls: null },
@@ -58,7 +61,7 @@ async function getSentCommands(
   }
 }
 
-it("only a node whose append-only file has everything ends without an RDB", async () => {
+it("skips the shutdown RDB only if the AOF is complete", async () => {
   expect(await getSentCommands(COMPLETE_AOF)).toEqual(["CONFIG SET save "]);
   const lacking = { aof_last_write_status: "err", aof_rewrite_in_progress: 1, aof_rewrite_scheduled: 1 };
   for (const [name, value] of Object.entries(lacking))
@@ -68,7 +71,7 @@ it("only a node whose append-only file has everything ends without an RDB", asyn
   expect(await getSentCommands({ ...COMPLETE_AOF, loading: 1, aof_enabled: 0 })).toEqual([]);
 });
 
-it("one that appends no more does so again, else its next start would read the old file; if it cannot, it goes on", async () => {
+it("re-enables a disabled AOF before the stop, and throws if the rewrite fails", async () => {
   const off = { ...COMPLETE_AOF, aof_enabled: 0 };
   expect(await getSentCommands(off)).toEqual(["CONFIG SET appendonly yes", "CONFIG SET save "]);
   const rewriteFailed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
@@ -77,8 +80,8 @@ it("one that appends no more does so again, else its next start would read the o
   );
 });
 
-it("one that starts from its RDB saves, unless it does so at its end by itself", async () => {
-  // Also when it appends at the moment: its next start does not read that.
+it("runs SAVE on a node that starts from its RDB, unless it has save points", async () => {
+  // This also applies if AOF is currently enabled, because the next start does not load it.
   for (const persistence of [COMPLETE_AOF, { ...COMPLETE_AOF, aof_enabled: 0 }]) {
     expect(await getSentCommands(persistence, { loads: "rdb" })).toEqual([]);
     expect(await getSentCommands(persistence, { loads: "rdb", save: "" })).toEqual([

@@ -7,25 +7,28 @@ import { loadEffectiveContext, withNode, type Context } from "../context.ts";
 import { withProgressReports } from "./wait-teller.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
-/** For how long an append-only file that is written anew may show no progress: ms. */
+/** How long an AOF rewrite may show no progress. */
 const AOF_REWRITE_STALL_TIMEOUT_MS = 120_000;
-/** The same of a save, whose progress not every system tells: ms. */
+/**
+ * How long a `SAVE` may show no progress. It is longer because not every system reports the progress of a
+ * save.
+ */
 const SAVE_STALL_TIMEOUT_MS = 600_000;
 
 /**
- * Has a node that is about to end write all that its next start reads. Which file that is, its own configuration says,
- * whatever was set on the running server or edited in the topology since.
- *
- * @throws when the node cannot be asked: whether anything is missing would not be known
+ * Makes a node that is about to stop persist its data to the file that its next start will load. The node's
+ * own configuration file determines whether that is the AOF or the RDB, regardless of `CONFIG SET` or later
+ * edits to `vedette.yaml`.
+ * @throws if the node cannot be queried, because it is then unknown whether data is unsaved
  */
 export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void> {
   const process = (await ctx.runtime.inspect()).find((each) => each.node === id);
-  if (process?.state !== "running") return; // stopped, or waiting to start: it holds nothing
+  if (process?.state !== "running") return; // stopped or waiting to start, so it has no data in memory
   const loadsAof = await ctx.runtime.startsFromAof(id);
   const running = await loadEffectiveContext(ctx);
   await withNode(running, id, async (redis) => {
     const info = await queryPersistenceInfo(redis);
-    if (info.loading === true) return; // it has taken nothing yet
+    if (info.loading === true) return; // it has not accepted any writes yet
     if (loadsAof) await prepareAofForShutdown(ctx, redis, id, info);
     else if (!(await hasSavePoints(redis)))
       await withProgressReports(ctx, id, `${id} saves its data`, saveNow(ctx, redis, id));
@@ -33,8 +36,8 @@ export async function persistBeforeStop(ctx: Context, id: NodeId): Promise<void>
 }
 
 /**
- * An append-only file that was switched off (CONFIG SET appendonly no) is still there, and the next start reads nothing else:
- * all that was written since would be gone, whatever an RDB beside it holds.
+ * Ensures that the AOF is complete before a shutdown. After `CONFIG SET appendonly no`, the old AOF still
+ * exists and the next start loads only that file, so all later writes would be lost even if the RDB has them.
  */
 async function prepareAofForShutdown(
   ctx: Context,
@@ -43,8 +46,9 @@ async function prepareAofForShutdown(
   info: PersistenceInfo,
 ): Promise<void> {
   if (info.aofEnabled === false) await reenableAof(ctx, redis, id);
-  // With save points Redis writes an RDB at its end (server.c, prepareForShutdown): seconds for each gigabyte, read by no start
-  // beside an append-only file that has everything. They are taken away in memory only; a refusal costs those seconds.
+  // With save points, Redis writes an RDB at shutdown (`prepareForShutdown` in server.c). That takes seconds
+  // per gigabyte and is never loaded if the AOF is complete. So remove the save points, in memory only; if
+  // that is refused, the shutdown is merely slower.
   if (isAofComplete(await queryPersistenceInfo(redis)))
     await redis.callPipelined([["CONFIG", "SET", "save", ""]]);
 }
@@ -52,7 +56,7 @@ async function prepareAofForShutdown(
 async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
   ctx.report(`${id}: its append-only file was switched off; it is written anew before the node ends`);
   await redis.call("CONFIG", "SET", "appendonly", "yes");
-  // aof.c, startAppendOnly: the rewrite begins at once, or when a save that is under way has ended.
+  // The rewrite starts immediately, or after a running save has finished (`startAppendOnly` in aof.c).
   let info = await queryPersistenceInfo(redis);
   const isRewritten = async () => {
     info = await queryPersistenceInfo(redis);
@@ -75,14 +79,14 @@ async function reenableAof(ctx: Context, redis: RedisConnection, id: NodeId): Pr
   );
 }
 
-/** Saves at once, which a server does before it answers anybody else. */
+/** Runs a blocking `SAVE`, during which the server answers no other client. */
 async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promise<void> {
-  // A replica without its master, which ends first, answers SAVE with MASTERDOWN if it may not serve stale data. The
-  // change ends with the process.
+  // The master stops first, and a replica without its master rejects `SAVE` with `MASTERDOWN` unless it may
+  // serve stale data. This setting lasts only until the process exits.
   await redis.call("CONFIG", "SET", "replica-serve-stale-data", "yes");
   let isFinished = false;
   const saved = redis.callWithTimeout(MAX_TIMER_MS, "SAVE").finally(() => (isFinished = true));
-  saved.catch(() => {}); // awaited below, or given up with its connection
+  saved.catch(() => {}); // awaited below, or abandoned together with its connection
   const progress = async () => (await ctx.runtime.getProgress(id))?.done;
   const options = { timeoutMs: SAVE_STALL_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock, progress };
   if ((await pollUntil(async () => isFinished, options)) === null) {
@@ -92,13 +96,19 @@ async function saveNow(ctx: Context, redis: RedisConnection, id: NodeId): Promis
   await saved;
 }
 
-/** False also of a server that does not tell: saving twice costs time alone. */
+/**
+ * Returns true if the server has save points and therefore saves at shutdown. Returns false if that cannot be
+ * determined, because saving twice only costs time.
+ */
 async function hasSavePoints(redis: RedisConnection): Promise<boolean> {
   const [points] = await redis.callPipelined([["CONFIG", "GET", "save"]]);
   return Array.isArray(points) && typeof points[1] === "string" && points[1] !== "";
 }
 
-/** After a full copy from the master the file is an old one until it was rewritten. */
+/**
+ * Returns true if the AOF contains all data. After a full resync, the file is outdated until it has been
+ * rewritten.
+ */
 function isAofComplete(info: PersistenceInfo): boolean {
   const rewritten = info.aofRewriteInProgress === false && info.aofRewriteScheduled === false;
   return (
@@ -111,8 +121,9 @@ async function queryPersistenceInfo(redis: RedisConnection): Promise<Persistence
 }
 
 /**
- * Ends a script that keeps a server from hearing a request to end. False when that cannot be: it has written, and half of it
- * would stay (scriptKill answers UNKILLABLE), so that only the end of the server ends it.
+ * Kills a running script that would keep the server from handling a shutdown request.
+ * @returns false if the script has already written and is `UNKILLABLE` (`scriptKill`), so that only killing
+ *   the server stops it
  */
 export async function killBlockingScript(ctx: Context, id: NodeId): Promise<boolean> {
   if (findNode(ctx.topology, id)?.kind !== "redis") return true;
@@ -125,6 +136,6 @@ export async function killBlockingScript(ctx: Context, id: NodeId): Promise<bool
       return !(killReply instanceof RedisError && killReply.reply === "UNKILLABLE");
     });
   } catch {
-    return true; // it does not answer at all: stopping it tells what becomes of it
+    return true; // the node is unreachable; the stop step reports the outcome
   }
 }

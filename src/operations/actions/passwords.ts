@@ -12,7 +12,10 @@ import { requireNode, withNode, type Context } from "../context.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 
-/** Lets the other password of each user in, too: the new one before they change places, the old one afterwards. */
+/**
+ * Adds each user's alternate password on a node, so that it accepts both. The alternate is the new password
+ * before the swap, and the old one after it.
+ */
 export async function acceptBothPasswords(
   ctx: Context,
   id: NodeId,
@@ -22,7 +25,7 @@ export async function acceptBothPasswords(
   ctx.report(`${id} lets both passwords in`);
 }
 
-/** Takes the old password of each user away, if it is still there. Who is connected stays. */
+/** Removes each user's old password from a node, if it is still set. Existing connections stay open. */
 export async function retireOldPasswords(ctx: Context, id: NodeId, users: readonly AclUser[]): Promise<void> {
   const alreadyRemoved = /password you are trying to remove from the user does not exist/;
   await applyAlternatePasswordRule(ctx, id, users, (hash) => `!${hash.slice(1)}`, alreadyRemoved);
@@ -34,7 +37,7 @@ async function applyAlternatePasswordRule(
   id: NodeId,
   users: readonly AclUser[],
   toRule: (hash: string) => string,
-  /** An error that says that this was done before. */
+  /** Matches an error that means the rule was already applied. */
   ignoredError?: RegExp,
 ): Promise<void> {
   const node = requireNode(ctx.topology, id);
@@ -53,7 +56,10 @@ async function applyAlternatePasswordRule(
   });
 }
 
-/** As the servers call it; with one password for all it is `default`, whom nobody names. */
+/**
+ * Returns a user's ACL name on the servers. Without ACL authentication, all users share the implicit
+ * `default` user.
+ */
 export function resolveAclUserName({ security }: Topology, user: AclUser): string {
   return security.auth === "acl" ? getAclUserName(user, security.application) : "default";
 }
@@ -65,7 +71,10 @@ function isUserDefinedOnNode({ security }: Topology, { kind }: ClusterNode, user
   );
 }
 
-/** Has a node go to others with the passwords in use. Links that are open stay; the next one is made with them. */
+/**
+ * Configures a node to authenticate to other nodes with the current passwords. Open connections are
+ * unaffected; the next connection uses them.
+ */
 export async function applyOutgoingPasswords(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   await withNode(ctx, node, async (redis) => {
@@ -82,7 +91,8 @@ async function setRedisPasswords({ topology, secrets }: Context, redis: RedisCon
   const usesAcl = topology.security.auth === "acl";
   await redis.call("CONFIG", "SET", "masteruser", usesAcl ? "replication" : "");
   if (usesAcl || passwords === null) return;
-  // Setting `requirepass` makes its one the only one (ACLUpdateDefaultUserPassword): nobody may come in between.
+  // Setting `requirepass` removes all other passwords (`ACLUpdateDefaultUserPassword`). Re-add the old one in
+  // the same transaction, so that no client is rejected in between.
   const old = also.application === undefined ? [] : [formatPasswordHashRule(also.application)];
   const replies = await redis.callPipelined([
     ["MULTI"],

@@ -9,7 +9,7 @@ const createResults = (
   restartReason: string | null = null,
 ): ConfigChangeResult[] => nodes.map((node) => ({ node, change, restartReason }));
 
-it("a change is one line, however many nodes have it", () => {
+it("reports a change in one line, regardless of the number of nodes", () => {
   expect(
     formatConfigChangeResults([
       ...createResults(["a", "b", "c"], memory),
@@ -23,7 +23,7 @@ it("a change is one line, however many nodes have it", () => {
   ]);
 });
 
-it("a Sentinel's setting is shown without whose it is", () => {
+it("shows a Sentinel setting without the master name", () => {
   const line = (ms: number) => [`sentinel down-after-milliseconds mymaster ${ms}`];
   const change = { name: "sentinel down-after-milliseconds", from: line(5000), to: line(2500) };
   expect(formatConfigChangeResults(createResults(["a"], change))).toEqual([
@@ -31,7 +31,7 @@ it("a Sentinel's setting is shown without whose it is", () => {
   ]);
 });
 
-it("no secret is shown, neither the old one nor the new one", () => {
+it("shows neither the old nor the new value of a secret", () => {
   const change = { name: "requirepass", from: ["requirepass old"], to: ["requirepass new"] };
   expect(formatConfigChangeResults(createResults(["a"], change))).toEqual([
     "requirepass changed on a, no interruption",

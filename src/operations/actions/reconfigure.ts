@@ -10,7 +10,7 @@ import { requireNode, withNode, type Context } from "../context.ts";
 import { persistNodeConfig, buildSetUserCommand } from "./set-settings.ts";
 import { PAUSE_RECORD } from "../../runtimes/notes.ts";
 
-/** The settings that SENTINEL SET may change on a running Sentinel. */
+/** The directives that `SENTINEL SET` can change on a running Sentinel, mapped to their option names. */
 const SENTINEL_SET_OPTIONS = new Map([
   ["sentinel quorum", "quorum"],
   ["sentinel down-after-milliseconds", "down-after-milliseconds"],
@@ -23,15 +23,15 @@ const SENTINEL_SET_OPTIONS = new Map([
 /** The server's defaults for each client class (clientBufferLimitsDefaults in config.c). */
 const DEFAULT_BUFFER_LIMITS = { normal: "0 0 0", replica: "256mb 64mb 60", pubsub: "32mb 8mb 60" };
 
-/** The outcome of one change at one node. */
+/** The result of applying one configuration change to one node. */
 export interface ConfigChangeResult {
   node: NodeId;
   change: ConfChange;
-  /** Why it waits for a restart; null when it is in force. */
+  /** The reason why the change requires a restart, or null if it is already in effect. */
   restartReason: string | null;
 }
 
-/** Sets what the topology changed on running nodes, and says what has to wait for their restart. */
+/** Applies pending configuration changes to running nodes, and reports those that require a restart. */
 export async function reconfigureNodes(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
   const results: ConfigChangeResult[] = [];
   try {
@@ -54,21 +54,23 @@ async function reconfigureNode(ctx: Context, id: NodeId, results: ConfigChangeRe
       results.push({ node: id, change, restartReason });
       if (restartReason === null) applied.push(change);
     }
-    // Also when some wait: at its next start it must find what it runs with, where its data is above all.
+    // Persist even if some changes need a restart. The next start must use the applied settings, above all
+    // the location of the data.
     if (applied.length > 0) await persistNodeConfig(redis, node);
   });
   if (applied.length === changes.length) await ctx.runtime.markConfigApplied(id);
-  // Record a partial result too. Otherwise, reverting vedette.yaml would look like no change, and the node would keep these values.
+  // Record a partial result too. Otherwise, reverting `vedette.yaml` would look like no change, and the node
+  // would keep these values.
   else if (applied.length > 0) await ctx.runtime.markConfigApplied(id, applied);
 }
 
-/** Whether it only follows from a setting that somebody has changed. */
+/** Returns true if the changed directive is derived from another setting rather than set by the user. */
 function isDerived({ topology }: Context, { node, change }: ConfigChangeResult): boolean {
   const { directives } = requireNode(topology, node);
   return directives.find(({ name }) => name === change.name)?.origin.from === "derived";
 }
 
-/** Null when it was set, else why it was not. */
+/** Applies one change to a running node. Returns null on success, or the reason why it was not applied. */
 async function applyChangeLive(
   redis: RedisConnection,
   kind: "redis" | "sentinel",
@@ -84,13 +86,13 @@ async function applyChangeLive(
   if (kind === "sentinel" && option === undefined) return "Sentinel reads it at its start only";
   try {
     if (option === undefined) await redis.call("CONFIG", "SET", change.name, value);
-    // A pause has its own down-after; this one comes into force when it ends.
+    // A pause overrides `down-after-milliseconds`; the new value takes effect when the pause ends.
     else if (option !== "down-after-milliseconds" || !paused)
       await redis.call("SENTINEL", "SET", masterName, option, value.split(" ").at(-1) ?? "");
     return null;
   } catch (error) {
     const message = describeError(error);
-    // Redis 7 calls it immutable, 6.2 unsupported.
+    // Redis 7 reports the setting as immutable, Redis 6.2 as unsupported.
     return /immutable|Unsupported CONFIG/.test(message) ? "Redis reads it at its start only" : message;
   }
 }
@@ -107,7 +109,10 @@ function listBufferLimitResets({ name, from }: ConfChange): string[] {
     .map(([clientClass, limits]) => `${name} ${clientClass} ${limits}`);
 }
 
-/** Null when it was set, else why it was not. Who is logged in under that name stays so. */
+/**
+ * Updates or deletes an ACL user. Returns null on success, or the error message. Clients that are
+ * authenticated as an updated user stay connected.
+ */
 async function applyUserChange(redis: RedisConnection, { name, to }: ConfChange): Promise<string | null> {
   const [line] = parseRedisConf(to.join("\n"));
   try {
@@ -119,7 +124,10 @@ async function applyUserChange(redis: RedisConnection, { name, to }: ConfChange)
   }
 }
 
-/** One line for each change, however many nodes have it: `maxmemory 256mb → 300mb on 4 nodes, no interruption`. */
+/**
+ * Formats one line per distinct change, regardless of the number of nodes: `maxmemory 256mb → 300mb on 4
+ * nodes, no interruption`.
+ */
 export function formatConfigChangeResults(results: readonly ConfigChangeResult[]): string[] {
   const groups = new Map<string, { nodes: NodeId[]; restartReason: string | null }>();
   for (const { node, change, restartReason } of results) {
@@ -136,19 +144,22 @@ export function formatConfigChangeResults(results: readonly ConfigChangeResult[]
   });
 }
 
-/** Without passwords and their hashes. */
+/** Formats a configuration change for display, without passwords or their hashes. */
 function formatChange(change: ConfChange): string {
   const { name, from, to } = change;
   if (name.split(" ").some((word) => isSensitiveDirective(word)))
     return `${name} ${to.length === 0 ? "gone" : "changed"}`;
-  // Of a Sentinel's the last word is the value; before it stands whose it is.
+  // In a Sentinel directive, the last argument is the value; the master name precedes it.
   const formatValue = (lines: readonly string[]) =>
     name.startsWith("sentinel ") ? (lines.at(-1)?.split(" ").at(-1) ?? "") : joinDirectiveValues(name, lines);
   const before = from.length === 0 ? "" : `${formatValue(from)} → `;
   return `${name} ${before}${to.length === 0 ? "not set" : formatValue(to)}`;
 }
 
-/** All lines of a directive as CONFIG SET wants them: `save 3600 1` and `save 300 100` → `3600 1 300 100`. */
+/**
+ * Joins the lines of a directive into one `CONFIG SET` value: `save 3600 1` and `save 300 100` become
+ * `3600 1 300 100`.
+ */
 export function joinDirectiveValues(name: string, lines: readonly string[]): string {
   const skip = name.startsWith("sentinel ") ? 1 : 0;
   return parseRedisConf(lines.join("\n"))

@@ -4,10 +4,11 @@ import { EXTERNAL_MASTER_RECORD, type ErrorCounters } from "../../runtimes/notes
 import type { Context } from "../context.ts";
 
 /**
- * Reads the counters that show whether a server has rejected replicated commands; null if `INFO everything` lacks one.
+ * Parses the counters that show whether a server has rejected replicated commands. Returns null if
+ * `INFO everything` lacks one.
  *
- * A replica that rejects a command from its master advances its offset anyway and only increments `unexpected_error_replies`
- * (afterErrorReply in networking.c).
+ * A replica that rejects a command from its master advances its offset anyway and only increments
+ * `unexpected_error_replies` (`afterErrorReply` in networking.c).
  */
 export function parseErrorCounters(info: ParsedInfo): ErrorCounters | null {
   const { runId } = getServerInfo(info);
@@ -20,8 +21,8 @@ export function parseErrorCounters(info: ParsedInfo): ErrorCounters | null {
 /**
  * Reads the counters of an adopted server while it is the master, as the baseline for a later rollback.
  *
- * INFO does not report a CONFIG RESETSTAT. So this first runs LOLWUT, which applications do not use: its call count disappears
- * if the statistics are reset.
+ * `INFO` does not report a `CONFIG RESETSTAT`. So this first runs `LOLWUT`, which applications do not use:
+ * its call count disappears if the statistics are reset.
  */
 export async function readErrorBaseline(redis: RedisConnection): Promise<ErrorCounters | null> {
   const [, info] = await redis.callPipelined([

@@ -5,7 +5,10 @@ import { withoutOwnOperation } from "../preconditions.ts";
 import { withNode, type Context } from "../context.ts";
 import { observeCluster } from "../look.ts";
 
-/** Looks once more before each Sentinel: the world may have moved in the half minute since the last one. */
+/**
+ * Sends `SENTINEL RESET` to one Sentinel. Checks the preconditions again first, because the cluster may have
+ * changed in the half minute since the previous reset.
+ */
 export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
   const refusal = checkPreconditions(ctx.topology, withoutOwnOperation(await observeCluster(ctx)), {
     operation: "reset",
@@ -17,7 +20,8 @@ export async function resetSentinel(ctx: Context, id: NodeId): Promise<void> {
   }
   await withNode(ctx, id, async (redis) => {
     await redis.call("SENTINEL", "RESET", ctx.topology.name);
-    // It writes its file when it finds somebody new. Where it finds nobody, its next start would remember them all.
+    // A Sentinel rewrites its configuration file only when it discovers a new instance. Without this, its
+    // next start could load the stale entries again.
     await redis.call("SENTINEL", "FLUSHCONFIG");
   });
   ctx.report(`${id} was reset and looks around anew`);

@@ -8,7 +8,10 @@ import { SCRIPTS_DISABLED_RECORD } from "../../runtimes/notes.ts";
 import { TLS_AUTH_CLIENTS_VALUES } from "../../render/conf-file.ts";
 import type { RedisConnection } from "../../redis/client.ts";
 
-/** Sets what a running node should have, and writes it down: what its file has lost would be lost again at its next start. */
+/**
+ * Applies settings to a running Redis node with `CONFIG SET` and persists them, so that they survive its next
+ * start. Rejected settings are reported, not thrown.
+ */
 export async function setNodeConfig(
   ctx: Context,
   id: NodeId,
@@ -31,7 +34,10 @@ export async function setNodeConfig(
   for (const [name, reason] of refused) ctx.report(`${id}: ${name} not set: ${reason}`);
 }
 
-/** Of the master, or its own where it tells others to find it. A Sentinel writes it down by itself. */
+/**
+ * Sets an option on a Sentinel: an `announce-*` option globally, any other for the monitored master. Sentinel
+ * persists the change itself.
+ */
 export async function setSentinelOption(
   ctx: Context,
   id: NodeId,
@@ -43,7 +49,10 @@ export async function setSentinelOption(
   ctx.report(`${id}: ${option} is ${value}`);
 }
 
-/** Gives the users of the topology at one node what they have by it, and leaves all others alone. Who is connected stays. */
+/**
+ * Sets the configured users' passwords and rules on one node. Other users and existing connections are not
+ * affected.
+ */
 export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const users = listTopologyUsers(ctx.topology, node, ctx.secrets);
@@ -56,20 +65,25 @@ export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
   ctx.report(`${id}: its users are as vedette.yaml says`);
 }
 
-/** Gives a user these rules and no others; they begin with his name, as in a configuration. */
+/**
+ * Builds the `ACL SETUSER` command that replaces all rules of a user. The input is the user name followed by
+ * the rules, as in a `user` directive.
+ */
 export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
   return ["ACL", "SETUSER", name, "reset", ...rules];
 }
 
 /**
- * Has a data node read its certificate and key from their files again. Connections that are open stay as they are.
+ * Makes a Redis node reload its TLS certificate and key from disk. Open connections are not affected.
  *
- * Setting it to what it is does that (VOLATILE_CONFIG in config.c: applied although the value is the same).
+ * Setting `tls-cert-file` to its current value triggers the reload (`VOLATILE_CONFIG` in config.c: applied
+ * even if unchanged).
  */
 export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
   const { tls } = ctx.topology.security;
   await withNode(ctx, id, async (redis) => {
-    // Began with older settings, it would ask others for theirs, and the new one may be for servers alone.
+    // A node started with older settings may still require client certificates, but the new certificate may
+    // be valid for server use only.
     if (tls?.own != null)
       await redis.call("CONFIG", "SET", "tls-auth-clients", TLS_AUTH_CLIENTS_VALUES[tls.clients]);
     const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
@@ -78,7 +92,7 @@ export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<v
   ctx.report(`${id} shows its new certificate`);
 }
 
-/** Has a node write down what it runs with, so that it finds it at its next start. */
+/** Writes a node's running configuration to its file, so that it survives a restart. */
 export async function persistNodeConfig(
   redis: RedisConnection,
   { kind }: Pick<ClusterNode, "kind">,

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { ProgressTracker, type NodeTask } from "../../cluster/progress.ts";
 import { WaitReporter } from "./wait-teller.ts";
 
-/** The lines reported for looks that are half a second apart. */
+/** Returns the lines reported for a series of observations that are 0.5 s apart. */
 function getReportedLines(observations: readonly { missing: string[]; done?: number }[]): string[] {
   const lines: string[] = [];
   let now = 0;
@@ -23,7 +23,7 @@ const createSyncProgress = (done: number): NodeTask => ({
   progress: { work: "copy", done, total: 1000, unit: "bytes" },
 });
 
-it("says nothing of what is soon over, and the rest once for each change", () => {
+it("reports nothing for a short wait, and otherwise reports each change once", () => {
   const repeatMissing = (...missing: string[]) => Array.from({ length: 6 }, () => ({ missing }));
   expect(getReportedLines(repeatMissing("a is down").slice(0, 3))).toEqual([]);
   expect(
@@ -35,14 +35,14 @@ it("says nothing of what is soon over, and the rest once for each change", () =>
   ).toEqual(["2 s waiting: a is down (and 1 more)", "4 s waiting: b is down"]);
 });
 
-it("does not take another time for another state", () => {
+it("does not repeat a message in which only a duration has changed", () => {
   const observations = Array.from({ length: 20 }, (_, i) => ({
     missing: [`a: timed out after ${990 + i} ms`],
   }));
   expect(getReportedLines(observations)).toEqual(["2 s waiting: a: timed out after 993 ms"]);
 });
 
-it("has few words for all that only takes its time", () => {
+it("reports the summary instead of the individual conditions", () => {
   const lines: string[] = [];
   let now = 0;
   const clock = { now: () => now, monotonic: () => now, sleep: async () => {} };
@@ -52,7 +52,7 @@ it("has few words for all that only takes its time", () => {
   expect(lines).toEqual(["waiting for 2 replicas to sync"]);
 });
 
-it("says now and then how far the slowest is", () => {
+it("periodically reports the progress of the slowest node", () => {
   const observations = Array.from({ length: 40 }, (_, i) => ({
     missing: ["a is not in sync"],
     done: i * 20,

@@ -2,13 +2,13 @@ import { ProgressTracker, describeNodeTask, type NodeTask } from "../../cluster/
 import type { NodeId } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
-/** A wait is reported only when it takes this long, and then no more often: ms. */
+/** A wait is reported only after this long, and messages are at least this far apart. */
 const MIN_REPORT_INTERVAL_MS = 1_500;
-/** How often it is said how far somebody is: ms. */
+/** The interval between reports of a node's load, sync or save progress. */
 const PROGRESS_INTERVAL_MS = 10_000;
 const POLL_INTERVAL_MS = 500;
 
-/** Says what is waited for when that changes, and now and then how far it is. */
+/** Reports what an operation is waiting for whenever that changes, and periodically reports its progress. */
 export class WaitReporter {
   private lastTopic = "";
   private lastReportAt: number;
@@ -20,13 +20,18 @@ export class WaitReporter {
     this.lastReportAt = ctx.clock.monotonic();
   }
 
-  /** `missing` are sentences, the most important first; `working` may be why; `inShort` stands for all of them. */
+  /**
+   * Records the current state of the wait and reports it if a message is due.
+   * @param missing the unmet conditions, most important first
+   * @param working the nodes that are loading, syncing or saving, which may be the cause
+   * @param summary a summary to report instead of the conditions
+   */
   update(missing: readonly string[], working: readonly NodeTask[], summary: string | null = null): void {
     const now = this.ctx.clock.monotonic();
     const slowest = working.find((each) => this.pace.getElapsedMs(now, each) >= MIN_REPORT_INTERVAL_MS);
     const [first] = missing;
     if (first === undefined || now - this.lastReportAt <= MIN_REPORT_INTERVAL_MS) return;
-    // The slowest node changes all the time, and so does after how many ms a silent node was given up.
+    // Ignore the parts that change constantly: which node is slowest, and the durations in timeout messages.
     const topic = slowest === undefined ? (summary ?? first.replaceAll(/\b\d+ m?s\b/g, "")) : "progress";
     if (topic === this.lastTopic && (slowest === undefined || now - this.lastReportAt < PROGRESS_INTERVAL_MS))
       return;
@@ -39,7 +44,10 @@ export class WaitReporter {
   }
 }
 
-/** Says how far a node is with its data, should `work` take long. `what` is said where nobody can know. */
+/**
+ * Awaits `work` and reports the node's data progress if it takes long.
+ * @param fallbackMessage the message to report if no progress information is available
+ */
 export async function withProgressReports<T>(
   ctx: Context,
   node: NodeId,

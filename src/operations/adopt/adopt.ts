@@ -77,10 +77,11 @@ import { sumKeyCounts } from "../backup/manifest.ts";
 
 export interface AdoptRequest {
   /**
-   * `copy`: the nodes copy `server`, and the Sentinels lead to it. `back`: one step back. `finish`: the old server is gone for good.
+   * `copy`: the nodes replicate from `server`, and the Sentinels report it as master. `back`: undoes the last
+   * stage. `finish`: removes the old server permanently.
    */
   do: "copy" | "back" | "finish";
-  /** `HOST:PORT`; null but for `copy`. */
+  /** The server to adopt, as `HOST:PORT`. Null unless the action is `copy`. */
   server: string | null;
   login: ExternalCredentials;
   /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
@@ -95,15 +96,18 @@ export interface AdoptResult extends AdoptionReport {
   /** The current master: a node, or `HOST:PORT` of the old server. */
   master: string | null;
   server: string;
-  /** Null where neither copies the other any more. */
+  /** The key counts of the old server and the cluster. Null if they no longer replicate from each other. */
   keys: AdoptionKeyCounts | null;
   seconds: number;
   preflight: PreflightReport | null;
 }
 
 /**
- * Brings the Redis that somebody has into the cluster, live: the nodes copy it and the Sentinels lead clients there; then any switchover
- * makes a node master, and the old server copies that until nobody needs it. Killed half way, the same command goes on.
+ * Migrates an existing Redis server into the cluster without downtime.
+ *
+ * The nodes replicate from the server, and the Sentinels direct clients to it. A switchover then promotes a
+ * node, and the old server stays a replica until it is no longer needed. After an interruption, the same
+ * command resumes.
  */
 export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
   propose: (ctx, request) => {
@@ -129,7 +133,7 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
     const revoked = await applyProxyOverrides(ctx)
       .then(() => completeRevocation(request.reopen))
       .catch((error: unknown) => {
-        // The old server may be forgotten by now, so no later command could report its problems.
+        // The old server's record may already be deleted, so no later command could report its problems.
         throw appendAdoptionReport(error, outcome);
       });
     const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
@@ -171,7 +175,7 @@ async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposa
   };
 }
 
-/** Throws when this server cannot come into this cluster now; nothing was touched then. */
+/** Inspects a server and throws, without changing anything, if it cannot be adopted into this cluster now. */
 async function assertAdoptable(
   ctx: Context,
   snapshot: Snapshot,
@@ -190,7 +194,8 @@ async function assertAdoptable(
           : ["is being adopted", "vedette adopt --back is the way back"];
     throw createRefusalError(`${activity}: ${old} ${state}`, next);
   }
-  // An adoption that was cut short leaves a cluster that is not whole, and keys in it.
+  // An interrupted adoption leaves the cluster degraded and with keys, so it cannot pass the usual
+  // preconditions.
   if (recorded === null)
     assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
   else await assertManagedCluster(ctx, activity);
@@ -250,7 +255,7 @@ async function confirmPeers(
     if (refusal !== null)
       throw createRefusalError(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
   };
-  // Port 0 is a program such as `redis-cli --rdb`, to which Sentinel never connects.
+  // Port 0 indicates a tool such as `redis-cli --rdb`, to which Sentinel never connects.
   const filterForeign = (all: readonly Address[]) =>
     all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
   assertNone(checkPeersNamed({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
@@ -263,7 +268,10 @@ async function confirmPeers(
   return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
 }
 
-/** Another server than ours may be watched already. */
+/**
+ * The result of inspecting the server to adopt, including its replicas and any Sentinels that already monitor
+ * it.
+ */
 type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
 
 async function inspectAdoptionSource(
@@ -328,7 +336,8 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
       await assertNodesCanAuthenticate(ctx, externalMaster);
     } catch (error) {
       if (recorded !== null) throw error;
-      // The server must not keep what it has taken until then. One that refuses to be told may refuse that, too.
+      // Remove the settings that the server has received so far. This is best effort, because a server that
+      // refused them may refuse this too.
       await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(() => {});
       await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(() => {});
       const report = await beginRevocation(ctx).then(
@@ -345,7 +354,7 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
     redis.close();
   }
   try {
-    // Of two groups of Sentinels the one with the higher epoch is believed.
+    // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
     const baseline = await countFullResyncs(ctx, externalMaster);
     await runSteps(
@@ -404,7 +413,7 @@ async function rollBackFailedSync(
   }
 }
 
-/** Whether our servers get in there, as they would say who they are. */
+/** Throws unless the external master accepts the credentials that the cluster's nodes use. */
 async function assertNodesCanAuthenticate(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
   try {
     const connection = await connectWithClusterCredentials(ctx, externalMaster);

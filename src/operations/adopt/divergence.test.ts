@@ -10,7 +10,7 @@ it("allows a rollback if the error count is unchanged since the server was the m
   expect(findRejectedWrites(BASELINE, BASELINE)).toBeNull();
 });
 
-it("refuses a rollback after new errors", () => {
+it("refuses a rollback if the server has rejected replicated commands", () => {
   expect(findRejectedWrites(BASELINE, { ...BASELINE, rejected: 5 })).toContain("has rejected 3 replicated");
 });
 

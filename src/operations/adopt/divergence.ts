@@ -1,10 +1,10 @@
 import type { ErrorCounters } from "../../runtimes/notes.ts";
 
 /**
- * Explains why the old server may lack writes although its replication offset equals the master's; null if it has applied all of them.
- *
+ * Returns the reason why the old server may lack writes although its replication offset equals the master's,
+ * or null if it has applied all of them.
  * @param baseline its counters when it was last the master
- * @param now its current counters
+ * @param current its current counters
  */
 export function findRejectedWrites(
   baseline: ErrorCounters | null,
@@ -22,7 +22,10 @@ export function findRejectedWrites(
   return `it has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
 }
 
-/** Compares the key counts per database, taken at the same replication offset; null if they are equal. */
+/**
+ * Compares the key counts per database, taken at the same replication offset. Returns a description of the
+ * first mismatch, or null if they are equal.
+ */
 export function findKeyCountMismatch(
   master: Readonly<Record<string, number>>,
   old: Readonly<Record<string, number>>,

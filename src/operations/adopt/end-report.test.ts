@@ -4,7 +4,7 @@ import { appendAdoptionReport } from "./end-report.ts";
 
 const error = new VedetteError("the sync failed", { cause: new Error("timeout"), next: "retry" });
 
-it("an error keeps its cause and advice, and lists each warning and problem once", () => {
+it("keeps the error's cause and advice, and lists each warning and problem once", () => {
   const rolledBack = appendAdoptionReport(error, { problems: ["restore a"], warnings: ["rotate b"] });
   const revoked = appendAdoptionReport(rolledBack, { problems: ["stop c"], warnings: [] });
   expect(describeError(revoked).split("\n  ")).toEqual([
@@ -16,6 +16,6 @@ it("an error keeps its cause and advice, and lists each warning and problem once
   expect(revoked).toMatchObject({ next: "retry" });
 });
 
-it("an empty report leaves the error unchanged", () => {
+it("leaves the error unchanged if the report is empty", () => {
   expect(appendAdoptionReport(error, { problems: [], warnings: [] })).toBe(error);
 });

@@ -1,13 +1,13 @@
 import { describeError, VedetteError } from "../../errors.ts";
 
-/** What the end of an adoption has to report. */
+/** The problems and warnings to report when an adoption is finished or rolled back. */
 export interface AdoptionReport {
-  /** State that could not be restored or secured. The command fails. */
+  /** Messages about state that could not be restored or secured. Any entry makes the command fail. */
   problems: string[];
   warnings: string[];
 }
 
-/** Returns one line for each warning and problem. */
+/** Formats an adoption report as one line for each warning and problem. */
 export function formatAdoptionReport({ problems, warnings }: AdoptionReport): string[] {
   return [
     ...warnings.map((warning) => `warning: ${warning}`),
@@ -16,8 +16,8 @@ export function formatAdoptionReport({ problems, warnings }: AdoptionReport): st
 }
 
 /**
- * Adds a report to the error of a failed command, which prints no result. `ctx.report` is no substitute: `--json` discards it.
- *
+ * Adds an adoption report to the error of a failed command, which prints no result. `ctx.report` cannot be
+ * used instead, because `--json` discards its output.
  * @returns `error` itself if the report is empty
  */
 export function appendAdoptionReport(error: unknown, report: AdoptionReport): unknown {

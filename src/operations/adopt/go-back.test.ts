@@ -6,10 +6,10 @@ import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../runtimes/note
 import type { Context } from "../context.ts";
 import { finishAdoption } from "./go-back.ts";
 
-it("knows the old server until the Sentinels have forgotten it, so that a refusal can be followed by the same command", async () => {
+it("keeps the old server's record if the Sentinel reset is refused, so that the command can be repeated", async () => {
   const externalMaster: ExternalMaster = {
     host: "127.0.0.1",
-    port: 1, // nobody listens there
+    port: 1, // a closed port
     since: 0,
     priority: "100",
     users: [],

@@ -45,16 +45,19 @@ import {
 } from "./server.ts";
 import { formatHostPort } from "./why-not.ts";
 
-/** Redis ends the pause of writes by itself after so long: ms. */
+/** The duration of the write pause during a rollback, after which Redis ends it by itself. */
 const WRITE_PAUSE_MS = 30_000;
 const CATCH_UP_TIMEOUT_MS = 5_000;
 
-/** The result of one step of an adoption. */
+/** The result of one stage of an adoption. */
 export interface AdoptionOutcome extends AdoptionReport {
   keys: AdoptionKeyCounts | null;
 }
 
-/** One step back: an old server that copies the cluster is master again, and one that is master is left as it was. */
+/**
+ * Plans the rollback of one adoption stage. If the old server is a replica of the cluster, it becomes master
+ * again. If it is the master, the cluster detaches and the server's original state is restored.
+ */
 export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<AdoptPlan>> {
   const { guest: externalMaster, snapshot, leaves } = await determineRollbackStage(ctx);
   const server = formatHostPort(externalMaster);
@@ -73,7 +76,11 @@ export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<Ad
   return { plan: { server, keys: null, bytes: null, leaves, steps }, question };
 }
 
-/** @param shown `leaves` of the plan: the other step is the opposite of what a person has agreed to */
+/**
+ * Rolls back one stage of an adoption.
+ * @param confirmedDetach whether the confirmed plan detaches the cluster from the old server. Throws if the
+ *   other stage now applies, because that is the opposite of what the user confirmed.
+ */
 export async function rollBackAdoption(
   ctx: Context,
   lease: Lease,
@@ -91,7 +98,8 @@ export async function rollBackAdoption(
     await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: false });
     const problems = await promoteOldServer(ctx, snapshot, externalMaster);
     await runSteps(ctx, "adopt --back", lease, await getRepointMasterSteps(ctx, snapshot, externalMaster));
-    // The Sentinels first: one that still names a node would attach the replicas to it again.
+    // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
+    // to it again.
     problems.push(
       ...(await waitForOldMaster(ctx, externalMaster, login)),
       ...(await restoreOldReplicas(externalMaster, login, false)),
@@ -101,16 +109,19 @@ export async function rollBackAdoption(
   const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
   const detachedIndex = steps.findIndex((step) => step.do === "appoint");
   const problems = await waitForOldMaster(ctx, externalMaster, login);
-  problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login))); // the first change: it may be refused
+  // this is the first change, because it may be refused
+  problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login)));
   await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: true });
-  // Before the nodes detach: a replica of a node would follow the cluster, and so would the Sentinels that monitor it.
+  // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
+  // as would the Sentinels that monitor it.
   problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
   await runSteps(ctx, "adopt --back", lease, steps.slice(0, detachedIndex));
   const redis = await connectUnlessDetached(ctx, externalMaster);
   if (redis !== null)
     await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close());
   problems.push(...(await saveOriginalConfig(externalMaster, login)));
-  // Before ours name a master of their own: those that still listen at our nodes would believe them.
+  // Separate the old Sentinels before the cluster's Sentinels announce their own master. Those still
+  // subscribed to the cluster's nodes would adopt it.
   problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
   await runSteps(ctx, "adopt --back", lease, steps.slice(detachedIndex));
   const warnings = await beginRevocation(ctx);
@@ -122,7 +133,10 @@ export async function rollBackAdoption(
   return { keys: null, problems, warnings };
 }
 
-/** Uses the operator's login, because deleting the cluster's users closes their connections. Returns a message if it fails. */
+/**
+ * Rewrites the old server's configuration file, and returns a message if that fails. Uses the operator's
+ * login, because deleting the cluster's users closes their connections.
+ */
 async function saveOriginalConfig(
   externalMaster: ExternalMaster,
   login: ExternalCredentials,
@@ -140,7 +154,11 @@ function describeUnsavedConfig(externalMaster: ExternalMaster, error: unknown): 
   return `the configuration file of ${formatHostPort(externalMaster)} was not rewritten (${describeError(error)}): before that server restarts, run CONFIG REWRITE there or check that the file has no replicaof, or it will discard its data`;
 }
 
-/** Has everybody follow `to`, above every epoch that a node or a Sentinel has written down. */
+/**
+ * Returns the steps that make `to` the master of all nodes and Sentinels, at a config epoch above any that
+ * they have recorded.
+ * @param knownEpoch the highest epoch known from elsewhere, such as the old server's Sentinels
+ */
 export async function getRepointMasterSteps(
   ctx: Context,
   snapshot: Snapshot,
@@ -151,7 +169,10 @@ export async function getRepointMasterSteps(
   return planMasterReassignment(ctx.topology, to, epoch);
 }
 
-/** By the old server's own word: where a command was killed the Sentinels may name anybody. */
+/**
+ * Determines which rollback stage applies and checks its preconditions. It uses the old server's own role,
+ * because the Sentinels are unreliable after an interrupted command.
+ */
 async function determineRollbackStage(
   ctx: Context,
 ): Promise<{ guest: ExternalMaster; snapshot: Snapshot; leaves: boolean }> {
@@ -177,7 +198,10 @@ async function determineRollbackStage(
   return { guest: externalMaster, snapshot, leaves };
 }
 
-/** Checked again while writes are paused; this early check refuses without pausing them, and also serves `--dry-run`. */
+/**
+ * Throws if the old server has rejected replicated writes. The check is repeated while writes are paused;
+ * this early one refuses without pausing them, and also serves `--dry-run`.
+ */
 async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
   const redis = await connectWithClusterCredentials(ctx, externalMaster);
   const info = await queryInfo(redis, "everything").finally(() => redis.close());
@@ -192,7 +216,10 @@ function createDivergedError(externalMaster: ExternalMaster, reason: string): Ve
   );
 }
 
-/** Null where a command that was cut short has taken our users from it. */
+/**
+ * Connects to the old server with the cluster's credentials. Returns null if an interrupted rollback has
+ * already removed the cluster's users from it.
+ */
 async function connectUnlessDetached(
   ctx: Context,
   externalMaster: ExternalMaster,
@@ -205,7 +232,10 @@ async function connectUnlessDetached(
   }
 }
 
-/** The node that goes on as master where the cluster goes on alone: all have copied the same, unless a command that was cut short has made one master. */
+/**
+ * Returns the node that becomes master when the cluster detaches. All nodes have the same data, so any
+ * connected replica will do, unless an interrupted rollback has already promoted one.
+ */
 function selectMasterAfterDetach({ topology }: Context, { master, nodes }: Snapshot): string {
   const up = nodes.filter(({ state }) => state === "up");
   const best = up.find(({ role }) => role === "master") ?? up.find(({ link }) => link === "up");
@@ -213,8 +243,8 @@ function selectMasterAfterDetach({ topology }: Context, { master, nodes }: Snaps
 }
 
 /**
- * Makes the old server the master again, once it has every write that the cluster has accepted. The pause ends when the nodes follow it.
- *
+ * Makes the old server the master again, once it has every write that the cluster has accepted. The write
+ * pause ends when the nodes become its replicas.
  * @returns a message if its configuration file could not be rewritten
  */
 async function promoteOldServer(
@@ -246,7 +276,10 @@ async function promoteOldServer(
   }
 }
 
-/** @param paused INFO of the master `node` after its writes were paused */
+/**
+ * Waits for the old server to reach the paused master's offset, and throws if it lags or its data differs.
+ * @param pausedInfo the `INFO` of the master `node` after its writes were paused
+ */
 async function assertSameData(
   ctx: Context,
   redis: RedisConnection,
@@ -280,6 +313,9 @@ async function hasReachedOffset(redis: RedisConnection, offset: number): Promise
   return linkUp === true && (replicaOffset ?? 0) >= offset;
 }
 
+/**
+ * Plans `adopt --finish`. Throws if the old server is still running or a password rotation is in progress.
+ */
 export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<AdoptPlan>> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
@@ -288,7 +324,10 @@ export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<Adop
   return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
 }
 
-/** Forgets the old server, as the Sentinels do one after the other. */
+/**
+ * Finishes an adoption: resets the Sentinels one at a time so that they forget the old server, starts
+ * revoking the shared passwords, and deletes the server's record.
+ */
 export async function finishAdoption(
   ctx: Context,
   providedLogin: ExternalCredentials,
@@ -297,18 +336,22 @@ export async function finishAdoption(
   await assertOldServerStopped(ctx, externalMaster);
   await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
   await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
-  // Last, for a reset may be refused: then the same command goes on.
-  // Each as soon as the one before knows all again: until then old Sentinels that are gone may leave no majority for a failover.
-  // All of them: a forged peer that still answers is not stale, and would receive the rotated password.
+  // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
+  // Reset each Sentinel as soon as the previous one has rediscovered its peers: until then, entries for
+  // stopped old Sentinels may prevent a failover majority.
+  // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
   await resetSentinels(ctx, { all: true, spacingMs: 0 });
   const warnings = await withLease(ctx, "adopt --finish", "change", () => beginRevocation(ctx));
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems: [], warnings };
 }
 
-/** While it lives the Sentinels would find it again, and clients may still read there. */
+/**
+ * Throws if the old server is still running, because the Sentinels would rediscover it and clients may still
+ * read from it.
+ */
 async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
-  // Without a name or a password: whoever has the port by now is told none.
+  // Connect without credentials, because another process may own the port now.
   const redis = await connectToExternalServer(externalMaster, NO_CREDENTIALS).catch(() => null);
   if (redis === null) return;
   redis.close();
@@ -324,7 +367,10 @@ async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMast
   );
 }
 
-/** The login that was typed, or else the one that has opened the old server when it was adopted. */
+/**
+ * Returns the login that the user provided or, if it has no password, the one saved when the server was
+ * adopted.
+ */
 async function resolveLogin(
   { runtime }: Context,
   providedLogin: ExternalCredentials,

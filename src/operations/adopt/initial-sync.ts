@@ -8,11 +8,17 @@ import type { Context } from "../context.ts";
 import { connectWithClusterCredentials } from "./server.ts";
 import { formatHostPort } from "./why-not.ts";
 
-/** Each full resync can fork the source and transfers all its data. */
+/**
+ * The number of full resyncs per node after which the initial sync fails. Each one can fork the source and
+ * transfers all its data.
+ */
 const MAX_FULL_RESYNCS_PER_NODE = 3;
 const POLL_INTERVAL_MS = 500;
 
-/** The nodes cannot synchronize with the adopted server, and retry until they are detached from it. */
+/**
+ * Thrown when the nodes cannot synchronize with the adopted server. They keep retrying until they are
+ * detached from it.
+ */
 export class InitialSyncError extends VedetteError {}
 
 /** Returns how many full resyncs the adopted server has served since it started. */
@@ -20,7 +26,10 @@ export async function countFullResyncs(ctx: Context, externalMaster: ExternalMas
   return (await readSourceSyncStatus(ctx, externalMaster)).fullResyncs;
 }
 
-/** `isSaving`: a replica is waiting for the RDB that the adopted server is writing. */
+/**
+ * Reads the adopted server's sync status. `isSaving` is true while a replica waits for the RDB that the
+ * server is writing.
+ */
 async function readSourceSyncStatus(
   ctx: Context,
   externalMaster: ExternalMaster,
@@ -35,10 +44,9 @@ async function readSourceSyncStatus(
 
 /**
  * Waits until every node replicates from the adopted server.
- *
  * @param baseline the result of `countFullResyncs` before the nodes were attached
  * @param timeoutMs how long the synchronization may make no progress
- * @throws {InitialSyncFailed} after the timeout, or after three full resyncs per node
+ * @throws {InitialSyncError} after the timeout, or after three full resyncs per node
  */
 export async function awaitInitialSync(
   ctx: Context,
@@ -79,7 +87,10 @@ export async function awaitInitialSync(
   );
 }
 
-/** A node that the operator stopped causes no resyncs, and one that the Sentinels promoted needs none. */
+/**
+ * Returns the nodes that are not in sync yet. Excludes nodes that the operator stopped, which cause no
+ * resyncs, and a node that the Sentinels promoted, which needs none.
+ */
 function listUnsynchronized({ nodes }: Snapshot): string[] {
   return nodes
     .filter(({ wanted, role, link }) => wanted && role !== "master" && link !== "up")

@@ -19,12 +19,20 @@ import {
 import { formatHostPort } from "./why-not.ts";
 
 const HELLO_CHANNEL = "__sentinel__:hello";
-/** Each says hello every two seconds (SENTINEL_PUBLISH_PERIOD): ms. */
+/**
+ * How long to listen for hello messages, in ms. Each Sentinel sends one every two seconds
+ * (SENTINEL_PUBLISH_PERIOD).
+ */
 const HELLO_TIMEOUT_MS = 6_000;
-/** After a reset a Sentinel finds the others by their next hello: ms. */
+/** How long a Sentinel may take to rediscover its peers or its master from their hello messages, in ms. */
 const REDISCOVERY_TIMEOUT_MS = 20_000;
 
-/** Hears who watches this server, as Sentinels hear of one another. The connection can do nothing else afterwards. */
+/**
+ * Discovers the Sentinels that monitor a server by subscribing to their hello channel, as Sentinels do.
+ *
+ * The connection stays in subscriber mode and cannot be used for other commands afterwards.
+ * @param named the Sentinels that the operator has listed; waits for each of them until the timeout
+ */
 export async function discoverSentinels(
   { clock }: Context,
   redis: RedisConnection,
@@ -44,10 +52,11 @@ export async function discoverSentinels(
 }
 
 /**
- * Asks Sentinels that the operator has named for the addresses to which they would send the cluster's `sentinel` password.
+ * Queries the Sentinels that the operator has named for their replicas. The Sentinels would send the
+ * cluster's `sentinel` password to these addresses.
  *
- * @returns the replicas that they know, including those that are down
- * @throws VedetteError if one of them monitors another master than `server`
+ * @returns the replicas that the Sentinels know, including those that are down
+ * @throws VedetteError if one of the Sentinels monitors a master other than `server`
  */
 export async function listMonitoredReplicas(
   { topology }: Context,
@@ -80,9 +89,10 @@ async function readSentinelView(
 }
 
 /**
- * Waits until the old Sentinels name the old server as master again. They learn it from the hello messages of the cluster's Sentinels.
+ * Waits until the old Sentinels report the external master as their master again. They learn its address from
+ * the hello messages of the cluster's Sentinels.
  *
- * @returns one message for each Sentinel that does not, or cannot be queried
+ * @returns one message for each Sentinel that reports another master or cannot be queried
  */
 export async function waitForOldMaster(
   ctx: Context,
@@ -113,7 +123,10 @@ export async function waitForOldMaster(
   return (await Promise.all(problems)).flat();
 }
 
-/** The admission that each of these Sentinels has to be given, to let ours in. */
+/**
+ * Determines which ACL users each old Sentinel needs so that the cluster's Sentinels can authenticate to it.
+ * Changes nothing.
+ */
 export async function planSentinelAccessGrants(
   ctx: Context,
   sentinels: readonly Address[],
@@ -125,7 +138,8 @@ export async function planSentinelAccessGrants(
     await withOldSentinel({ host, port }, login, async (redis) => {
       const grant = await planAccessGrant(redis, formatHostPort({ host, port }), users).catch(
         (error: unknown) => {
-          if (/unknown command/i.test(describeError(error))) return { users: [], shared: [] }; // before 6.2 they knew no users
+          // Sentinel has no ACL users before 6.2.
+          if (/unknown command/i.test(describeError(error))) return { users: [], shared: [] };
           throw error;
         },
       );
@@ -135,8 +149,12 @@ export async function planSentinelAccessGrants(
 }
 
 /**
- * Has them log in to our nodes as ours do, and ours to them: they find one another by themselves then, and decide together, and whoever asks
- * an old one is led to the new master. Those who could not ask one another would count one another all the same, and have no majority.
+ * Configures the old Sentinels to authenticate to the cluster's nodes, and to accept the credentials of the
+ * cluster's Sentinels.
+ *
+ * Both groups then discover each other and vote together, and an old Sentinel directs clients to the new
+ * master. Sentinels that cannot authenticate to each other would still count each other, and so fail to reach
+ * a majority.
  */
 export async function grantAccessOnOldSentinels(
   ctx: Context,
@@ -154,7 +172,13 @@ export async function grantAccessOnOldSentinels(
     });
 }
 
-/** Takes back what `admitSentinels` has told them, while their master still knows it: two that it does not let in would replace it. */
+/**
+ * Reverts `grantAccessOnOldSentinels`. Call it while the external master still accepts the cluster's
+ * credentials: Sentinels that cannot authenticate to their master would fail it over.
+ *
+ * @returns one message for each Sentinel that could not be restored
+ * @throws VedetteError if a Sentinel rejects the login
+ */
 export async function restoreOldSentinelAuth(
   ctx: Context,
   { sentinels }: ExternalMaster,
@@ -173,7 +197,7 @@ export async function restoreOldSentinelAuth(
         ["SENTINEL", "FLUSHCONFIG"],
       ]);
     }).catch((error: unknown) => {
-      if (isAuthFailure(error)) throw error; // it lives, and would take its master for dead
+      if (isAuthFailure(error)) throw error; // The Sentinel is running and would consider its master down.
       problems.push(
         `the Sentinel ${formatHostPort(sentinel)} still has the cluster's login (${describeError(error)}): set auth-user and auth-pass with SENTINEL SET ${name} there`,
       );
@@ -181,7 +205,12 @@ export async function restoreOldSentinelAuth(
   return problems;
 }
 
-/** Has them forget ours, one after the other, so that a majority always knows enough to fail over. */
+/**
+ * Resets the old Sentinels so that they forget the cluster's Sentinels. Resets one at a time, so that a
+ * majority can always perform a failover.
+ *
+ * @returns one message for each Sentinel that could not be reset
+ */
 export async function resetOldSentinels(
   ctx: Context,
   { sentinels }: ExternalMaster,
@@ -211,7 +240,10 @@ export async function resetOldSentinels(
   return problems;
 }
 
-/** Has them watch the master no more: from then on the cluster's own are alone. */
+/**
+ * Removes the master and the cluster's credentials from the old Sentinels, so that only the cluster's
+ * Sentinels monitor it. Reports failures instead of throwing.
+ */
 export async function retireOldSentinels(
   ctx: Context,
   { sentinels }: Pick<ExternalMaster, "sentinels">,
@@ -223,7 +255,8 @@ export async function retireOldSentinels(
     await withOldSentinel(sentinel, login, async (redis) => {
       await callAllOrThrow(redis, buildRevokeCommands(listUsersToGrant(ctx, "sentinel"), sentinel));
       await redis.call("SENTINEL", "REMOVE", name).catch((error: unknown) => {
-        if (!describeError(error).includes("No such master")) throw error; // the same command has told it before
+        // An earlier run has already removed the master.
+        if (!describeError(error).includes("No such master")) throw error;
       });
     }).catch((error: unknown) =>
       report(

@@ -12,13 +12,13 @@ export interface AdoptionPeers {
 
 /** A Sentinel as described by a hello message. Any client of the server can forge one. */
 export interface SentinelHello extends Address {
-  /** Its name for the master. */
+  /** The master name that the Sentinel monitors. */
   master: string;
-  /** The config epoch that it knows. */
+  /** The master's config epoch, as known to the Sentinel. */
   epoch: number;
 }
 
-/** An attacker can announce any number of addresses; a message lists at most this many. */
+/** The maximum number of addresses in an error message. An attacker can announce any number of them. */
 const MAX_LISTED_ADDRESSES = 10;
 
 /**
@@ -53,7 +53,7 @@ function toAddress(hostText: string | undefined, portText = ""): Address | null 
   return host !== null && /^\d+$/.test(portText) && port > 0 && port <= 65_535 ? { host, port } : null;
 }
 
-/** Whether the list has this address, spelled the same way. */
+/** Returns true if the list contains the address. Host names are not resolved. */
 export function hasAddress(list: readonly Address[], address: Address): boolean {
   return list.some((candidate) => isSameAddress(candidate, address));
 }

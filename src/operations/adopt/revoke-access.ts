@@ -23,19 +23,25 @@ import type { AdoptionReport } from "./end-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
 import { formatHostPort } from "./why-not.ts";
 
-// A replica runs every command in its master's stream without an ACL check, and the adopted server receives the cluster's internal
-// passwords. This module takes that access away when the adoption ends.
+// A replica runs every command in its master's stream without an ACL check, and the external master receives
+// the cluster's internal passwords. This module revokes that access when the adoption ends.
 
-/** Per node, the users that were not in the topology before the adoption. Stored as a secret because it has password hashes. */
+/**
+ * The ACL users of each node that existed before the adoption and are not defined in the topology. Stored as
+ * a secret because it contains password hashes.
+ */
 const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
   name: "secrets/users-before-adoption",
   schema: z.record(z.string(), z.array(z.array(z.string()))),
 };
 
-/** Not `replication`: closing the replicas' links could make the master refuse writes (min-replicas-to-write). */
+/**
+ * The users whose connections are closed after the rotation. Excludes `replication`: closing the replication
+ * links could make the master refuse writes (`min-replicas-to-write`).
+ */
 const USERS_TO_DISCONNECT: readonly AclUser[] = ["operator", "sentinel", "backup"];
 
-/** Refuses while a password rotation is unfinished, because ending an adoption starts another one. */
+/** Throws if a password rotation is in progress, because ending an adoption starts another rotation. */
 export async function assertNoRotation({ runtime }: Context, action: string): Promise<void> {
   if ((await runtime.store.read(ROTATION_RECORD)) !== null)
     throw createRefusalError(
@@ -44,11 +50,14 @@ export async function assertNoRotation({ runtime }: Context, action: string): Pr
     );
 }
 
-/** Records the users that the operator has created by hand. Call it before any node replicates from the old server. */
+/**
+ * Records the ACL users that the operator has created manually. Call it before any node replicates from the
+ * external master.
+ */
 export async function saveUnmanagedUsers(ctx: Context): Promise<void> {
   const saved: Record<string, string[][]> = {};
   for (const node of listAllNodes(ctx.topology)) {
-    // The password of `default` follows the topology, unless an ACL file defines that user.
+    // The topology determines the password of `default`, unless an ACL file defines that user.
     const hasAclFile = node.directives.some(({ name }) => name === "aclfile");
     const managed = [...(hasAclFile ? [] : ["default"]), ...listManagedUsers(ctx, node)];
     const users = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
@@ -58,9 +67,10 @@ export async function saveUnmanagedUsers(ctx: Context): Promise<void> {
 }
 
 /**
- * Rewrites the users of all nodes and records a rotation of the internal passwords. Call it after the nodes are detached from the old
- * server and before that server is forgotten: after a crash, either the adoption or the rotation is then reported as unfinished.
+ * Resets the ACL users of all nodes and records a rotation of the internal passwords.
  *
+ * Call it after the nodes are detached from the external master and before its state record is deleted: after
+ * a crash, either the adoption or the rotation is then reported as unfinished.
  * @returns warnings for the operator
  */
 export async function beginRevocation(ctx: Context): Promise<string[]> {
@@ -79,9 +89,10 @@ export async function beginRevocation(ctx: Context): Promise<string[]> {
 }
 
 /**
- * Runs the rotation that `beginRevocation` has recorded, if any. Call it without a lease, and after the proxy has stopped checking the
- * old server, which would otherwise receive a new password.
+ * Runs the password rotation that `beginRevocation` has recorded, if any.
  *
+ * Call it without holding the lease, and after the proxy has stopped health-checking the external master,
+ * which would otherwise receive a new password.
  * @param reopen returns a context with the current secrets
  */
 export async function completeRevocation(reopen: () => Context): Promise<AdoptionReport> {
@@ -92,7 +103,8 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
   const rotation = await store.read(ROTATION_RECORD);
   const afterRetire = async (lease: Lease) => {
     const ctx = reopen();
-    // The old passwords were valid until now, and a connection outlives the password that opened it.
+    // The old passwords were valid until now, and revoking a password does not close the connections that
+    // used it.
     for (const node of listAllNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
     report.warnings = await resetUsers(ctx);
     await runSteps(ctx, "adopt", lease, [
@@ -106,7 +118,10 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
   return report;
 }
 
-/** `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the old server's remaining access. */
+/**
+ * Implements `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the
+ * external master's remaining access.
+ */
 export const finishRotationOrRevocationOperation: Operation<
   RotationOptions,
   RotationRecord,
@@ -131,7 +146,10 @@ export const finishRotationOrRevocationOperation: Operation<
   },
 };
 
-/** While the old server is still recorded, the adoption has not ended: the command that ends it starts the revocation. */
+/**
+ * Returns true if an adoption has ended and its revocation is unfinished. While the external master is still
+ * recorded, the command that ends the adoption starts the revocation.
+ */
 async function isRevocationDue({ runtime: { store } }: Context): Promise<boolean> {
   return (
     (await store.read(EXTERNAL_MASTER_RECORD)) === null && (await store.read(SAVED_USERS_RECORD)) !== null
@@ -142,7 +160,10 @@ function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): st
   return listTopologyUsers(topology, node, secrets).map(([name = ""]) => name);
 }
 
-/** Describes the users that ending the adoption would remove or restore, for the confirmation. Skips unreachable nodes. */
+/**
+ * Describes the users that ending the adoption would remove or restore, for the confirmation prompt. Skips
+ * unreachable nodes.
+ */
 export async function previewUserReset(ctx: Context): Promise<string[]> {
   const resets = await Promise.all(
     listAllNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
@@ -160,7 +181,7 @@ export async function previewUserReset(ctx: Context): Promise<string[]> {
 async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset> {
   const saved = (await ctx.runtime.store.read(SAVED_USERS_RECORD))?.[node.id] ?? [];
   const password = ctx.secrets.passwords?.application;
-  // Without `auth: acl` the topology has no line for `default`, as which Vedette logs in.
+  // Without `auth: acl`, Vedette authenticates as `default`, and the topology has no `user` directive for it.
   const defaultUser = [
     "default",
     "on",
@@ -173,7 +194,10 @@ async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset
   return planUserReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
 }
 
-/** Returns one warning for each user outside the topology that was removed or restored. */
+/**
+ * Resets the ACL users of all nodes. Returns one warning for each unmanaged user that was removed or
+ * restored.
+ */
 async function resetUsers(ctx: Context): Promise<string[]> {
   const warnings = new Set<string>();
   for (const node of listAllNodes(ctx.topology)) {
@@ -203,7 +227,10 @@ async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise
   });
 }
 
-/** The Sentinels log in to every peer and replica that they know, so a foreign one has received the new `sentinel` password. */
+/**
+ * Returns a problem message for each peer or replica outside the cluster that the Sentinels know. Sentinels
+ * authenticate to all of them, so such an address has received the new `sentinel` password.
+ */
 async function findForeignAddresses(ctx: Context): Promise<string[]> {
   const { sentinels } = await observeCluster(ctx);
   const foreign = sentinels

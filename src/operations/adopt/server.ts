@@ -25,10 +25,15 @@ import {
 import { formatHostPort, type ExternalMasterStatus } from "./why-not.ts";
 import { sumKeyCounts } from "../backup/manifest.ts";
 
-/** How somebody gets into the server that is to be adopted. */
+/** The credentials for the external master. */
 export type ExternalCredentials = Pick<ConnectionCredentials, "username" | "password">;
 
-/** `HOST:PORT` with an address in the place of a name: replicas and Sentinels tell of addresses. */
+/**
+ * Parses `HOST:PORT` and resolves a host name to an IPv4 address, because replicas and Sentinels report IP
+ * addresses.
+ *
+ * @throws VedetteError if the text is malformed or the name does not resolve
+ */
 export async function resolveServerAddress(text: string): Promise<Address> {
   const [, name = "", port = ""] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? [];
   if (name === "" || Number(port) < 1 || Number(port) > 65_535)
@@ -41,7 +46,10 @@ export async function resolveServerAddress(text: string): Promise<Address> {
   }
 }
 
-/** Whether a host (name or IP address) and port that a replica or Sentinel reports refer to `server`. */
+/**
+ * Returns true if the host (name or IP address) and port that a replica or Sentinel reports refer to
+ * `server`.
+ */
 export async function isAddressOf(
   server: Address,
   host: string | null,
@@ -54,9 +62,10 @@ export async function isAddressOf(
 }
 
 /**
- * Connects and logs in. With a recorded `owner`, the password is not sent if another local user has taken the port since.
+ * Connects and authenticates to an external server. If an `owner` is recorded, the password is not sent when
+ * another local user has since taken the port.
  *
- * @throws RedisError if the server is unreachable, rejects the login, or has another owner
+ * @throws RedisError if the server is unreachable, rejects the credentials, or has another owner
  */
 export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
@@ -66,7 +75,10 @@ export function connectToExternalServer(
   return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
 }
 
-/** The same as ourselves, and only where it is that server: another user may have its port by now. */
+/**
+ * Connects to the external master with the cluster's own credentials. Verifies the owner of the port, because
+ * another local user may have taken it.
+ */
 export async function connectWithClusterCredentials(
   ctx: Context,
   externalMaster: ExternalMaster,
@@ -80,6 +92,7 @@ export async function connectWithClusterCredentials(
   });
 }
 
+/** Reads the external master's cluster mode, replication source, key counts and memory usage from `INFO`. */
 export async function inspectExternalMaster(
   redis: RedisConnection,
 ): Promise<Omit<ExternalMasterStatus, "monitoredAs" | "sentinelCount">> {
@@ -94,9 +107,10 @@ export async function inspectExternalMaster(
 }
 
 /**
- * Writes down what a server is before it is told anything: what to take back.
+ * Records the external master's original settings before any of them are changed, so that they can be
+ * restored.
  *
- * @throws VedetteError where it would not let us in
+ * @throws VedetteError if the cluster's ACL users cannot be created on that server
  */
 export async function recordExternalMaster(
   ctx: Context,
@@ -124,6 +138,7 @@ export async function recordExternalMaster(
   return externalMaster;
 }
 
+/** Deletes the state records of the external master, including its credentials. */
 export async function deleteExternalMasterRecords({ runtime: { store } }: Context): Promise<void> {
   await store.write(EXTERNAL_MASTER_RECORD, null);
   await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
@@ -135,8 +150,11 @@ async function getConfigValue(redis: RedisConnection, name: string): Promise<str
 }
 
 /**
- * The logins that the server needs so that our nodes and Sentinels get in, and it gets in to them once it copies them: the users of vedette.yaml
- * beside its own, by the hashes of their passwords. Its own users and clients notice nothing.
+ * Configures the external master to accept the cluster's nodes and Sentinels, and to authenticate to the
+ * nodes once it replicates from them.
+ *
+ * Adds the users of `vedette.yaml` by their password hashes. The server's existing users and clients are not
+ * affected.
  */
 export async function grantAccessOnExternalMaster(
   ctx: Context,
@@ -148,12 +166,12 @@ export async function grantAccessOnExternalMaster(
   await callAllOrThrow(redis, [
     ...buildGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
     ...settings.map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]),
-    // It is to be a way back, and nobody's next master.
+    // The server is kept only for rollback, so Sentinel must never promote it.
     ["CONFIG", "SET", "replica-priority", "0"],
   ]);
 }
 
-/** Takes back what `admit` has set. */
+/** Restores the settings and ACL users that `grantAccessOnExternalMaster` has changed. */
 export async function restoreExternalMasterSettings(
   ctx: Context,
   redis: RedisConnection,
@@ -168,12 +186,16 @@ export async function restoreExternalMasterSettings(
   ]);
 }
 
-/** How many keys the old server and the cluster hold. Clients go on writing: it is for a person to compare. */
+/**
+ * The key counts of the external master and the cluster. They are only shown to the operator, because ongoing
+ * writes can make them differ.
+ */
 export interface AdoptionKeyCounts {
   external: number;
   cluster: number;
 }
 
+/** Counts the keys on the external master and on the cluster's first node. */
 export async function countAdoptionKeys(
   ctx: Context,
   externalMaster: ExternalMaster,

@@ -3,7 +3,7 @@ import { parseAclList, planUserReset } from "./user-reset.ts";
 
 const SAVED = parseAclList(["user own on #1 ~* +get", "user deleted on #2 +get"]);
 
-it("removes new users, restores changed ones, and does not bring back a deleted one", () => {
+it("removes new users, restores changed users, and does not recreate deleted users", () => {
   const current = parseAclList([
     "user operator on #3 +@all",
     "user own on #1 #4 ~* +get",
@@ -15,7 +15,7 @@ it("removes new users, restores changed ones, and does not bring back a deleted 
   });
 });
 
-it("leaves a user alone that differs only in flags that the server adds", () => {
+it("ignores a user that differs only in flags that the server adds", () => {
   const current = parseAclList(["user own on sanitize-payload #1 ~* alldbs +get"]);
   expect(planUserReset(current, [], SAVED)).toEqual({ remove: [], restore: [] });
 });

@@ -1,4 +1,4 @@
-/** What to change on one node so that it has only the users that it had before an adoption. */
+/** The changes that return one node's ACL users to their state before an adoption. */
 export interface UserReset {
   /** Users that were created during the adoption. */
   remove: string[];
@@ -6,7 +6,7 @@ export interface UserReset {
   restore: string[][];
 }
 
-/** Flags that servers add to `ACL LIST` by version. They grant nothing. */
+/** Flags that some server versions add to the output of `ACL LIST`. They grant no permissions. */
 const NEUTRAL_FLAGS: ReadonlySet<string> = new Set(["sanitize-payload", "alldbs"]);
 
 /** Splits the reply of `ACL LIST` into one array per user: the name, then the rules. */
@@ -16,7 +16,8 @@ export function parseAclList(reply: unknown): string[][] {
 }
 
 /**
- * Compares a node's users with those that it should have. A user that was deleted during the adoption stays deleted.
+ * Compares a node's ACL users with the expected ones and returns the users to remove or restore. A user that
+ * was deleted during the adoption stays deleted.
  *
  * @param managed names of the topology's users, which are rewritten separately
  * @param expected the other users that may exist, in the format of `parseAclList`

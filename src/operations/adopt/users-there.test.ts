@@ -10,7 +10,7 @@ const clusterUsers = ACL_USERS.map((name) => ({
   args: [name, "on", formatPasswordHashRule(`ours of ${name}`), "+@all"],
 }));
 
-/** A server with these users, by their passwords. */
+/** Creates a fake connection to a server whose ACL users have the given passwords. */
 function createFakeServer(passwords: Record<string, string>): RedisConnection {
   const call = async (_: string, subcommand: string, user = "") =>
     subcommand === "USERS"
@@ -19,7 +19,7 @@ function createFakeServer(passwords: Record<string, string>): RedisConnection {
   return { call } as unknown as RedisConnection;
 }
 
-it("gives a server that knows none of them all users, and takes them back", async () => {
+it("creates all users on a server that has none of them, and deletes them on revocation", async () => {
   const grant = await planAccessGrant(createFakeServer({ shop: "x" }), "old", clusterUsers);
   expect(grant).toEqual({ users: [...ACL_USERS], shared: [] });
   expect(buildGrantCommands(clusterUsers, grant)[0]).toEqual([
@@ -34,11 +34,11 @@ it("gives a server that knows none of them all users, and takes them back", asyn
   expect(buildRevokeCommands(clusterUsers, grant)).toEqual([["ACL", "DELUSER", ...ACL_USERS]]);
 });
 
-it("leaves a cluster of Vedette's its users, who get another password for as long as it lasts", async () => {
+it("adds a temporary second password to the existing users of another Vedette cluster", async () => {
   const existingPasswords = Object.fromEntries(ACL_USERS.map((name) => [name, `theirs of ${name}`]));
   const server = createFakeServer({ ...existingPasswords, application: "ours of application" });
   const grant = await planAccessGrant(server, "old", clusterUsers);
-  // Whose password is the same is none of our business.
+  // A user that already has the same password is not changed.
   expect(grant).toEqual({ users: [], shared: ACL_USERS.filter((name) => name !== "application") });
   expect(buildGrantCommands(clusterUsers, grant)).toContainEqual([
     "ACL",
@@ -54,7 +54,7 @@ it("leaves a cluster of Vedette's its users, who get another password for as lon
   ]);
 });
 
-it("refuses one where somebody else has such a name", async () => {
+it("refuses a server on which an unrelated user has the name of a cluster user", async () => {
   await expect(planAccessGrant(createFakeServer({ backup: "x" }), "old", clusterUsers)).rejects.toThrow(
     "old has a user named backup already",
   );

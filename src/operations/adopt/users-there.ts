@@ -6,22 +6,27 @@ import type { ConfLine } from "../../topology/conf-lines.ts";
 import { ACL_USERS, type AclUser } from "../../topology/users.ts";
 import type { Context } from "../context.ts";
 
-/** All but `default`, which is for the server's own clients. Rules are those of a configuration. */
+/**
+ * Returns the `user` directives that the cluster needs on an external Redis server or Sentinel. Excludes
+ * `default`, which that server's own clients use.
+ */
 export function listUsersToGrant({ topology, secrets }: Context, kind: "redis" | "sentinel"): ConfLine[] {
   const [node] = topology[kind].nodes;
   const lines = renderAuthLines(topology, node, secrets);
   const isClusterUser = ({ name, args }: ConfLine) => name === "user" && args[0] !== "default";
-  // A foreign Sentinel has no other business with us.
+  // An external Sentinel needs only the `sentinel` user.
   return lines.filter(isClusterUser).filter(({ args }) => kind === "redis" || args[0] === "sentinel");
 }
 
 const INTERNAL_USERS: readonly AclUser[] = ACL_USERS.filter((user) => user !== "application");
 
 /**
- * The admission needed to be let in there. A cluster of Vedette's has users of the same names and with the same rights: those keep their
- * password and get another one.
+ * Determines which ACL users must be created on an external server, and which existing users need an
+ * additional password.
  *
- * @throws VedetteError where a name belongs to somebody else, whose rights nobody knows
+ * Another Vedette cluster has users with the same names and permissions. Those users keep their password and
+ * get a second one.
+ * @throws VedetteError if a name is taken by an unrelated user, whose permissions are unknown
  */
 export async function planAccessGrant(
   redis: RedisConnection,
@@ -48,7 +53,7 @@ export async function planAccessGrant(
   return { users: names.filter((name) => !taken.includes(name)), shared };
 }
 
-/** The commands that let us in, by the hashes of our passwords. */
+/** Returns the `ACL SETUSER` commands that apply an access grant. They contain password hashes only. */
 export function buildGrantCommands(users: readonly ConfLine[], grant: GrantedAccess): string[][] {
   return users.flatMap(({ args: [user = "", ...rules] }) => {
     if (grant.users.includes(user)) return [["ACL", "SETUSER", user, "reset", ...rules]];
@@ -56,7 +61,10 @@ export function buildGrantCommands(users: readonly ConfLine[], grant: GrantedAcc
   });
 }
 
-/** Takes that back. The connection may be one of theirs, and ends with them: so they are last. */
+/**
+ * Returns the ACL commands that revoke an access grant. `ACL DELUSER` comes last, because it closes the
+ * current connection if that belongs to a deleted user.
+ */
 export function buildRevokeCommands(users: readonly ConfLine[], grant: GrantedAccess): string[][] {
   const shared = users.filter((line) => grant.shared.includes(getUserName(line)));
   return [
@@ -70,6 +78,7 @@ export function buildRevokeCommands(users: readonly ConfLine[], grant: GrantedAc
   ];
 }
 
+/** Sends the commands in one pipeline and throws the first error reply. */
 export async function callAllOrThrow(redis: RedisConnection, commands: readonly string[][]): Promise<void> {
   const replies = await redis.callPipelined(commands.map(([name = "", ...args]) => [name, ...args] as const));
   const failure = replies.find((reply) => reply instanceof Error);
@@ -80,7 +89,7 @@ const getUserName = ({ args }: ConfLine) => args[0] ?? "";
 const isHash = (rule: string) => rule.startsWith("#");
 const getPasswordHashes = ({ args }: ConfLine) => args.filter(isHash).map((rule) => rule.slice(1));
 
-/** `ACL GETUSER` answers names and values in turn. */
+/** Returns a user's password hashes. `ACL GETUSER` replies with alternating field names and values. */
 async function queryPasswordHashes(redis: RedisConnection, user: string): Promise<string[]> {
   const reply = (await redis.call("ACL", "GETUSER", user)) as unknown[];
   const passwords = reply[reply.indexOf("passwords") + 1];

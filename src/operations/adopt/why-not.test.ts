@@ -13,26 +13,30 @@ const STATUS: ExternalMasterStatus = {
   bytes: 1000,
 };
 
-it("takes a master that nobody watches into an empty cluster", () => {
+it("accepts an unmonitored master if the cluster is empty", () => {
   expect(checkAdoptionPreconditions(topology, snapshot, SERVER, STATUS, false)).toBeNull();
 });
 
 it.each<[string, Partial<ExternalMasterStatus>, string]>([
   [
-    "a replica, and names its master",
+    "a replica, and suggests adopting its master",
     { replicaOf: { host: "127.0.0.1", port: 7001 } },
     "vedette adopt 127.0.0.1:7001",
   ],
-  ["a node of Redis Cluster", { isCluster: true }, "vedette restore"],
-  ["one that Sentinels watch under another name", { monitoredAs: "shop" }, "name: shop in vedette.yaml"],
-  ["one with more Sentinels than the cluster has", { sentinelCount: 5 }, "sentinel.count: 5"],
+  ["a Redis Cluster node", { isCluster: true }, "vedette restore"],
+  [
+    "a server that Sentinels monitor under another name",
+    { monitoredAs: "shop" },
+    "name: shop in vedette.yaml",
+  ],
+  ["a server with more Sentinels than the cluster", { sentinelCount: 5 }, "sentinel.count: 5"],
 ])("refuses %s", (_, change, next) => {
   expect(
     checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change }, false)?.next,
   ).toContain(next);
 });
 
-it("refuses a node of its own, one that could not reach the nodes, and to drop keys", () => {
+it("refuses a node of the cluster, a server that cannot reach the nodes, and a cluster that holds keys", () => {
   const getRefusalReason = (server: typeof SERVER, observed = snapshot, isResumed = false) =>
     checkAdoptionPreconditions(topology, observed, server, STATUS, isResumed)?.reason ?? null;
   expect(getRefusalReason(topology.redis.nodes[0])).toContain("is a node of");
@@ -41,6 +45,6 @@ it("refuses a node of its own, one that could not reach the nodes, and to drop k
     .master("redis-master", { keys: { db0: 7 } })
     .sentinels(3).snapshot;
   expect(getRefusalReason(SERVER, populated)).toContain("holds 7 keys");
-  // Those have come from that server.
+  // When the adoption is resumed, the keys came from the external master.
   expect(getRefusalReason(SERVER, populated, true)).toBeNull();
 });

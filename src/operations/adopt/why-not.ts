@@ -4,26 +4,30 @@ import { usesBridgeNetwork, findNodeByAddress, type Topology } from "../../topol
 import { isLoopback } from "../../topology/names.ts";
 import { sumKeyCounts } from "../backup/manifest.ts";
 
-/** A Redis that is to be adopted, as it tells of itself. */
+/** The status of the external master, as the server reports it. */
 export interface ExternalMasterStatus {
   isCluster: boolean;
-  /** The server that it copies; null for a master. */
+  /** The server that it replicates from; null for a master. */
   replicaOf: Address | null;
-  /** Its name among the Sentinels that watch it; null where none does. */
+  /** The master name under which Sentinels monitor the server; null if none does. */
   monitoredAs: string | null;
-  /** How many do. */
+  /** The number of Sentinels that monitor the server. */
   sentinelCount: number;
   keys: Record<string, number>;
   bytes: number | null;
 }
 
+/** Formats an address as `host:port`. */
 export const formatHostPort = ({ host, port }: Address) => `${host}:${port}`;
+/** Formats a number of keys as `1 key` or `5 keys`. */
 export const formatKeyCount = (count: number) => `${count} ${count === 1 ? "key" : "keys"}`;
 
 /**
- * Why this server cannot be adopted into this cluster as it is.
+ * Returns the reason why the server cannot be adopted into the cluster in its current state, or null if it
+ * can.
  *
- * @param isBegun it was begun before, so that the cluster may hold its keys, and watch it
+ * @param isResumed true if an earlier run started this adoption, so the cluster may already hold the server's
+ *   keys and monitor it
  */
 export function checkAdoptionPreconditions(
   topology: Topology,
@@ -57,7 +61,8 @@ export function checkAdoptionPreconditions(
       reason: `Sentinels watch it as ${status.monitoredAs}, by which clients ask for it, and this cluster is ${name}`,
       next: `vedette clean, then name: ${status.monitoredAs} in vedette.yaml, vedette up, and this again`,
     };
-  // Together with ours they would have a majority without them, and may not reach the nodes.
+  // The old Sentinels could form a majority without the cluster's Sentinels, and they may be unable to reach
+  // the nodes.
   if (status.sentinelCount > sentinel.nodes.length)
     return {
       reason: `${status.sentinelCount} Sentinels watch it, and would outvote the ${sentinel.nodes.length} of ${name}`,

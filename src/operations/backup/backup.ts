@@ -18,16 +18,20 @@ import { withWorkDir } from "../../runtimes/work-dir.ts";
 import { getRequestedBackupSource, chooseBackupSource } from "./source.ts";
 import type { BackupStore } from "./store/store.ts";
 
-/** Another save may replace the file before we have it, and on a slow network a write may come between. */
+/**
+ * The maximum number of snapshot attempts. Another save may replace the RDB file before it is read, and on a
+ * slow network a write may arrive between reading the key counts and `BGSAVE`.
+ */
 const MAX_SNAPSHOT_ATTEMPTS = 5;
 
 /**
- * Saves the whole data set, stores it, and proves by loading it that it holds what its source held.
+ * Saves the full data set, stores it, and verifies it by loading it and comparing it with its source.
  *
- * Nothing has its final name before it is whole; whatever fails, and when `signal` aborts, what was written is deleted. A
- * backup that could not be proved is kept, and says so in its manifest. Throws, with the backup kept, when nobody could load
- * it for the nodes' own settings: then they would not start again either. Does not hold the operation lease: a long backup
- * keeps nobody from restarting nodes.
+ * Files get their final names only when complete. On failure, or when `signal` aborts, the written files are
+ * deleted. A backup that could not be verified is kept, and its manifest records that. Does not hold the
+ * operation lease, so a long backup does not block node restarts.
+ * @throws VedetteError if the nodes' own settings prevent a server from loading the backup, because the nodes
+ *   would not restart either. The backup is kept.
  */
 export async function createBackup(
   ctx: Context,
@@ -90,7 +94,10 @@ async function takeVerifiedBackup(
   }
 }
 
-/** False when another cluster, whose files have other endings, has taken the name in the same second. */
+/**
+ * Stores the manifest. Returns false if another cluster, whose data file has a different extension, took the
+ * same ID in the same second.
+ */
 async function storeManifest({ request, signal }: BackupJob, manifest: BackupManifest): Promise<boolean> {
   const text = Buffer.from(serializeManifest(manifest));
   const cluster = formatOriginName(manifest);
@@ -119,7 +126,8 @@ function buildManifest(
     databases,
     epoch,
     source: { node, host, port, role, lagBytes },
-    // Names of keys may be secrets themselves (`session:TOKEN`), and this is read by whoever can read the store.
+    // Key names can be secrets (`session:TOKEN`), and anyone with read access to the store can read the
+    // manifest.
     expected: isUnencrypted ? expected : { ...expected, samples: [] },
     fall: null,
     released: false,

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { createManifestFixture } from "../../../test/kit/backup-manifest.ts";
 import { formatTimestampedId, parseBackupManifest } from "./manifest.ts";
 
-describe("a manifest", () => {
-  it("has a name after the local time, and is read back only when it is one", () => {
+describe("backup manifest", () => {
+  it("derives the ID from local time, parses a valid manifest and rejects a damaged one", () => {
     const time = new Date(2026, 0, 2, 3, 4, 5).getTime();
     expect([formatTimestampedId("dump", time, 1), formatTimestampedId("dump", time, 2)]).toEqual([
       "dump-20260102-030405",
@@ -15,7 +15,7 @@ describe("a manifest", () => {
       expect(() => parseBackupManifest(text)).toThrow("its manifest is damaged");
   });
 
-  it("is none of ours when it names what another one has, or figures that nothing has", () => {
+  it("rejects a manifest that names another backup's file or has invalid values", () => {
     const createParseCall = (change: object) => () =>
       parseBackupManifest(JSON.stringify({ ...createManifestFixture("dump-1"), ...change }));
     for (const file of ["dump-2.rdb", "dump-1.rdb/../x", "dump-1.rdb.json", "dump-1-2.rdb", "../dump-1.rdb"])

@@ -6,38 +6,47 @@ import { CLUSTER_NAME_PATTERN } from "../../topology/names.ts";
 import type { Clock } from "../../clock.ts";
 import { tryParseJson } from "../../runtimes/file-reads.ts";
 
-/** Of bytes or keys: whoever may write to a store may write any number. */
+/**
+ * A count of bytes or keys. Validated because anyone with write access to the store can put any number in a
+ * manifest.
+ */
 export const countSchema = z.number().int().nonnegative();
 const countsPerDatabaseSchema = z.record(z.string().regex(/^db\d+$/), countSchema);
-/** Text that is shown to people. */
+/** Untrusted text that is displayed to users, reduced to a single line. */
 export const displayTextSchema = z.string().transform(toSingleLine);
-/** A server sets room aside for each that it is told to have. */
+/** The upper limit for `databases` in a manifest. A server allocates memory for every configured database. */
 const MAX_DATABASES = 1_000_000;
 
-/** A key that was read at the moment of the snapshot. */
+/** A key that was sampled at the time of the snapshot. */
 const sampledKeySchema = z.object({
-  /** Number of the database. */
+  /** The database number. */
   db: countSchema,
   key: z.string(),
   type: z.string(),
-  /** Of its value, whatever the encoding and the order in which a server keeps it. */
+  /** A digest of the value that does not depend on the server's internal encoding or ordering. */
   digest: z.string(),
-  /** Wall clock ms; -1: it never expires. */
+  /** Unix time in ms, or -1 if the key has no TTL. */
   expiresAt: z.number(),
-  /** Only for a hash in which a field has a TTL. `lastExpiresAt` is wall clock ms, or -1 if a field has no TTL. */
+  /**
+   * Present only for a hash in which a field has a TTL. `lastExpiresAt` is Unix time in ms, or -1 if any
+   * field has no TTL.
+   */
   fieldTtls: z.object({ digest: z.string(), lastExpiresAt: z.number() }).optional(),
 });
 export type SampledKey = z.infer<typeof sampledKeySchema>;
 
-/** The contents of the source at the very moment of the snapshot, as the source itself told it. */
+/** The contents that the source node reported at the exact time of the snapshot. */
 const ExpectedContents = z.object({
-  /** Keys per database, `db0` → n, those included whose time is over and that were not deleted yet. */
+  /** The key count per database (`db0` → n), including expired keys that were not yet deleted. */
   keys: countsPerDatabaseSchema,
-  /** Of them, those with a lifetime. */
+  /** The number of keys with a TTL, per database. */
   expires: countsPerDatabaseSchema,
-  /** Hashes in which a field has a TTL. A hash is deleted when its last field expires. */
+  /**
+   * The number of hashes in which a field has a TTL, per database. A hash is deleted when its last field
+   * expires.
+   */
   hashesWithFieldTtls: countsPerDatabaseSchema.default({}),
-  /** Where it was in the stream of writes: bytes. */
+  /** The replication offset of the source, in bytes. */
   offset: z.number().nullable(),
   replId: displayTextSchema.nullable(),
   samples: z.array(sampledKeySchema),
@@ -55,17 +64,20 @@ export function countVolatileKeys({ keys, expires, hashesWithFieldTtls }: KeyCou
   );
 }
 
-/** The outcome of loading the backup into a server of its own. */
+/** The result of loading the backup into a scratch server. */
 const BackupVerification = z.object({
   ok: z.boolean(),
-  /** ISO 8601, UTC. */
+  /** When the verification ran (ISO 8601, UTC). */
   at: displayTextSchema,
-  /** The mismatches; empty when it is good. */
+  /** The mismatches that were found; empty if verification passed. */
   problems: z.array(displayTextSchema),
   keys: countsPerDatabaseSchema,
-  /** Sampled keys that were compared; expired keys, hashes with expired fields and unknown types are not. */
+  /**
+   * The number of sampled keys that were compared. Excludes expired keys, hashes with expired fields and
+   * unknown types.
+   */
   samples: z.number(),
-  /** Over every key without a key or field TTL; null when only samples were read. */
+  /** A digest of all keys without a key TTL or field TTL; null if only samples were read. */
   digest: z.string().nullable(),
   ms: z.number(),
 });
@@ -73,33 +85,38 @@ export type BackupVerification = z.infer<typeof BackupVerification>;
 
 const MANIFEST_SCHEMA_VERSION = 2;
 
-/** `dump-YYYYMMDD-HHMMSS.json`, beside the file with the data. Fields are added, never renamed, within a schema. */
+/**
+ * The contents of `dump-YYYYMMDD-HHMMSS.json`, which is stored next to the data file. Within a schema
+ * version, fields are added but never renamed.
+ */
 const manifestFieldsSchema = z.object({
   schema: z.literal(MANIFEST_SCHEMA_VERSION),
-  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the machine that made it. */
+  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the host that created the backup. */
   id: z.string().regex(/^dump-[\w-]+$/),
-  /** Name of the file with the data, in the same place: `ID.rdb`, with `.gz` and `.age` as it was packed. */
+  /**
+   * The name of the data file in the same store: `ID.rdb`, plus `.gz` if compressed and `.age` if encrypted.
+   */
   file: z.string(),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
-  /** Null for those that were made before backups said whose they are. */
+  /** The cluster that created the backup; null for backups from versions that did not record it. */
   origin: BackupOrigin.nullable().default(null),
-  /** Of the snapshot: ISO 8601, UTC. */
+  /** The time of the snapshot (ISO 8601, UTC). */
   time: z
     .string()
     .refine((text) => !Number.isNaN(Date.parse(text)), "its manifest is damaged: it has no time")
-    // Backups are put in order by it.
+    // Normalize the format, because backups are sorted by this string.
     .transform((text) => new Date(text).toISOString()),
-  /** Of the file as it is stored. */
+  /** The size of the stored file, after compression and encryption. */
   bytes: countSchema,
   sha256: displayTextSchema,
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
-  /** The RDB in it. */
+  /** The size and checksum of the RDB file before compression and encryption. */
   rdb: z.object({ bytes: countSchema, sha256: z.string() }),
   redisVersion: displayTextSchema.nullable(),
-  /** Memory that the source used: about what a server needs to load it. Bytes. */
+  /** The source's memory usage in bytes, which is about what a server needs to load the backup. */
   memoryBytes: countSchema,
-  /** How many databases the source was set up for. */
+  /** The source's `databases` setting. */
   databases: z.number().int().min(1).max(MAX_DATABASES),
   /** The highest config epoch that the Sentinels reported. */
   epoch: z.number().nullable(),
@@ -111,15 +128,18 @@ const manifestFieldsSchema = z.object({
     lagBytes: z.number().nullable(),
   }),
   expected: ExpectedContents,
-  /** When most of its keys were seen to be gone, and how many there were then: it stays until it is released. */
+  /**
+   * When most of this backup's keys were found missing from the cluster, and how many keys were left. Pins
+   * the backup until it is released.
+   */
   fall: z.object({ time: displayTextSchema, keys: z.number() }).nullable().default(null),
-  /** A person has said that it need not stay for its keys. */
+  /** True if an operator has allowed pruning of this backup despite a key-count drop. */
   released: z.boolean().default(false),
-  /** Null until somebody has loaded it. */
+  /** The verification result; null if the backup has not been verified. */
   verified: BackupVerification.nullable(),
   durationsMs: z.object({ snapshot: z.number(), store: z.number(), verify: z.number(), total: z.number() }),
 });
-/** A manifest that names the data of another backup would have that deleted with its own. */
+/** Rejects a manifest that names another backup's data file, which would otherwise be deleted with it. */
 const backupManifestSchema = manifestFieldsSchema.refine(
   ({ id, file }) =>
     file.startsWith(`${id}.rdb`) && /^(?:\.gz)?(?:\.age)?$/.test(file.slice(`${id}.rdb`.length)),
@@ -127,22 +147,24 @@ const backupManifestSchema = manifestFieldsSchema.refine(
 );
 export type BackupManifest = z.infer<typeof backupManifestSchema>;
 
-/** Throws with the reason for what is no manifest of ours. */
+/** Parses a backup manifest. Throws an error with the reason if the text is not a valid manifest. */
 export function parseBackupManifest(text: string): BackupManifest {
   return parseVersionedManifest(backupManifestSchema, MANIFEST_SCHEMA_VERSION, text);
 }
 
 /**
- * A manifest, as it lies where others may write, too. Throws with the reason, for people, when it is none, or none of ours.
+ * Parses and validates a manifest from a store that others may write to.
  *
- * @param form its `schema` is a number that grows when older versions cannot read it any more
+ * @param supportedVersion the supported schema version; it increases when older versions of Vedette can no
+ *   longer read the format
+ * @throws Error with a user-facing reason if the manifest is invalid or has a newer schema version
  */
 export function parseVersionedManifest<T>(
   validator: z.ZodType<T>,
   supportedVersion: number,
   text: string,
 ): T {
-  const json = tryParseJson(text); // null for what is half written, or written over
+  const json = tryParseJson(text); // null if the file is truncated or corrupt
   const version: unknown = typeof json === "object" && json !== null ? Reflect.get(json, "schema") : null;
   if (typeof version === "number" && version > supportedVersion)
     throw new Error(`it is of a newer Vedette (form ${version}, and this one reads ${supportedVersion})`);
@@ -152,14 +174,23 @@ export function parseVersionedManifest<T>(
   throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
 }
 
+/** Serializes a backup manifest as indented JSON. */
 export function serializeManifest(manifest: BackupManifest): string {
   return `${JSON.stringify(manifest, null, 2)}\n`;
 }
 
-/** More names of one second are taken by somebody who wants to keep us from finding a free one. */
+/**
+ * The maximum number of IDs to try for one second. More collisions suggest that an attacker is occupying the
+ * names.
+ */
 const MAX_ID_ATTEMPTS = 100;
 
-/** `dump-20261123-094512`, in local time; the `attempt`-th name of that second. Throws when there are far too many. */
+/**
+ * Formats an ID such as `dump-20261123-094512` in local time, with the suffix `-N` from the second attempt
+ * on.
+ *
+ * @throws VedetteError if `attempt` exceeds `MAX_ID_ATTEMPTS`
+ */
 export function formatTimestampedId(kind: string, time: number, attempt: number): string {
   if (attempt > MAX_ID_ATTEMPTS)
     throw new VedetteError(`naming a backup: ${MAX_ID_ATTEMPTS} names of that second are taken`, {
@@ -172,27 +203,32 @@ export function formatTimestampedId(kind: string, time: number, attempt: number)
   return `${kind}-${day}-${clock}${attempt === 1 ? "" : `-${attempt}`}`;
 }
 
+/** Returns the total of the per-database key counts. */
 export function sumKeyCounts(keys: Record<string, number>): number {
   return Object.values(keys).reduce((sum, count) => sum + count, 0);
 }
 
-/** `1 key`, `5 keys`: of all databases. */
+/** Formats the total key count of all databases as `1 key` or `5 keys`. */
 export function formatTotalKeys(keys: Record<string, number>): string {
   const total = sumKeyCounts(keys);
   return total === 1 ? "1 key" : `${total} keys`;
 }
 
-/** Loaded, and nothing was missing. */
+/** Returns true if the backup has passed verification. */
 export function hasPassedVerification({ verified }: Pick<BackupManifest, "verified">): boolean {
   return verified?.ok === true;
 }
 
-/** Loaded, and something was missing; one that nobody has loaded yet is neither good nor bad. */
+/** Returns true if the backup has failed verification. An unverified backup has neither passed nor failed. */
 export function hasFailedVerification({ verified }: Pick<BackupManifest, "verified">): boolean {
   return verified?.ok === false;
 }
 
-/** For a backup whose fault showed before a server had loaded it. `begun`: monotonic ms. */
+/**
+ * Creates a failed verification result for a defect that was found before a server loaded the backup.
+ *
+ * @param startedAt the start of the verification on the monotonic clock, in ms
+ */
 export function createFailedVerification(
   clock: Clock,
   startedAt: number,
@@ -203,7 +239,7 @@ export function createFailedVerification(
   return { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
 }
 
-/** The JSON for programs about the backups in a store. */
+/** Returns the JSON output that lists the backups in a store. */
 export function toBackupListJson(backups: readonly BackupManifest[], location: string) {
   return {
     schema: 1,

@@ -7,10 +7,13 @@ import { withNode, type Context } from "../context.ts";
 import type { BackupStore } from "./store/store.ts";
 import { queryInfo } from "../../redis/client.ts";
 
-/** Left free on a disk, for whoever else writes there: bytes. */
+/** Disk space that is left free for other writers, in bytes. */
 const RESERVED_BYTES = 16 * 1024 * 1024;
 
-/** Refuses when the node's own disk or the store could not take as much as the data is in memory; an RDB rarely is larger. */
+/**
+ * Throws if the node's disk or the backup store has less free space than the node's memory usage. An RDB file
+ * is rarely larger than that.
+ */
 export async function assertSpaceForBackup(
   ctx: Context,
   node: RedisNode,
@@ -28,13 +31,20 @@ export async function assertSpaceForBackup(
   assertFreeSpace(action, store.place, await store.getFreeBytes(), needed);
 }
 
-/** Bytes that may be written to a directory of this machine: the nodes beside us need its disk, too. */
+/**
+ * Returns how many bytes may be written to a local directory, after a reserve for the nodes that share the
+ * disk.
+ */
 export async function getUsableLocalBytes(dir: string): Promise<number> {
   const { bavail, bsize } = await statfs(dir);
   return Math.max(0, bavail * bsize - RESERVED_BYTES);
 }
 
-/** Refuses to unpack what would not fit. `bytes` is what its manifest says, which may be anything. */
+/**
+ * Throws if a local directory has too little free space to unpack a backup.
+ *
+ * @param bytes the unpacked size according to the manifest, which is untrusted
+ */
 export async function assertLocalFreeSpace(dir: string, bytes: number, action: string): Promise<void> {
   const usableBytes = await getUsableLocalBytes(dir);
   if (bytes <= usableBytes) return;

@@ -5,24 +5,30 @@ import { UsageError, VedetteError } from "../../errors.ts";
 import { getScheduledRunRecord } from "../../runtimes/notes.ts";
 import type { Context } from "../context.ts";
 
-/** Notes that the scheduled backup is made: who makes it knows that also when the steward that began it has ended. */
+/**
+ * Records that the scheduled backup succeeded. The backup process does this itself, because the supervisor
+ * that started it may have exited.
+ */
 export async function recordScheduledBackupSuccess({ runtime }: Context): Promise<void> {
   const record = await runtime.store.read(getScheduledRunRecord("backup"));
   if (record !== null)
     await runtime.store.write(getScheduledRunRecord("backup"), { ...record, running: false, failed: null });
 }
 
-/** The steward looks every few seconds whether something is due: ms. */
+/**
+ * How long to wait for the supervisor to start the backup, in ms. It checks for due tasks every few seconds.
+ */
 const START_TIMEOUT_MS = 30_000;
 const POLL_INTERVAL_MS = 200;
-/** Two of its looks: ms. */
+/** How long to wait for the supervisor to record the schedule, in ms. Covers two of its checks. */
 const SCHEDULE_RECORD_TIMEOUT_MS = 12_000;
 
 /**
- * Has the steward make the scheduled backup now, and let old ones go: with the credentials, the environment and the programs that it
- * has, of which a backup by hand proves nothing. Returns once that is over; `signal` ends the waiting, and not the backup.
+ * Makes the supervisor run the scheduled backup and pruning now, and waits for both to finish.
  *
- * @throws why it failed, or what is missing for it
+ * This tests the supervisor's credentials, environment and binaries, which a manual backup does not. `signal`
+ * cancels the wait, not the backup.
+ * @throws if no schedule is configured, the supervisor is not running, or the backup or pruning fails
  */
 export async function triggerScheduledBackup(
   ctx: Context,
@@ -79,7 +85,10 @@ export async function triggerScheduledBackup(
   return result;
 }
 
-/** The longest time between two of the next runs: of "0 2 * * 1,5" four days. Null without a schedule. */
+/**
+ * Returns the longest interval between the next 10 runs of a cron schedule in ms, or null without a schedule.
+ * For `0 2 * * 1,5` it is four days.
+ */
 export function getLongestScheduleInterval(
   schedule: string | null,
   timeZone: string | null,

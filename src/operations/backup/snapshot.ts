@@ -15,34 +15,34 @@ import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "./proof/d
 import { sumKeyCounts, type ExpectedContents, type KeyCounts, type SampledKey } from "./manifest.ts";
 import { pollIndefinitely } from "../../clock.ts";
 
-/** A source that does not answer for so long is given up; how long it takes to save is nobody's business: ms. */
+/** How long to wait for a reply from the source node, in ms. The save itself has no time limit. */
 const REPLY_TIMEOUT_MS = 15_000;
 const POLL_INTERVAL_MS = 100;
-/** Another save or rewrite may be under way: ms between two tries. */
+/** The delay before retrying while another save or AOF rewrite is running, in ms. */
 const RETRY_INTERVAL_MS = 500;
-/** Keys that are read within the transaction, each in some microseconds. */
+/** The number of keys that are sampled inside the transaction. Each takes a few microseconds. */
 const SAMPLE_COUNT = 100;
 
 export interface RdbSnapshot {
   expected: ExpectedContents;
-  /** Wall clock of the source: ms. */
+  /** The time of the snapshot on the source's clock (Unix time in ms). */
   time: number;
   version: string | null;
   memoryBytes: number;
   databases: number;
-  /** Name of the RDB in the source's data directory. */
+  /** The name of the RDB file in the source's data directory. */
   file: string;
 }
 
 export interface BackupProgress {
   phase: "saving" | "storing" | "verifying";
   done: number;
-  /** 0 while nobody knows. */
+  /** The total in `unit`, or 0 while it is unknown. */
   total: number;
   unit: "keys" | "bytes";
 }
 
-/** The node that is to save, and for whom. */
+/** The node that runs `BGSAVE`, and the context of the backup that requests it. */
 export interface SaveJob {
   ctx: Context;
   action: string;
@@ -53,16 +53,16 @@ export interface SaveJob {
 
 export interface BackgroundSave {
   snapshot: RdbSnapshot;
-  /** Resolves when the file is whole; rejects when it could not be written. */
+  /** Resolves when the RDB file is complete; rejects if it could not be written. */
   finished: Promise<void>;
 }
 
 /**
- * Has a node begin to save its data, and learns in the same instant what it holds.
+ * Starts a background save on a node and records the node's contents at the same instant.
  *
- * BGSAVE forks right behind a transaction of INFO and samples; within one it would only be scheduled (bgsaveCommand), and
- * a stream to `redis-cli --rdb` begins at a moment that nobody is told. Whether something came between shows in the file,
- * which has the offset of its own moment.
+ * `BGSAVE` is sent directly after a transaction that reads `INFO` and the samples. Inside a transaction it
+ * would only be scheduled (bgsaveCommand), and `redis-cli --rdb` does not report when its snapshot starts.
+ * The RDB file contains its own replication offset, which reveals any write in between.
  */
 export async function startBackgroundSave(job: SaveJob): Promise<BackgroundSave> {
   const { ctx, node, signal } = job;
@@ -85,7 +85,10 @@ export async function startBackgroundSave(job: SaveJob): Promise<BackgroundSave>
   }
 }
 
-/** The user `backup` may not ask: it would be told passwords, too. */
+/**
+ * Reads the `dbfilename` and `databases` settings. The `backup` user may not run `CONFIG GET`, because that
+ * would also reveal passwords.
+ */
 async function readSaveSettings(
   ctx: Context,
   node: RedisNode,
@@ -102,7 +105,10 @@ async function readSaveSettings(
   return { file: file ?? "", databases: Number(databases) };
 }
 
-/** None where the server runs no scripts: one in the transaction would be the end of all of it. */
+/**
+ * Chooses random keys to sample in each database. Returns none if scripting is disabled, because a rejected
+ * `EVAL` would abort the transaction.
+ */
 async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<number, string[]>> {
   const [evalReply] = await redis.callPipelined([["EVAL", "return 1", "0"]]);
   if (evalReply instanceof Error) {
@@ -117,7 +123,10 @@ async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<
   return chosen;
 }
 
-/** Null while another save or rewrite is under way. */
+/**
+ * Reads the key counts and samples, then sends `BGSAVE`. Returns null while another save or AOF rewrite is
+ * running.
+ */
 async function tryStartSave(
   { action, signal }: SaveJob,
   redis: RedisConnection,
@@ -135,10 +144,11 @@ async function tryStartSave(
     ["TIME"],
     ...queries.map(({ command }) => command),
   ]);
-  // Some forty bytes in one packet: the server carries out both before it turns to anybody else.
+  // These two commands fit in one packet (about 40 bytes), so the server runs both before it serves another
+  // client.
   const [results, started] = await redis.callPipelined([["EXEC"], ["BGSAVE"]]);
   if (!Array.isArray(results)) {
-    // EXEC says that there was an error, and not which.
+    // `EXEC` reports that a queued command failed, but not which one.
     const cause = queued.find((reply) => reply instanceof Error) ?? results;
     throw new VedetteError(`${action}: asking what it holds`, { cause });
   }
@@ -167,8 +177,11 @@ async function tryStartSave(
 }
 
 /**
- * Where a server is in the stream of writes: bytes. One that has loaded an RDB as a replica is where its source was. Null for
- * a master that had no replica since its start: it does not count, and its RDB has no offset (rdb.c, rdbPopulateSaveInfo).
+ * Returns a server's replication offset in bytes. A server that has loaded an RDB file as a replica has the
+ * offset of that file's source.
+ *
+ * Returns null for a master that has had no replica since it started: it does not track the offset, and its
+ * RDB file has none (rdb.c, rdbPopulateSaveInfo).
  */
 export function getReplicationOffset(info: ParsedInfo): number | null {
   const { replicaOffset, masterOffset } = getReplicationInfo(info);
@@ -176,7 +189,10 @@ export function getReplicationOffset(info: ParsedInfo): number | null {
   return info.get("replication")?.get("repl_backlog_active") === "0" ? null : masterOffset;
 }
 
-/** Parses `db0:keys=5,expires=2,…` of INFO. Redis counts hashes with field TTLs as `subexpiry`, Valkey as `keys_with_volatile_items`. */
+/**
+ * Parses the keyspace section of `INFO` (`db0:keys=5,expires=2,…`). Redis counts hashes with field TTLs as
+ * `subexpiry`, Valkey as `keys_with_volatile_items`.
+ */
 export function parseKeyCounts(info: ParsedInfo): KeyCounts {
   const lines = [...(info.get("keyspace") ?? new Map<string, string>())];
   const readCounts = (field: RegExp) =>
@@ -208,9 +224,9 @@ async function waitForSave(
         next: `vedette logs ${node.id} tells why: usually its disk is full`,
       });
     }
-    // Redis before 7 does not tell.
+    // Redis before 7.0 does not report the progress of a save.
     if (saveTotalKeys !== null && saveTotalKeys > 0)
       onProgress({ phase: "saving", done: savedKeys ?? 0, total: saveTotalKeys, unit: "keys" });
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS)); // allow-sleep: between two looks
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS)); // allow-sleep: polling interval
   }
 }

@@ -6,8 +6,8 @@ import {
 } from "../../../test/kit/cluster.ts";
 import { getRequestedBackupSource, chooseBackupSource } from "./source.ts";
 
-describe("the source", () => {
-  it("is the linked replica that is least behind", () => {
+describe("backup source selection", () => {
+  it("chooses the connected replica with the least lag", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { lagBytes: 50 })
@@ -22,7 +22,7 @@ describe("the source", () => {
     });
   });
 
-  it("is a replica of unknown lag rather than the master", () => {
+  it("prefers a replica with unknown lag to the master", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { lagBytes: null })
@@ -30,7 +30,7 @@ describe("the source", () => {
     expect(chooseBackupSource(fixture.snapshot)?.node).toBe("redis-slave-1");
   });
 
-  it("is the master only without a linked replica, and says why", () => {
+  it("chooses the master and gives the reason when no replica is connected", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { link: "sync" })
@@ -42,7 +42,7 @@ describe("the source", () => {
     });
   });
 
-  it("is the one that was asked for, unless that has no whole data set", () => {
+  it("uses the requested node unless its replication link is down", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { lagBytes: 9 })
@@ -59,7 +59,7 @@ describe("the source", () => {
     expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-2")).toBeNull();
   });
 
-  it("is nobody when there is neither", () => {
+  it("returns null only when neither a replica nor the master is available", () => {
     const fixture = createClusterBuilder()
       .master("redis-master", createUnreachableStatus("down"))
       .down("redis-slave-1")

@@ -1,7 +1,7 @@
 import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
 
-/** Where a backup is taken from, and why there. */
+/** The node from which a backup is taken, and the reason for choosing it. */
 export interface BackupSource {
   node: NodeId;
   role: "master" | "replica";
@@ -10,8 +10,10 @@ export interface BackupSource {
 }
 
 /**
- * The replica with a link to its master that is least behind; only without any the master, whose fork and saving every
- * client would feel. Null when there is neither.
+ * Chooses the connected replica with the least lag as the backup source.
+ *
+ * Falls back to the master only if there is no such replica, because forking and saving there affects every
+ * client. Returns null if neither is available.
  */
 export function chooseBackupSource(snapshot: Snapshot): BackupSource | null {
   const getLag = ({ lagBytes }: RedisStatus) => lagBytes ?? Number.MAX_SAFE_INTEGER;
@@ -26,7 +28,10 @@ export function chooseBackupSource(snapshot: Snapshot): BackupSource | null {
   return toBackupSource(master, "master", "the master, since no replica has a link to it");
 }
 
-/** The node that somebody asked for; null when it cannot give a whole data set now. */
+/**
+ * Returns the requested node as the backup source, or null if it cannot currently provide a complete data
+ * set.
+ */
 export function getRequestedBackupSource(snapshot: Snapshot, id: NodeId): BackupSource | null {
   const node = snapshot.nodes.find((each) => each.node === id);
   if (node?.state !== "up" || node.role === null) return null;

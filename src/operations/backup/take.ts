@@ -14,26 +14,26 @@ import type { BackupSource } from "./source.ts";
 
 export interface BackupRequest {
   store: BackupStore;
-  /** Null: whoever is best. */
+  /** The source node, or null to choose it automatically. */
   from: NodeId | null;
-  /** Every key is read for the digest, instead of some. */
+  /** If true, verification computes a digest of all keys instead of reading only samples. */
   full: boolean;
-  /** The caller has the operation lease himself. */
+  /** True if the caller already holds the operation lease. */
   holdsLease?: boolean;
 }
 
-/** One backup under way. */
+/** The state of a backup in progress. */
 export interface BackupJob extends SaveJob {
-  /** Null in a cluster that was brought up before there were any. */
+  /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
   origin: BackupOrigin | null;
   source: BackupSource;
   epoch: number | null;
   request: BackupRequest;
-  /** The RDB, in a directory of its own. */
+  /** The path of the local copy of the RDB file, in a private working directory. */
   rdb: string;
 }
 
-/** The backup as it is in the store, under its final name. */
+/** The final name, size and checksums of a data file in the store. */
 type StoredBackupData = Pick<BackupManifest, "id" | "file" | "bytes" | "sha256" | "rdb">;
 
 export interface StoredSnapshot {
@@ -42,7 +42,10 @@ export interface StoredSnapshot {
   durationsMs: { snapshot: number; store: number };
 }
 
-/** The RDB that a node saves is stored while it is written; then the file is brought here, to be proved. */
+/**
+ * Runs a background save and streams the RDB file to the store while the node writes it. Then copies the file
+ * to `BackupJob.rdb` for verification.
+ */
 export async function saveAndStoreSnapshot(job: BackupJob): Promise<StoredSnapshot> {
   const { ctx, node, rdb } = job;
   const { data } = ctx.runtime;
@@ -71,11 +74,12 @@ export async function saveAndStoreSnapshot(job: BackupJob): Promise<StoredSnapsh
     await finished.catch(() => {});
     throw job.signal.aborted ? job.signal.reason : (abortController.signal.reason ?? error);
   } finally {
-    await data.unpinFiles(node.id, "backup", null).catch(() => {}); // a node that is gone keeps it until the next one
+    // If the node is unreachable, the next backup removes the hard link.
+    await data.unpinFiles(node.id, "backup", null).catch(() => {});
   }
 }
 
-/** Under the first name that is free in this second. */
+/** Compresses, encrypts and stores the RDB stream under the first free ID for the snapshot's second. */
 async function storeRdb(
   { ctx, origin, request, signal, onProgress }: BackupJob,
   time: number,
@@ -109,26 +113,26 @@ async function storeRdb(
   }
 }
 
-/** Between two looks at a file that grows: ms. */
+/** How often to poll the RDB file while it is being written, in ms. */
 const POLL_INTERVAL_MS = 20;
 
-/** The RDB that a node is writing. */
+/** An RDB file that a node is writing. */
 interface SaveInProgress {
   node: NodeId;
-  /** Wall clock ms at which the save was asked for. */
+  /** When the save was requested (Unix time in ms). */
   requestedAt: number;
-  /** The name that the file has in the end, below the data directory. */
+  /** The final name of the file in the data directory. */
   file: string;
-  /** Whether the save is over: then the file is whole. */
+  /** Returns true once the save has finished and the file is complete. */
   isFinished: () => boolean;
   signal: AbortSignal;
 }
 
 /**
- * Gives the file a second name, under which it stays the same file, and returns that: a path below the data directory.
+ * Creates a hard link to the RDB file and returns the link's path, relative to the data directory.
  *
- * A child of the server writes `temp-PID.rdb` from its beginning to its end, and renames it (rdb.c, rdbSave); the next save
- * replaces it. Whether it was the file of this save shows in what it holds.
+ * The server's child process writes `temp-PID.rdb` sequentially and then renames it (rdb.c, rdbSave), and the
+ * next save replaces it. Verification later checks that the linked file belongs to this save.
  */
 async function linkRdbFile(
   ctx: Context,
@@ -149,7 +153,7 @@ async function linkRdbFile(
         return `${getPinnedFilesDir("backup")}/${name}`;
       }
     } catch (error) {
-      // It was renamed in between.
+      // The file was renamed after it was listed.
       failures += isLastAttempt ? 1 : 0;
       if (failures > 2) throw error;
     }
@@ -157,7 +161,10 @@ async function linkRdbFile(
   }
 }
 
-/** The bytes of a held file as it grows: what is stored meanwhile need not be read again afterwards. */
+/**
+ * Yields the bytes of the hard-linked file as it grows, until the save finishes. This avoids reading the file
+ * again afterwards.
+ */
 async function* tailFile(
   ctx: Context,
   { node, isFinished, signal }: SaveInProgress,

@@ -16,15 +16,17 @@ import { createMissingIdentityError } from "./packing/packing.ts";
 export interface VerifyBackupsRequest {
   store: BackupStore;
   backups: readonly BackupManifest[];
-  /** age identities, for those that are encrypted. */
+  /** The age identities that decrypt encrypted backups. */
   identities: readonly string[];
-  /** Every key is read for the digest, instead of some. */
+  /** If true, computes a digest of all keys instead of reading only samples. */
   full: boolean;
 }
 
 /**
- * Loads backups, one after the other, and returns them with what came of it, which is in their manifests then. One of several that
- * cannot be had now keeps no other: it is told, and comes back as not verified.
+ * Verifies backups one at a time, records each result in the manifest, and returns the updated manifests.
+ *
+ * If one of several backups cannot be checked, the error is reported, that backup is returned as unverified,
+ * and the others are still verified.
  */
 export async function verifyBackups(
   ctx: Context,
@@ -51,7 +53,7 @@ export async function verifyBackups(
   });
 }
 
-/** Fetches a backup, loads it, and writes what came of that into its manifest. */
+/** Downloads and loads a backup, and writes the verification result to its manifest. */
 async function verifyStored(
   ctx: Context,
   fetch: FetchRdbRequest,

@@ -9,12 +9,15 @@ import {
 
 const BATCH_SIZE = 500;
 const SCAN_COUNT = 1_000;
-/** A SCAN may pass over a data set of any size; each of its steps is short. */
+/** The timeout for one batch or `SCAN` step, in ms. A full scan may take any time, but each step is short. */
 const STEP_TIMEOUT_MS = 5_000;
-/** How long replicas may take to have the keys that they are going to be read from: ms. */
+/** How long replicas may take to receive the keys before they are benchmarked, in ms. */
 const REPLICATION_TIMEOUT_MS = 10_000;
 
-/** Writes every key that GET may ask for, so that what is measured are hits, and waits until `replicas` have them. */
+/**
+ * Writes every key that the GET test may read, so that it measures hits. Then waits until `replicas` replicas
+ * have the keys.
+ */
 export async function seedBenchmarkKeys(
   redis: RedisConnection,
   settings: BenchmarkSettings,
@@ -43,7 +46,7 @@ export async function seedBenchmarkKeys(
   );
 }
 
-/** Deletes every key of this and of earlier benchmarks; returns how many there were. */
+/** Deletes the keys of this and all earlier benchmarks, and returns their number. */
 export async function deleteBenchmarkKeys(redis: RedisConnection): Promise<number> {
   let cursor = "0";
   let deleted = 0;

@@ -11,8 +11,8 @@ import {
   estimateBenchmarkTraffic,
 } from "./benchmark-plan.ts";
 
-describe("settings", () => {
-  it("have the defaults that the help names", () => {
+describe("benchmark settings", () => {
+  it("uses the defaults that the help text documents", () => {
     expect(parseBenchmarkSettings({})).toEqual({
       requests: 100_000,
       clients: 50,
@@ -33,24 +33,24 @@ describe("settings", () => {
     [{ pipeline: "" }, "--pipeline"],
     [{ tests: "set,zadd" }, '"zadd"'],
     [{ tests: "" }, '""'],
-  ])("refuse %j", (options, expectedText) => {
+  ])("rejects the invalid option %j", (options, expectedText) => {
     expect(() => parseBenchmarkSettings(options)).toThrow(UsageError);
     expect(() => parseBenchmarkSettings(options)).toThrow(expectedText);
   });
 
-  it("take tests in any order and case, each once, and run SET before GET", () => {
+  it("accepts tests in any order and case, removes duplicates, and runs SET before GET", () => {
     expect(parseBenchmarkSettings({ tests: "PING, get,set,get" }).tests).toEqual(["set", "get", "ping"]);
   });
 });
 
-it.each(BENCHMARK_TESTS)("%s touches no key but the benchmark's", (test) => {
+it.each(BENCHMARK_TESTS)("%s uses only keys with the benchmark prefix", (test) => {
   const [, key] = buildBenchmarkCommand(test, parseBenchmarkSettings({}));
   if (test === "ping") expect(key).toBeUndefined();
   else expect(key?.startsWith(BENCHMARK_KEY_PREFIX)).toBe(true);
 });
 
-describe("the estimate", () => {
-  it("grows with the requests only where they add up", () => {
+describe("benchmark memory estimate", () => {
+  it("grows with the request count only for tests that accumulate data", () => {
     const estimate = (tests: string, requests: string) =>
       estimateBenchmarkMemory(parseBenchmarkSettings({ tests, requests }));
     expect(estimate("set", "1000000")).toBe(estimate("set", "10000"));
@@ -58,14 +58,14 @@ describe("the estimate", () => {
     expect(estimate("lpush", "10000")).toBeLessThan(5_000_000);
   });
 
-  it("counts the keys that SET and GET share once, and those for replicas at all", () => {
+  it("counts the keys shared by SET and GET once, and includes the keys for replica reads", () => {
     const estimate = (tests: string, replicas = false) =>
       estimateBenchmarkMemory(parseBenchmarkSettings({ tests, replicas }));
     expect(estimate("set,get")).toBe(estimate("set"));
     expect(estimate("ping", true)).toBeGreaterThan(estimate("ping") + 10_000 * 64);
   });
 
-  it("knows what goes to the replicas: writes, and the keys that GET reads", () => {
+  it("includes writes and seeded keys in the replication traffic", () => {
     const traffic = (tests: string) =>
       estimateBenchmarkTraffic(parseBenchmarkSettings({ tests, requests: "1000000" }));
     expect(traffic("ping")).toBe(0);
@@ -74,16 +74,16 @@ describe("the estimate", () => {
     expect(traffic("get")).toBeGreaterThan(10_000 * 64);
   });
 
-  it("does not count more keys than there are requests", () => {
+  it("limits the keyspace to the number of requests", () => {
     expect(getBenchmarkKeyspaceSize(parseBenchmarkSettings({ requests: "10" }))).toBe(10);
   });
 });
 
-describe("redis-benchmark's CSV", () => {
+describe("redis-benchmark CSV output", () => {
   const header =
     '"test","rps","avg_latency_ms","min_latency_ms","p50_latency_ms","p95_latency_ms","p99_latency_ms","max_latency_ms"';
 
-  it("gives the figures, whatever the title holds", () => {
+  it("parses the metrics even if the test title contains quotes and commas", () => {
     const text = `WARNING: Could not fetch server CONFIG\n${header}\n"SET a,"1","2" x","40000.00","0.114","0.008","0.087","0.175","0.551","4.231"\n`;
     expect(parseBenchmarkCsv(text)).toEqual({
       requestsPerSecond: 40_000,
@@ -94,7 +94,7 @@ describe("redis-benchmark's CSV", () => {
     });
   });
 
-  it("knows no latencies where Redis prints none (before 6.2)", () => {
+  it("returns null latencies for the output of Redis before 6.2", () => {
     expect(parseBenchmarkCsv('"SET key x","40000.00"\n')).toEqual({
       requestsPerSecond: 40_000,
       p50Ms: null,
@@ -104,7 +104,7 @@ describe("redis-benchmark's CSV", () => {
     });
   });
 
-  it("is nothing when there are no figures", () => {
+  it("returns null when there is no result line", () => {
     expect(parseBenchmarkCsv(`${header}\n`)).toBeNull();
     expect(parseBenchmarkCsv("Error from server: NOAUTH\n")).toBeNull();
   });

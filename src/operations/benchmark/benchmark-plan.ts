@@ -1,6 +1,6 @@
 import { UsageError } from "../../errors.ts";
 
-/** All keys of a benchmark begin with this; nothing else is written, and all of them are deleted afterwards. */
+/** The prefix of all benchmark keys. The benchmark writes no other keys, and deletes these afterwards. */
 export const BENCHMARK_KEY_PREFIX = "vedette:bench:";
 
 export const BENCHMARK_TESTS = ["set", "get", "incr", "lpush", "rpush", "hset", "sadd", "ping"] as const;
@@ -9,23 +9,30 @@ export type BenchmarkTest = (typeof BENCHMARK_TESTS)[number];
 export interface BenchmarkSettings {
   requests: number;
   clients: number;
-  /** Bytes of a value. */
+  /** The size of each value, in bytes. */
   dataSize: number;
   pipeline: number;
   tests: BenchmarkTest[];
-  /** Measure GET on the replicas, too. */
+  /** If true, also measures GET on the replicas. */
   replicas: boolean;
 }
 
-/** As typed: every number is text still. */
+/** The benchmark's command-line options before parsing; numbers are still strings. */
 export type RawBenchmarkOptions = {
   [Name in keyof BenchmarkSettings]?: Name extends "replicas" ? boolean : string;
 };
 
-/** The value goes on redis-benchmark's command line, where Linux allows one argument 128 KiB. */
+/**
+ * The maximum `--data-size`. The value is passed to `redis-benchmark` as one argument, which Linux limits to
+ * 128 KiB.
+ */
 const MAX_VALUE_BYTES = 100_000;
 
-/** Throws a UsageError that names the option and what it takes. */
+/**
+ * Parses the benchmark's options and applies the defaults.
+ *
+ * @throws UsageError that names the invalid option and its allowed values
+ */
 export function parseBenchmarkSettings(options: RawBenchmarkOptions): BenchmarkSettings {
   return {
     requests: parsePositiveInteger("--requests", options.requests, 100_000, 1_000_000_000),
@@ -59,12 +66,18 @@ function parseTestNames(text: string): BenchmarkTest[] {
   });
 }
 
-/** Different keys, fields or members that a test writes: enough to miss the CPU's caches, few enough to clean up. */
+/**
+ * Returns how many distinct keys, fields or members a test writes. The number is large enough to exceed CPU
+ * caches and small enough to clean up quickly.
+ */
 export function getBenchmarkKeyspaceSize({ requests }: BenchmarkSettings): number {
   return Math.min(requests, 10_000);
 }
 
-/** The command that redis-benchmark sends; it replaces `__rand_int__` by twelve digits below the keyspace. */
+/**
+ * Returns the command that `redis-benchmark` sends for a test. It replaces `__rand_int__` with a random
+ * 12-digit number below the keyspace size.
+ */
 export function buildBenchmarkCommand(test: BenchmarkTest, { dataSize }: BenchmarkSettings): string[] {
   const value = "x".repeat(dataSize);
   const random = "__rand_int__";
@@ -81,21 +94,27 @@ export function buildBenchmarkCommand(test: BenchmarkTest, { dataSize }: Benchma
   return commands[test];
 }
 
-/** The n-th key that SET writes and GET reads, as redis-benchmark makes it from `__rand_int__`. */
+/**
+ * Returns the name of the nth key that SET writes and GET reads, as `redis-benchmark` expands it from
+ * `__rand_int__`.
+ */
 export function formatBenchmarkKey(number: number): string {
   return `${BENCHMARK_KEY_PREFIX}key:${String(number).padStart(12, "0")}`;
 }
 
-/** Redis' own bookkeeping for a key with its table entry, a list element, and a field or member: bytes, generous. */
+/**
+ * Generous estimates of Redis's memory overhead in bytes: per key (with its hash table entry), per list
+ * element, and per field or member.
+ */
 const KEY_OVERHEAD_BYTES = 150;
 const ELEMENT_OVERHEAD_BYTES = 20;
 const FIELD_OVERHEAD_BYTES = 120;
-/** jemalloc rounds up to the next size class, at most a quarter more. */
+/** jemalloc rounds an allocation up to the next size class, which adds at most 25%. */
 const ALLOCATOR_ROUNDING_FACTOR = 1.25;
-/** A connection's buffers before any command is in them: bytes. */
+/** The size of an idle connection's buffers, in bytes. */
 const CLIENT_BYTES = 40_000;
 
-/** The most memory that a benchmark may take on the master: bytes. */
+/** Returns an upper bound for the memory that a benchmark uses on the master, in bytes. */
 export function estimateBenchmarkMemory(settings: BenchmarkSettings): number {
   const { requests, clients, dataSize, pipeline, tests, replicas } = settings;
   const keys = getBenchmarkKeyspaceSize(settings);
@@ -117,12 +136,12 @@ export function estimateBenchmarkMemory(settings: BenchmarkSettings): number {
   return Math.ceil(data + clients * (CLIENT_BYTES + 2 * pipeline * (dataSize + 100)));
 }
 
-/** RESP's lengths and line ends around a command of four words: bytes. */
+/** The size of the RESP length prefixes and line endings of a four-argument command, in bytes. */
 const RESP_OVERHEAD_BYTES = 50;
 
 /**
- * The traffic that the master sends to its replicas meanwhile: bytes. The replication backlog takes it in until it is full, and
- * Redis counts the backlog when it decides whether to evict.
+ * Estimates the replication traffic of a benchmark, in bytes. This traffic fills the replication backlog,
+ * which Redis counts when it decides whether to evict keys.
  */
 export function estimateBenchmarkTraffic(settings: BenchmarkSettings): number {
   const writeTests = settings.tests.filter((test) => test !== "get" && test !== "ping");
@@ -135,7 +154,7 @@ export function estimateBenchmarkTraffic(settings: BenchmarkSettings): number {
   return seeded + writeTests.reduce((sum, test) => sum + settings.requests * getCommandBytes(test), 0);
 }
 
-/** redis-benchmark's figures of one run. */
+/** The throughput and latencies of one `redis-benchmark` run. */
 export interface BenchmarkMetrics {
   requestsPerSecond: number;
   p50Ms: number | null;
@@ -145,8 +164,9 @@ export interface BenchmarkMetrics {
 }
 
 /**
- * Reads `redis-benchmark --csv`: the last line with figures. The test's own title, which is the whole command, may
- * hold anything. Null when there is no such line. Before Redis 6.2 there are no latencies.
+ * Parses the last result line of `redis-benchmark --csv`, or returns null if there is none.
+ *
+ * The first column is the full command and may contain any text. Redis before 6.2 reports no latencies.
  */
 export function parseBenchmarkCsv(text: string): BenchmarkMetrics | null {
   const lines = text.split("\n").map((line) => line.trim());

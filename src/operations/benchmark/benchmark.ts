@@ -27,7 +27,7 @@ export interface BenchmarkReport {
   master: NodeId;
   settings: BenchmarkSettings;
   results: BenchmarkTestResult[];
-  /** Keys of the benchmark that were deleted afterwards. */
+  /** The number of benchmark keys that were deleted afterwards. */
   cleaned: number;
 }
 
@@ -37,14 +37,14 @@ export interface BenchmarkTestResult extends BenchmarkMetrics {
   test: BenchmarkTest;
 }
 
-/** For each command of the clean-up; also the patience with a master that was just driven to its limit: ms. */
+/** The timeout for setup and cleanup commands, in ms. The master may still be saturated by the benchmark. */
 const BUSY_TIMEOUT_MS = 10_000;
 
 /**
- * Drives the master, and for reads the replicas, with redis-benchmark.
+ * Runs `redis-benchmark` against the master and, if requested, read tests against the replicas.
  *
- * Writes only keys with the benchmark's own prefix, only on the master, and only when there is room for them; they
- * are deleted afterwards, also after a failure or when `signal` aborts.
+ * Writes only keys with the benchmark prefix, only on the master, and only if they fit in memory. Deletes
+ * them afterwards, even after a failure or when `signal` aborts.
  */
 export async function runBenchmark(
   ctx: Context,
@@ -75,7 +75,10 @@ export async function runBenchmark(
   });
 }
 
-/** Keys, connections, and what the replication backlog can still take in, must fit beside what is there. */
+/**
+ * Throws unless the master has enough memory for the benchmark's keys, its connections and the growth of the
+ * replication backlog.
+ */
 async function assertBenchmarkFits(
   redis: RedisConnection,
   settings: BenchmarkSettings,
@@ -158,7 +161,7 @@ function buildBenchmarkArgs(
   return ["-h", host, "-p", String(port), ...program.tlsArgs, ...authArgs, ...load, "--csv"];
 }
 
-/** On whoever is master by now. */
+/** Deletes the benchmark's keys on the current master, which may have changed during the run. */
 async function cleanUpKeys({ ctx, action }: BenchmarkJob): Promise<number> {
   const master = await requireMaster(ctx, `${action}: cleaning up`);
   return withNode(ctx, master, deleteBenchmarkKeys, BUSY_TIMEOUT_MS);
@@ -168,22 +171,27 @@ function formatCleanupWarning(error: unknown): string {
   return `the benchmark's keys (vedette:bench:*) could not be deleted, the next benchmark will: ${describeError(error)}`;
 }
 
-/** Fixed, so that the next benchmark replaces what a killed one left. */
+/**
+ * The benchmark's ACL user. The name is fixed, so that the next run replaces a user that a killed run left
+ * behind.
+ */
 const BENCHMARK_USER = "vedette-benchmark";
 
 const BENCHMARK_COMMANDS = [...BENCHMARK_TESTS, "auth", "hello", "select"];
 
 /**
- * Gives redis-benchmark a login of its own. It takes passwords on its command line only, which everybody on the
- * machine can read: so it gets one that is made up for this run, opens nothing but the benchmark's own keys, and
- * is gone afterwards. `use` gets the arguments with which it logs in.
+ * Creates a temporary ACL user for `redis-benchmark`, passes its authentication arguments to `use`, and then
+ * deletes the user.
+ *
+ * `redis-benchmark` accepts a password only on its command line, which every local user can read. The user
+ * therefore has a random password and access only to the benchmark's keys.
  */
 async function withBenchmarkUser<T>(
   ctx: Context,
   node: RedisNode,
   use: (authArgs: string[]) => Promise<T>,
 ): Promise<T> {
-  // Without a password there is nothing to hide: redis-benchmark goes in as everybody does.
+  // Without authentication, `redis-benchmark` connects as the default user.
   if (ctx.access.password === null) return use([]);
   const runAcl = (...args: string[]) =>
     withNode(ctx, node, (redis) => redis.call("ACL", ...args), BUSY_TIMEOUT_MS);

@@ -8,7 +8,10 @@ import type { Context } from "../context.ts";
 import type { DrillAlertStatus } from "./record.ts";
 import { formatSeconds } from "../../topology/units.ts";
 
-/** These look back over minutes, so that they fire when what they tell of is over; the others only while it lasts. */
+/**
+ * Alerts that evaluate a window of several minutes and so can fire after the fault is over. The others fire
+ * only while it lasts.
+ */
 const WINDOWED_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisFailoverHappened",
   "RedisFailoverStorm",
@@ -17,27 +20,36 @@ const WINDOWED_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisReplicaLinkFlapping",
   "RedisClientsRejected",
 ]);
-/** Prometheus scrapes, works its rules out and tells of them, each at its own moment: scrapes, and ms. */
+/**
+ * The extra time allowed for an alert, as scrape intervals plus a fixed margin. Prometheus scrapes, evaluates
+ * rules and reports alerts at separate moments.
+ */
 const MARGIN_SCRAPES = 3;
 const MARGIN_MS = 2_000;
-/** An alert of the drill before may still fire; at an ordinary pace it goes on for longer than anybody would wait: ms. */
+/**
+ * How long to wait for an alert from the previous drill to clear, in ms. With normal intervals it stays
+ * active too long to wait for.
+ */
 const ALERT_CLEAR_TIMEOUT_MS = 8_000;
 
-/** Watches during a drill for the alert that its scenario names. */
+/** Watches for the alert that a drill's scenario expects. */
 export class AlertWatcher {
-  /** An alert that was active before the fault says nothing of it. */
+  /** Alert instances that were active before the fault, and so are not evidence of it. */
   private readonly preexisting = new Set<string>();
   private firedAt: number | null = null;
 
   private constructor(
     private readonly ctx: Context,
     private readonly alert: AlertName,
-    /** Why nothing can be said of it. */
+    /** Why the alert cannot be checked; null if it can. */
     private unavailableReason: string | null,
     private readonly onFire: (text: string) => void,
   ) {}
 
-  /** Null where there is nothing to watch for. What fires already, and goes on to fire, is remembered. */
+  /**
+   * Creates a watcher, or returns null if no alert is expected. Waits briefly for active instances of the
+   * alert to clear, and ignores those that remain.
+   */
   static async create(
     ctx: Context,
     alert: AlertName | null,
@@ -65,12 +77,12 @@ export class AlertWatcher {
     return watcher;
   }
 
-  /** Asks again and again until it fires or `signal` aborts. */
+  /** Polls Prometheus until the alert fires or `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     await this.pollUntilFired(Infinity, signal);
   }
 
-  /** The outcome of the watch; waits for the alert where it is still to come. */
+  /** Returns whether the alert fired. Waits first if it may still fire. */
   async waitForResult(
     { firstFaultAt, healedAt }: { firstFaultAt: number; healedAt: number },
     signal: AbortSignal,
@@ -128,14 +140,14 @@ export class AlertWatcher {
   }
 }
 
-/** Has Prometheus seen every node long enough to notice when it starts anew? */
+/** Returns true if Prometheus has observed every node long enough to detect a restart. */
 async function hasScrapedAllNodes(ctx: Context): Promise<boolean> {
   const { topology } = ctx;
   const query = `count(redis_uptime_in_seconds{job="redis", cluster="${topology.name}"} >= 2)`;
   return (await (await requirePrometheus(ctx)).query(query))[0]?.value === topology.redis.nodes.length;
 }
 
-/** The same alert on the same node since the same moment. */
+/** Returns a key that identifies an alert instance by its labels and activation time. */
 function getAlertInstanceKey({ labels, activeAt }: ActiveAlert): string {
   return JSON.stringify([labels, activeAt]);
 }
@@ -145,7 +157,7 @@ function findUncheckableReason(alert: AlertName, monitoring: MonitoringSettings 
   return monitoring.alerts[alert] === null ? "it is switched off in vedette.yaml" : null;
 }
 
-/** How long a fault must last until the alert fires, at the topology's pace: ms. */
+/** Returns how long a fault must last for the alert to fire with the configured intervals, in ms. */
 function getAlertDelayMs(alert: AlertName, monitoring: MonitoringSettings | null): number {
   const settings = monitoring?.alerts[alert];
   if (monitoring === null || settings == null) return 0;

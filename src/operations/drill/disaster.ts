@@ -15,7 +15,7 @@ import { deletePreRestoreData } from "../restore/undo.ts";
 
 const CATCH_UP_TIMEOUT_MS = 10_000;
 
-/** Everything is lost, and comes back from a backup. Only for a cluster that may be thrown away. */
+/** Simulates the loss of all data and restores it from a backup. Use it only on a disposable cluster. */
 export class DisasterRecoveryDrill {
   private backupId: string | null = null;
 
@@ -25,7 +25,10 @@ export class DisasterRecoveryDrill {
     private readonly recordEvent: (kind: "fault" | "heal", text: string) => void,
   ) {}
 
-  /** Returns up to when acknowledged writes are certainly in the backup: monotonic ms. */
+  /**
+   * Creates a verified backup. Returns the time up to which all acknowledged writes are in it (monotonic
+   * clock, in ms).
+   */
   async backUp(): Promise<number> {
     const { ctx } = this;
     const before = ctx.clock.monotonic();
@@ -81,7 +84,10 @@ export class DisasterRecoveryDrill {
     return new DirectoryStore(this.ctx.topology.backupDir);
   }
 
-  /** Every write acknowledged so far is on every replica, whichever the backup is taken from. */
+  /**
+   * Waits until every replica has all writes acknowledged so far, because any replica may be the backup
+   * source.
+   */
   private async waitForReplicas(): Promise<void> {
     const { topology } = this.ctx;
     const master = (await observeCluster(this.ctx)).master?.node;

@@ -39,29 +39,35 @@ import { collectLostWrites, hasUncollectedWrites } from "../lost-writes/collect.
 
 export interface DrillRunRequest {
   scenario: DrillScenario;
-  /** Counted from 0: another run takes other nodes in turn. */
+  /** The zero-based index of the run. Successive runs target different nodes. */
   run: number;
-  /** So many replicas must confirm a write before it counts as acknowledged; 0 for none. */
+  /** The number of replicas that must confirm a write before it counts as acknowledged; 0 for none. */
   requiredReplicas: number;
-  /** Absent: sentinels. */
+  /** How the clients find the master; defaults to `sentinels`. */
   through?: DrillClientRouting;
 }
 
-/** Beside two of the Sentinels' questions to their nodes: what they have not seen yet is no illness. ms. */
+/**
+ * How long to wait for a healthy cluster, in ms, in addition to two Sentinel `INFO` periods. The Sentinels'
+ * view can lag by that much without any fault.
+ */
 const HEALTH_TIMEOUT_MS = 5_000;
-/** It checks twice a second, and has a moment to see a cluster that has just become whole: ms. */
+/**
+ * How long to wait for the proxy to route to the master of a cluster that has just recovered, in ms. The
+ * proxy checks twice per second.
+ */
 const PROXY_TIMEOUT_MS = 10_000;
 const BUCKET_MS = 100;
-/** Replicas must have everything before they are compared with the master: ms. */
+/** How long replicas may take to catch up before they are compared with the master, in ms. */
 const CATCH_UP_TIMEOUT_MS = 10_000;
 
 /**
- * Practises one failure: proves health, lets clients write and read, makes the fault, waits for the recovery, audits
- * every node, and gives a verdict. `onEvent` gets the timeline as it happens.
+ * Runs one drill: checks the cluster's health, starts clients, injects the fault, waits for recovery, audits
+ * every node and evaluates the result.
  *
- * Whatever happens, also when `signal` aborts, every fault is taken back before this returns or throws.
- *
- * @throws VedetteError when the cluster is not fit for it (nothing was touched then), or when it was cut short
+ * Every fault is reverted before this function returns or throws, even if `signal` aborts.
+ * @param onEvent receives the timeline events as they happen
+ * @throws VedetteError if a precondition fails (the cluster is unchanged) or the drill is interrupted
  */
 export async function runDrill(
   ctx: Context,
@@ -73,7 +79,7 @@ export async function runDrill(
   return withLease(
     ctx,
     `drill ${scenario.id}`,
-    // The steward is to leave a switchover alone, as outside a drill.
+    // The supervisor must not interfere with a switchover, just as outside a drill.
     scenario.id === "switchover" ? "move-master" : "practise",
     async (lease) => {
       await endExpiredPause(ctx, `vedette drill ${scenario.id}`);
@@ -110,7 +116,7 @@ async function assertProxyReachesMaster(ctx: Context, action: string): Promise<v
   );
 }
 
-/** The measurements, and the verdict. */
+/** Computes the metrics of a finished drill and evaluates its checks. */
 async function buildDrillRun(
   ctx: Context,
   scenario: DrillScenario,
@@ -143,7 +149,7 @@ async function buildDrillRun(
   };
 }
 
-/** Compares every node with what was acknowledged, and works the figures out. */
+/** Compares every node with the acknowledged writes and computes the metrics. */
 async function auditNodes(
   ctx: Context,
   { spec, observer, faultAt, backedUpAt, missing, timings }: DrillExecution,
@@ -194,7 +200,10 @@ async function auditNodes(
   };
 }
 
-/** A lost write is never to be read: it says nothing of how stale a replica is. */
+/**
+ * Computes the read metrics. Excludes reads of lost writes, which never appear and so do not measure replica
+ * staleness.
+ */
 function computeReadMetrics({ workload }: DrillObserver, lost: ReadonlySet<string>): DrillReadMetrics {
   const { collectReads, unanswered } = workload.collectReads();
   const counted = collectReads.filter(({ key, number }) => !lost.has(`${key} ${number}`));
@@ -222,7 +231,7 @@ function buildTimeline(
       .map(({ at, event }) => ({ ms: observer.toTimelineMs(at), ...event })),
     throughput: computeThroughput(
       { acknowledged, lost, failed: failed.filter((at) => at >= firstFaultAt) },
-      // A bucket begins with the fault: what was before it and what came after are not mixed.
+      // Align a bucket boundary with the fault, so that no bucket mixes writes from before and after it.
       {
         from: firstFaultAt - BUCKET_MS * Math.floor((firstFaultAt - from) / BUCKET_MS),
         to,
@@ -236,7 +245,7 @@ function buildTimeline(
   };
 }
 
-/** A look at the cluster once every replica has what the master has. */
+/** Waits for the replicas to catch up with the master, then returns a snapshot of the cluster. */
 async function observeAfterCatchUp(ctx: Context, key: string): Promise<Snapshot> {
   const snapshot = await observeCluster(ctx);
   const id = snapshot.master?.node ?? null;
@@ -248,18 +257,23 @@ async function observeAfterCatchUp(ctx: Context, key: string): Promise<Snapshot>
       await redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS);
     });
   } catch {
-    // Then the audit itself tells what is missing where.
+    // Ignore the error: the audit reports which node lacks which writes.
   }
   return observeCluster(ctx);
 }
 
-/** Longer than the steward seeks where they begin (`isSought`). It may be collecting, too, and one has to wait for the other: ms. */
+/**
+ * How long to wait for lost writes to be collected, in ms. This exceeds the supervisor's search for the
+ * divergence point (`isDivergenceSearchPending`). The supervisor may also be collecting, and the two must
+ * take turns.
+ */
 const COLLECT_TIMEOUT_MS = 20_000;
 
 /**
- * The cost of a drill to others: writes of theirs that its failover dropped, and that are kept. None is told when there are none.
+ * Returns informational checks for the writes of other clients that the drill's failover dropped and that
+ * were saved. Returns none if there are no such writes.
  *
- * @param old the master that was replaced; null when none was
+ * @param oldMaster the master that was replaced; null if there was no failover
  */
 export async function checkDroppedClientWrites(
   ctx: Context,
@@ -270,7 +284,7 @@ export async function checkDroppedClientWrites(
   if (ctx.runtime.data === NO_DATA_ACCESS) return [];
   const collect = async () => {
     await collectLostWrites(ctx, action);
-    // It passes over a node that its look has missed, and one of which it is not known yet where its successor left it.
+    // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.
     return oldMaster !== null && (await hasUncollectedWrites(ctx, oldMaster))
       ? `the files of ${oldMaster} are not read yet`
       : null;

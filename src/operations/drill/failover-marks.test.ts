@@ -12,7 +12,7 @@ const createEvent = (at: number, channel: string, message: string, sentinel = "r
 });
 const createAck = (number: number, at: number, by: typeof OLD) => ({ number, at, master: by });
 
-it("takes the first of each event, of this master, after the fault", () => {
+it("uses the first event of each kind for this master after the fault", () => {
   const events = [
     createEvent(900, "+sdown", "master mymaster 127.0.0.1 6379"),
     createEvent(1500, "+sdown", "slave 127.0.0.1:6380 127.0.0.1 6380 @ mymaster 127.0.0.1 6379"),
@@ -31,7 +31,7 @@ it("takes the first of each event, of this master, after the fault", () => {
   });
 });
 
-it("has no mark for what was not heard", () => {
+it("returns null for stages without a matching event", () => {
   const timings = getSentinelFailoverTimings(
     [createEvent(5, "+sdown", "master mymaster 127.0.0.1 6381")],
     OLD,
@@ -40,7 +40,7 @@ it("has no mark for what was not heard", () => {
   expect(timings).toEqual({ detectedMs: null, agreedMs: null, electedMs: null, promotedMs: null });
 });
 
-it("measures the gap from the old master's last acknowledgement to the new one's first", () => {
+it("measures the gap from the old master's last acknowledgment to the new master's first", () => {
   const acknowledged = [
     createAck(1, 980, OLD),
     createAck(2, 995, OLD),
@@ -55,7 +55,7 @@ it("measures the gap from the old master's last acknowledgement to the new one's
   });
 });
 
-it("has no gap while only the old master has acknowledged", () => {
+it("reports no gap while only the old master has acknowledged writes", () => {
   expect(measureWriteGap([createAck(1, 980, OLD)], OLD, 1000)).toEqual({
     lastBeforeMs: -20,
     firstAfterMs: null,
@@ -63,7 +63,7 @@ it("has no gap while only the old master has acknowledged", () => {
   });
 });
 
-it("does not let a master that returns, and acknowledges later, shorten the gap", () => {
+it("ignores later acknowledgments from a returning old master", () => {
   const acknowledged = [createAck(1, 990, OLD), createAck(2, 3000, NEW), createAck(3, 8000, OLD)];
   expect(measureWriteGap(acknowledged, OLD, 1000).gapMs).toBe(2010);
 });

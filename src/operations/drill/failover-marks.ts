@@ -2,27 +2,34 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { ReceivedSentinelEvent } from "../events/sentinel-events.ts";
 import type { AcknowledgedWrite } from "./writer.ts";
 
-/** The times of a failover's stages: ms since the fault. Null for a stage that did not happen, or was not heard. */
+/**
+ * The times of a failover's stages, in ms since the fault. Null for a stage that did not happen or was not
+ * observed.
+ */
 export interface FailoverTimings {
-  /** The first Sentinel held the master for down (s_down). */
+  /** The first Sentinel marked the master as subjectively down (`+sdown`). */
   detectedMs: number | null;
-  /** Enough of them agreed (o_down). */
+  /** A quorum marked the master as objectively down (`+odown`). */
   agreedMs: number | null;
-  /** One was elected to lead the failover. */
+  /** A Sentinel was elected to lead the failover. */
   electedMs: number | null;
-  /** The leader has seen the chosen replica answer as master. */
+  /** The leader saw the selected replica report the master role. */
   promotedMs: number | null;
-  /** A client that follows the Sentinels had its first write acknowledged by the new master. */
+  /** The new master acknowledged the first write of a Sentinel-aware client. */
   firstWriteMs: number | null;
-  /** A majority of the Sentinels named the new master. */
+  /** A majority of the Sentinels reported the new master. */
   switchedMs: number | null;
-  /** Every other replica followed the new master, with its link up. */
+  /** All other replicas were replicating from the new master with their links up. */
   reconfiguredMs: number | null;
-  /** The old master was back, in sync, and the cluster whole. */
+  /** The old master had rejoined and was in sync, and the cluster was healthy. */
   backMs: number | null;
 }
 
-/** The marks that the Sentinels' own events give; `faultAt` is monotonic ms. */
+/**
+ * Returns the failover timings that come from Sentinel events.
+ *
+ * @param faultAt the time of the fault on the monotonic clock, in ms
+ */
 export function getSentinelFailoverTimings(
   events: readonly ReceivedSentinelEvent[],
   master: Address,
@@ -42,7 +49,7 @@ export function getSentinelFailoverTimings(
   };
 }
 
-/** The event is about this master itself, or about a replica of it that was promoted. */
+/** Returns true if the event is about this master, or about the promotion of one of its replicas. */
 function isAboutMaster(event: ReceivedSentinelEvent["event"], master: Address): boolean {
   if (event.kind !== "instance") return false;
   const subject = event.channel === "+promoted-slave" ? event.master.address : event.address;
@@ -50,14 +57,14 @@ function isAboutMaster(event: ReceivedSentinelEvent["event"], master: Address): 
 }
 
 export interface WriteGap {
-  /** When the old master acknowledged its last write: ms since the fault, negative before it. */
+  /** When the old master acknowledged its last write, in ms since the fault; negative if before it. */
   lastBeforeMs: number | null;
   firstAfterMs: number | null;
-  /** Between the two no write was acknowledged. */
+  /** The time between the old master's last acknowledged write and the new master's first. */
   gapMs: number | null;
 }
 
-/** How long a client that follows the Sentinels could not write. */
+/** Measures how long a Sentinel-aware client could not write during a failover. */
 export function measureWriteGap(
   acknowledged: readonly AcknowledgedWrite[],
   oldMaster: Address,
@@ -75,7 +82,10 @@ export function measureWriteGap(
   return { lastBeforeMs: getMsSinceFault(last), firstAfterMs: getMsSinceFault(first), gapMs: gap };
 }
 
-/** Every time that is known, by its name in the history: `writeGap` for `writeGapMs`. */
+/**
+ * Converts metrics to the durations of a history entry: keeps the non-null ones whose name has the suffix
+ * `Ms`, and drops that suffix (`writeGapMs` becomes `writeGap`).
+ */
 export function toHistoryDurations(metrics: Record<string, number | null>): Record<string, number> {
   const times = Object.entries(metrics).flatMap(([name, ms]): [string, number][] =>
     ms !== null && name.endsWith("Ms") ? [[name.slice(0, -2), ms]] : [],
@@ -83,6 +93,7 @@ export function toHistoryDurations(metrics: Record<string, number | null>): Reco
   return Object.fromEntries(times);
 }
 
+/** Rounds a duration in ms to one decimal place. */
 export function roundToTenths(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

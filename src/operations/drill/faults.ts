@@ -11,12 +11,14 @@ import { PartitionFault } from "./partition.ts";
 import { FullDiskFault } from "./full-disk.ts";
 import { restartAfterExit, demoteIfReplaced, resumeFrozenMaster } from "./undo-fault.ts";
 
-/** A server that ends by a failure of its own writes a report and tests its memory first: ms. */
+/**
+ * How long a crashing server may take to exit, in ms. It writes a crash report and tests its memory first.
+ */
 const CRASH_EXIT_TIMEOUT_MS = 20_000;
 
 type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "let-pass" | "back-up" }>;
 
-/** Makes the faults of one run, remembers each, and takes them all back. */
+/** Injects the faults of one drill run, tracks them, and reverts them. */
 export class FaultInjector {
   private readonly stoppedNodes = new Set<NodeId>();
   private readonly frozenNodes = new Set<NodeId>();
@@ -31,7 +33,10 @@ export class FaultInjector {
     private readonly ctx: Context,
     private readonly targets: DrillTargetNodes,
     private readonly master: RedisNode,
-    /** The longest that the run may take: ms. Nobody may bring the master back as master meanwhile. */
+    /**
+     * The maximum duration of the run, in ms. A restart hold keeps the old master from returning as master
+     * for this long.
+     */
     private readonly limitMs: number,
     private readonly operation: { lease: Lease; signal: AbortSignal },
     private readonly recordEvent: (kind: "fault" | "heal", node: NodeId | null, text: string) => void,
@@ -41,12 +46,14 @@ export class FaultInjector {
     this.disaster = new DisasterRecoveryDrill(ctx, operation, (kind, text) => recordEvent(kind, null, text));
   }
 
-  /** How a client gets in: as everywhere in the cluster, and at a master that is cut off. */
+  /**
+   * Returns the access settings that a client should try: the cluster's, and those of a partitioned master.
+   */
   listAccessOptions(): ConnectionCredentials[] {
     return this.partition.listAccessOptions();
   }
 
-  /** Nodes whose failure is part of the run, so far. */
+  /** Returns true if the node is currently affected by one of the run's faults. */
   isAffected(node: NodeId): boolean {
     const isIsolated = this.partition.active || this.isUnplugged;
     return (
@@ -54,16 +61,20 @@ export class FaultInjector {
     );
   }
 
-  /** Returns up to when acknowledged writes are in the backup: monotonic ms. */
+  /**
+   * Creates a backup. Returns the time up to which all acknowledged writes are in it (monotonic clock, in
+   * ms).
+   */
   async backUp(): Promise<number> {
     return this.disaster.backUp();
   }
 
-  /** The preparations that must be done before the fault is made, so that the fault itself takes no time. */
+  /** Prepares a fault in advance, so that the preparation does not count toward the measured times. */
   async prepare(step: FaultStep): Promise<void> {
     const stopsProcess = step.do === "kill" || step.do === "stop";
-    // Nobody is to bring it back as master meanwhile: the lease keeps commands and the steward away, the hold
-    // whoever starts the node past them. It expires by itself should we be killed.
+    // The node must not return as master during the drill. The lease blocks other commands and the
+    // supervisor, and the restart hold covers any other way of starting it. The hold expires if this process
+    // is killed.
     if (stopsProcess && step.target === "master")
       await this.setRestartHold(this.limitMs, "it was made to fail, to practise");
     if (step.do === "switchover") await this.waitUntilSwitchoverAllowed();
@@ -112,8 +123,10 @@ export class FaultInjector {
   }
 
   /**
-   * Takes every fault back, whatever has happened meanwhile. `undecided`: the drill was cut short, and the Sentinels
-   * may be in the middle of a decision; until then the old master must not come back as master.
+   * Reverts every fault, and continues past individual failures.
+   *
+   * @param isUndecided true if the drill was interrupted while the Sentinels may be deciding on a failover;
+   *   the old master must not return as master until they have
    */
   async heal(isUndecided: boolean): Promise<void> {
     const failures: string[] = [];
@@ -125,7 +138,7 @@ export class FaultInjector {
       }
     };
     await attempt("making room on the disk", () => this.freeDiskSpace());
-    // Sentinels first: without them nothing may start as master.
+    // Start the Sentinels first, because no node may start as master without them.
     for (const node of this.listStoppedNodes("sentinel"))
       await attempt(`starting ${node.id}`, () => this.start(node, false));
     for (const id of this.frozenNodes) await attempt(`letting ${id} go on`, () => this.thaw(id));
@@ -140,7 +153,10 @@ export class FaultInjector {
     });
   }
 
-  /** The Sentinels have decided: the master of old may start as whatever they say. */
+  /**
+   * Releases the old master's restart hold after the Sentinels have decided, so that it starts in the role
+   * that they assign.
+   */
   async releaseRestartHold(): Promise<void> {
     if (this.hasRestartHold) await this.ctx.runtime.releaseHold(this.master.id);
     this.hasRestartHold = false;
@@ -154,7 +170,10 @@ export class FaultInjector {
     for (const node of nodes) this.recordEvent("fault", node.id, text);
   }
 
-  /** Soon after a move of the master the Sentinels are not sure enough for another. */
+  /**
+   * Waits until a switchover is allowed. Shortly after a master change, the Sentinels have not converged
+   * enough for another.
+   */
   private async waitUntilSwitchoverAllowed(): Promise<void> {
     const { clock, topology } = this.ctx;
     const checkAllowed = () => prepareSwitchover(this.ctx, null, { holdsLease: true }).catch(() => null);
@@ -212,8 +231,10 @@ export class FaultInjector {
   }
 
   /**
-   * Redis ends a replica that cannot write to its disk what its master sends (replica-ignore-disk-write-errors): a master
-   * whose disk was full when it was demoted may be about to end.
+   * Waits until the old master either exits or replies to `PING`, and returns true if it exited.
+   *
+   * A replica exits if it cannot write its master's stream to disk (`replica-ignore-disk-write-errors`), so a
+   * master that was demoted with a full disk may be about to exit.
    */
   private async hasOldMasterExited(): Promise<boolean> {
     const { clock, runtime } = this.ctx;

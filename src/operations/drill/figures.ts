@@ -12,11 +12,11 @@ import type {
 import type { RecordedWrite } from "./writer.ts";
 import { isSameAddress } from "../../topology/names.ts";
 
-/** The figures that a run measured, computed from what was noted. Times that come in are monotonic ms. */
+/** Computes a drill run's metrics from its recorded events. Input times are on the monotonic clock, in ms. */
 
 /**
- * The longest time without an acknowledged write, and when it began, from the last one before `faultAt` on. Null when
- * none was acknowledged after it.
+ * Returns the longest interval without an acknowledged write and its start, counting from the last write
+ * before `faultAt`. Returns null if no write was acknowledged after the fault.
  */
 export function findLongestWriteGap(
   acknowledgedAt: readonly number[],
@@ -33,22 +33,26 @@ export function findLongestWriteGap(
 }
 
 /**
- * Before its end a master has handed everything older to its replicas, which tell it every second how far they are
- * (replicationCron), and a drill begins only when they have caught up: ms.
+ * Writes that a master acknowledged at least this long before it failed must be on its replicas, in ms.
+ * Replicas report their offset every second (replicationCron), and a drill starts only after they have caught
+ * up.
  */
 const REPLICATION_WINDOW_MS = 1_000;
-/** A fault takes effect a moment after it is noted: ms. */
+/** The maximum delay between recording a fault and the fault taking effect, in ms. */
 const FAULT_DELAY_MS = 250;
 
 type LostWrite = Pick<RecordedWrite, "at" | "sentAt" | "master">;
 
-/** How many lost writes asynchronous replication does not excuse: it does those that `old` acknowledged just before it failed. */
+/**
+ * Counts the lost writes that asynchronous replication does not explain. It explains only those that the old
+ * master acknowledged just before it failed.
+ */
 export function countUnexplainedLostWrites(
   lost: readonly LostWrite[],
   oldMaster: Address,
   faultAt: number,
 ): number {
-  // By when it was sent: a busy client reads the answer long after.
+  // Use the send time, because a busy client may read the reply much later.
   const wasInFlight = ({ at, sentAt, master }: LostWrite) =>
     isSameAddress(master, oldMaster) &&
     at > faultAt - REPLICATION_WINDOW_MS &&
@@ -56,14 +60,17 @@ export function countUnexplainedLostWrites(
   return lost.filter((write) => !wasInFlight(write)).length;
 }
 
-/** One Sentinel's announcement that it sends clients to another node. */
+/** One Sentinel's announcement of a new master (`+switch-master`). */
 export interface MasterSwitch {
   sentinel: NodeId;
   at: number;
   to: NodeId;
 }
 
-/** The nodes that were promoted, in order: as told by the Sentinel that heard of the most, since one may have been away. */
+/**
+ * Returns the promoted nodes in order. Uses the Sentinel that announced the most switches, because another
+ * may have been down.
+ */
 export function listPromotedNodes(
   switches: readonly MasterSwitch[],
   before: NodeId,
@@ -77,12 +84,15 @@ export function listPromotedNodes(
   return announced;
 }
 
-/** A Sentinel announces a promotion only once it has polled the new master, which takes writes by then: ms. */
+/**
+ * How late a Sentinel may announce a promotion, in ms. It must poll the new master first, which already
+ * accepts writes.
+ */
 const ANNOUNCEMENT_DELAY_MS = 2_000;
 
 /**
- * Writes that a node took after another one had become master: a master that has been replaced takes none, unless
- * it is promoted again.
+ * Finds split-brain writes: those that a replaced master accepted after another node had become master.
+ * Writes after the node is promoted again do not count.
  */
 export function findSplitBrainWrites(
   accepted: readonly AcceptedWrite[],
@@ -119,7 +129,9 @@ function getWriteSpanMs(writes: readonly AcceptedWrite[], node: NodeId): number 
   return roundToTenths(Math.max(...times) - Math.min(...times));
 }
 
-/** Counts events per bucket of time; `zeroAt` is where ms are counted from. */
+/**
+ * Counts acknowledged, lost and failed writes per time bucket. The result's times are relative to `zeroAt`.
+ */
 export function computeThroughput(
   times: Record<"acknowledged" | "lost" | "failed", readonly number[]>,
   span: { from: number; to: number; zeroAt: number },
@@ -143,6 +155,7 @@ export function computeThroughput(
   };
 }
 
+/** Converts a node's role changes to periods with start and end times relative to the fault. */
 export function toRoleTimelineRecord(
   node: { id: NodeId; kind: "redis" | "sentinel" },
   periods: readonly { at: number; state: ObservedRole }[],
@@ -159,23 +172,26 @@ export function toRoleTimelineRecord(
   };
 }
 
-/** How often each reason was given, the commonest first. */
+/** Counts how often each reason occurs, most frequent first. */
 export function countByReason(reasons: readonly string[]): Record<string, number> {
   const counts = new Map<string, number>();
   for (const reason of reasons) counts.set(reason, (counts.get(reason) ?? 0) + 1);
   return Object.fromEntries([...counts].toSorted((a, b) => b[1] - a[1]));
 }
 
-/** A figure over several runs. */
+/** The median, minimum and maximum of a metric over several runs. */
 export interface MetricRange {
   median: number;
   min: number;
   max: number;
-  /** Runs that have it. */
+  /** The number of runs that have a value for the metric. */
   runs: number;
 }
 
-/** `id` is for programs, `name` for screens and reports; `of` gives null for what did not happen. */
+/**
+ * Defines a metric: `id` is for JSON output, `name` is for display, and the getter returns null if the event
+ * did not happen.
+ */
 const defineMetric = <Id extends string>(
   id: Id,
   name: string,
@@ -186,7 +202,7 @@ const defineMetric = <Id extends string>(
   getValue,
 });
 
-/** The figures reported for every run. */
+/** The metrics that are reported for every drill run. */
 export const DRILL_METRICS = [
   defineMetric("writeGapMs", "no write was acknowledged for", (run) => run.writes.gapMs),
   defineMetric("detectedMs", "a Sentinel held the master for down after", (run) => run.marks.detectedMs),
@@ -204,13 +220,13 @@ export const DRILL_METRICS = [
 export type DrillMetricId = (typeof DRILL_METRICS)[number]["id"];
 export type DrillMetricSummary = Partial<Record<DrillMetricId, MetricRange | null>>;
 
-/** A figure with its unit: figures that end with `Ms` are durations. */
+/** Formats a metric's value. A metric whose ID has the suffix `Ms` is a duration and gets a unit. */
 export function formatDrillMetric(id: DrillMetricId, value: number): string {
   if (!id.endsWith("Ms")) return String(value);
   return value < 1_000 ? `${Math.round(value)} ms` : `${(value / 1_000).toFixed(2)} s`;
 }
 
-/** The name and the amount of each figure that a run has. */
+/** Returns the name and formatted value of each metric that a run has. */
 export function listDrillMetricRows(run: DrillRun): [string, string][] {
   return DRILL_METRICS.flatMap(({ id, name, getValue }) => {
     const value = getValue(run);
@@ -218,7 +234,10 @@ export function listDrillMetricRows(run: DrillRun): [string, string][] {
   });
 }
 
-/** The same over several runs: each with its median, least and most, and how many runs have it. */
+/**
+ * Returns a row for each metric over several runs: the formatted median, minimum and maximum, and the number
+ * of runs that have it.
+ */
 export function listMetricRangeRows(
   summary: DrillMetricSummary,
 ): { name: string; values: string[]; runs: number }[] {
@@ -230,13 +249,13 @@ export function listMetricRangeRows(
   });
 }
 
-/** With its unit; null where no run has it. */
+/** Returns the formatted median of a metric, or null if no run has it. */
 export function formatMetricMedian(id: DrillMetricId, summary: DrillMetricSummary): string | null {
   const range = summary[id] ?? null;
   return range === null ? null : formatDrillMetric(id, range.median);
 }
 
-/** Medians and ranges over all runs of a scenario. */
+/** Computes the median and range of each metric over all runs of a scenario. */
 export function summarizeDrillRuns(runs: readonly DrillRun[]): DrillMetricSummary {
   return Object.fromEntries(
     DRILL_METRICS.map(({ id, getValue }) => [
@@ -246,6 +265,7 @@ export function summarizeDrillRuns(runs: readonly DrillRun[]): DrillMetricSummar
   );
 }
 
+/** Returns the median, minimum and maximum of the values, or null if there are none. */
 export function computeMetricRange(values: readonly number[]): MetricRange | null {
   const sorted = values.toSorted((a, b) => a - b);
   const [min] = sorted;

@@ -5,7 +5,7 @@ import type { RedisNode } from "../../topology/model.ts";
 
 const BLOCK = Buffer.alloc(64 * 1024);
 
-/** Fills the file system that a node's data is on, down to the last byte, and empties it again. */
+/** Fills the file system that holds a node's data to the last byte, and frees the space again. */
 export class FullDiskFault {
   private readonly file: string;
   private filled = false;
@@ -27,7 +27,7 @@ export class FullDiskFault {
     }
   }
 
-  /** True when there was something to clear. */
+  /** Deletes the filler file. Returns true if the disk had been filled. */
   async clear(): Promise<boolean> {
     if (!this.filled) return false;
     rmSync(this.file, { force: true });

@@ -9,11 +9,11 @@ const OLD = { host: "127.0.0.1", port: 6379 };
 const NEW = { host: "127.0.0.1", port: 6381 };
 
 function createPoller(): MasterAddressPoller {
-  const runtime = {} as Runtime; // what the Sentinels said is noted by hand here: nobody is asked
+  const runtime = {} as Runtime; // The tests record addresses directly, so no Sentinel is queried.
   return new MasterAddressPoller(createContext(buildDefaultCluster().topology, runtime, NO_SECRETS));
 }
 
-it("knows nobody before it has heard a majority", () => {
+it("returns no master until a majority reports the same address", () => {
   const poller = createPoller();
   expect(poller.getMajorityAddress()).toBeNull();
   poller.record("redis-sentinel-1", OLD);
@@ -22,7 +22,7 @@ it("knows nobody before it has heard a majority", () => {
   expect(poller.getMajorityAddress()).toEqual(OLD);
 });
 
-it("moves with the majority, and looks first where the latest news points", () => {
+it("tracks the majority, and lists the most recently reported address first", () => {
   const poller = createPoller();
   for (const sentinel of ["redis-sentinel-1", "redis-sentinel-2", "redis-sentinel-3"])
     poller.record(sentinel, OLD);
@@ -31,6 +31,6 @@ it("moves with the majority, and looks first where the latest news points", () =
   expect(poller.listCandidates()).toEqual([NEW, OLD]);
   poller.record("redis-sentinel-3", NEW);
   expect(poller.getMajorityAddress()).toEqual(NEW);
-  poller.record("redis-sentinel-1", OLD); // said again, it is no news
+  poller.record("redis-sentinel-1", OLD); // A repeated address does not change the order.
   expect(poller.listCandidates()).toEqual([NEW, OLD]);
 });

@@ -6,22 +6,24 @@ import { getSentinelMajority, type NodeId, type SentinelNode } from "../../topol
 import type { Context } from "../context.ts";
 import { formatHostPort, isSameAddress } from "../../topology/names.ts";
 
-/** How often every Sentinel is asked, and how long it may take: ms. */
+/** The interval and timeout for querying the Sentinels, in ms. */
 const POLL_INTERVAL_MS = 25;
 const QUERY_TIMEOUT_MS = 300;
 
 /**
- * Where the Sentinels send clients, moment by moment: asked over and over, and corrected at once by what they
- * announce. It finds out as fast as a client can, without waiting for a hung node as a look at everything does.
+ * Tracks the master address that each Sentinel reports, by polling and from their announcements.
+ *
+ * It detects a change as fast as a client can. Unlike a full cluster observation, it does not wait for a hung
+ * node.
  */
 export class MasterAddressPoller {
-  /** The latest opinion last. */
+  /** The address that each Sentinel reports, with the most recent change last. */
   private readonly reportedMasters = new Map<NodeId, Address>();
   private readonly pool = new ConnectionPool();
 
   constructor(private readonly ctx: Context) {}
 
-  /** Asks until `signal` aborts. */
+  /** Polls the Sentinels until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await Promise.all(this.ctx.topology.sentinel.nodes.map((sentinel) => this.poll(sentinel)));
@@ -30,14 +32,14 @@ export class MasterAddressPoller {
     this.pool.close();
   }
 
-  /** Takes note of what a Sentinel names now. */
+  /** Records the master address that a Sentinel currently reports. */
   record(sentinel: NodeId, address: Address): void {
     if (isSameAddress(this.reportedMasters.get(sentinel) ?? null, address)) return;
     this.reportedMasters.delete(sentinel);
     this.reportedMasters.set(sentinel, address);
   }
 
-  /** Every address that some Sentinel names, the one that was named last first. */
+  /** Returns the distinct addresses that the Sentinels report, most recent first. */
   listCandidates(): Address[] {
     const unique = new Map(
       [...this.reportedMasters.values()].map((reportedAddress) => [
@@ -48,7 +50,7 @@ export class MasterAddressPoller {
     return [...unique.values()].toReversed();
   }
 
-  /** The address that a majority of all configured Sentinels names, or null. */
+  /** Returns the address that a majority of all configured Sentinels reports, or null. */
   getMajorityAddress(): Address | null {
     const reported = [...this.reportedMasters.values()];
     const countVotes = (address: Address) =>
@@ -68,7 +70,7 @@ export class MasterAddressPoller {
       [["SENTINEL", "GET-MASTER-ADDR-BY-NAME", topology.name]],
       options,
     );
-    // A Sentinel that is silent keeps its last opinion: that is what its clients know, too.
+    // Keep the last address of an unreachable Sentinel, because its clients do the same.
     const address = "error" in result ? null : parseMasterAddress(result.replies[0]);
     if (address !== null) this.record(sentinel.id, address);
   }

@@ -21,29 +21,32 @@ import { StickyClients } from "./sticky-clients.ts";
 import { DrillWorkload } from "./workload.ts";
 import { createProxyRoute, createSentinelRoute } from "./writer.ts";
 
-/** Without an acknowledged write for so long clients notice: ms. */
+/** The time without an acknowledged write that counts as an outage, in ms. */
 const OUTAGE_THRESHOLD_MS = 200;
 const OUTAGE_CHECK_INTERVAL_MS = 20;
-/** A drill may end a Sentinel, and what it says when it is back is part of what is seen: ms. */
+/**
+ * The interval for resubscribing to a Sentinel, in ms. A drill may kill a Sentinel, and its events after the
+ * restart must be recorded.
+ */
 const RESUBSCRIBE_INTERVAL_MS = 50;
-/** The number of clients that write to the master of old for as long as it lets them. */
+/** The number of clients that keep writing to the original master for as long as it accepts writes. */
 const STICKY_CLIENT_COUNT = 4;
 
-/** The settings of the clients that watch a run. */
+/** The settings of the clients that observe a drill run. */
 export interface DrillObserverOptions {
-  /** The name of its keys, behind the beginning that all tests have. */
+  /** The part of the key prefix that follows the common prefix of all test keys. */
   keyNamespace: string;
   /**
-   * Many clients write and read, also to the master of old, and every node is asked what it is. Else one client writes: it sees
-   * what a failover costs, and is no load.
+   * If true, several clients write and read, including on the original master, and every node's role is
+   * polled. Otherwise a single client writes, which measures a failover without adding load.
    */
   isDetailed: boolean;
-  /** So many replicas must confirm a write before it counts as acknowledged; 0 for none. */
+  /** The number of replicas that must confirm a write before it counts as acknowledged; 0 for none. */
   requiredReplicas: number;
   through: DrillClientRouting;
 }
 
-/** Everything that watches a run: clients, the Sentinels' events, and what every node is from moment to moment. */
+/** Observes a drill run: runs the clients, and records Sentinel events and each node's role over time. */
 export class DrillObserver {
   readonly masterPoller: MasterAddressPoller;
   readonly workload: DrillWorkload;
@@ -51,7 +54,7 @@ export class DrillObserver {
   private readonly sticky: StickyClients;
   readonly sentinelEvents: ReceivedSentinelEvent[] = [];
   readonly events: { at: number; event: Omit<DrillEvent, "ms"> }[] = [];
-  /** Monotonic ms of the first fault: where the timeline counts from. */
+  /** The time of the first fault on the monotonic clock, in ms. Timeline times are relative to it. */
   firstFaultAt = Infinity;
   private readonly abortController = new AbortController();
   private loops: Promise<void>[] = [];
@@ -82,10 +85,14 @@ export class DrillObserver {
     );
   }
 
-  /** Resolves once it hears every Sentinel that answers. `others` watch as long as this does. */
+  /**
+   * Starts the clients and watchers. Resolves once every reachable Sentinel is subscribed to.
+   *
+   * @param extraWatchers additional watchers that run until this observer stops
+   */
   async start(extraWatchers: readonly { run(signal: AbortSignal): Promise<void> }[]): Promise<void> {
     const { signal } = this.abortController;
-    // One listener a loop, which is no leak.
+    // Each loop adds one listener, so the leak warning does not apply.
     setMaxListeners(0, signal);
     const sentinels = this.ctx.topology.sentinel.nodes.map(
       (node) =>
@@ -114,7 +121,7 @@ export class DrillObserver {
     return [...this.timelines, this.sticky].flatMap((each) => each.accepted);
   }
 
-  /** The nodes that Sentinels announced as master, and when. */
+  /** The master changes that the Sentinels have announced since the first fault. */
   get switches(): MasterSwitch[] {
     return this.sentinelEvents.flatMap(({ sentinel, at, event }) =>
       event.kind === "switch-master" && at >= this.firstFaultAt
@@ -123,12 +130,12 @@ export class DrillObserver {
     );
   }
 
-  /** Monotonic ms at which the first fault was taken back; Infinity before. */
+  /** When the first fault was reverted (monotonic clock, in ms); Infinity until then. */
   get healedAt(): number {
     return Math.min(...this.events.filter(({ event }) => event.kind === "heal").map(({ at }) => at));
   }
 
-  /** Puts a line on the timeline, and tells it at once when the fault has been made. */
+  /** Adds an event to the timeline, and emits it immediately if it happened at or after the first fault. */
   recordEvent(event: Omit<DrillEvent, "ms">, at = this.ctx.clock.monotonic()): void {
     this.events.push({ at, event });
     if (at >= this.firstFaultAt) this.onEvent({ ms: this.toTimelineMs(at), ...event });
@@ -138,7 +145,7 @@ export class DrillObserver {
     return roundToTenths(at - this.firstFaultAt);
   }
 
-  /** Tells when writes stop being acknowledged, and when they go on. */
+  /** Adds a timeline event when writes stop being acknowledged, and another when they resume. */
   private async detectOutages(signal: AbortSignal): Promise<void> {
     let outageStart: number | null = null;
     while (!signal.aborted) {

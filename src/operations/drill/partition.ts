@@ -9,17 +9,19 @@ import { QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
 import { assertNoErrorReply, DEMOTION_CLIENT_NAME } from "../actions/promotion/pending-demotion.ts";
 import { parseClientList } from "../examine/replies.ts";
 
-/** ACL users of those that a partition keeps away. */
+/** The ACL users that a partition disables. */
 const BLOCKED_USERS: readonly AclUser[] = ["replication", "sentinel"];
 
 /**
- * A partition that needs no privileges: the master's passwords are changed (in memory only, so that a restart undoes
- * it) and the connections of its replicas, the Sentinels and the steward are killed. They are locked out; clients that
- * are connected stay authenticated and go on.
+ * Simulates a network partition of the master without requiring privileges.
+ *
+ * Changes the master's passwords in memory only, so that a restart restores them, and closes the connections
+ * of the replicas, the Sentinels and the supervisor. Clients that are already connected stay authenticated
+ * and keep working.
  */
 export class PartitionFault {
   private readonly secret = randomBytes(24).toString("hex");
-  /** The id of the last client that came before it began. */
+  /** The ID of the last client that connected before the partition. */
   private lastClientId = 0;
   active = false;
 
@@ -28,7 +30,7 @@ export class PartitionFault {
     private readonly node: RedisNode,
   ) {}
 
-  /** How a client gets in, the most likely way first. */
+  /** Returns the access settings that a client should try, most likely first. */
   listAccessOptions(): ConnectionCredentials[] {
     return this.active ? [this.ctx.access, this.getPartitionAccess()] : [this.ctx.access];
   }
@@ -70,7 +72,8 @@ export class PartitionFault {
     try {
       await disconnect(redis, findUnauthenticatedClientIds(String(replies.at(-1)), this.lastClientId));
     } catch (error) {
-      // The steward is let in by now, and demotes a master that was replaced: that ends every client, those and us.
+      // The supervisor can now authenticate and may demote the replaced master, which closes all client
+      // connections, including this one.
       if (!(error instanceof RedisError && error.kind === "closed")) throw error;
     }
   }
@@ -88,11 +91,14 @@ export class PartitionFault {
 }
 
 /**
- * The ids in a CLIENT LIST of those who came after `lastBefore` and may not have been let in: they have no name and no user of their own. Two
- * kinds do not begin anew by themselves:
- * - A Sentinel keeps a link on which any answer comes, NOAUTH too (sentinelCheckSubjectivelyDown), and takes the master for down for good.
- * - A replica that needs no password goes on half way through its handshake, by SYNC (syncWithMaster). It acknowledges nothing then, and
- *   Sentinels know it at port 0.
+ * Returns the IDs in a `CLIENT LIST` reply of clients that connected during the partition and may have failed
+ * to authenticate: they have no name and use the default user.
+ *
+ * Two kinds of client do not reconnect on their own:
+ * - A Sentinel keeps a link that gets any reply, even NOAUTH (sentinelCheckSubjectivelyDown), and considers
+ *   the master down forever.
+ * - A replica without a password continues its handshake with `SYNC` (syncWithMaster). It then sends no
+ *   acknowledgments, and Sentinels see it on port 0.
  */
 function findUnauthenticatedClientIds(clients: string, lastClientId: number): string[] {
   return parseClientList(clients).flatMap(({ id = "", name, user }) =>
@@ -104,7 +110,10 @@ async function disconnect(redis: RedisConnection, ids: readonly string[]): Promi
   await redis.callPipelined(ids.map((id) => ["CLIENT", "KILL", "ID", id, "SKIPME", "yes"] as const));
 }
 
-/** The ids of whoever carries decisions or data in a CLIENT LIST. Sentinel names its connections (sentinelSetClientName). */
+/**
+ * Returns the IDs of the replica, Sentinel and pending-demotion connections in a `CLIENT LIST` reply.
+ * Sentinel names its connections (sentinelSetClientName).
+ */
 export function findClusterPeerClientIds(clients: string): string[] {
   return parseClientList(clients).flatMap(({ id, flags = "", name = "" }) => {
     const isReplica = flags.includes("S");

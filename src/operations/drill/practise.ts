@@ -21,38 +21,39 @@ import {
   type DrillStepsOutcome,
 } from "./trial.ts";
 
-/** A failure to practise, on a cluster that was found fit for it. */
+/** The specification of one drill run on a cluster that has passed the preconditions. */
 export interface DrillSpec extends FaultPlan {
-  /** Counted from 0: another run takes other nodes in turn. */
+  /** The zero-based index of the run. Successive runs target different nodes. */
   run: number;
   observerOptions: DrillObserverOptions;
-  /** To be watched for. */
+  /** The alert that is expected to fire, or null. */
   alert: AlertName | null;
   lease: Lease;
 }
 
-/** The outcome of a practice, once nobody writes or watches any more. */
+/** The raw results of a drill run, after all clients and observers have stopped. */
 export interface DrillExecution extends DrillStepsOutcome {
   spec: DrillSpec;
   timings: FailoverTimings;
   gap: WriteGap;
   observer: DrillObserver;
   alert: AlertWatcher | null;
-  /** Wall clock ms. */
+  /** The start of the run (Unix time in ms). */
   startedAt: number;
-  /** The same, and the end: monotonic ms. */
+  /** The start and finish of the run on the monotonic clock, in ms. */
   monotonicStart: number;
   monotonicEnd: number;
 }
 
-/** Some thousand numbers of one client, in a hash: bytes. */
+/** The estimated memory for one client's hash of a few thousand sequence numbers, in bytes. */
 const CLIENT_BYTES = 2_000_000;
 
 /**
- * Lets clients write, makes the faults, waits for the recovery, and has `judge` say what is to be said of it while what was
- * written is still there. `onEvent` gets the timeline as it happens.
+ * Starts the clients, injects the faults, waits for recovery, and calls `evaluate` before the clients' keys
+ * are deleted.
  *
- * Whatever happens, also when `signal` aborts, every fault is taken back before this returns or throws.
+ * Every fault is reverted before this function returns or throws, even if `signal` aborts.
+ * @param onEvent receives the timeline events as they happen
  */
 export async function executeDrill<T>(
   ctx: Context,
@@ -108,7 +109,9 @@ export async function executeDrill<T>(
   }
 }
 
-/** On every node that answers, for any of them may be master next. */
+/**
+ * Throws unless every healthy node has memory for the clients' keys, because any of them may become master.
+ */
 async function assertMemoryForWorkload(
   ctx: Context,
   clients: number,

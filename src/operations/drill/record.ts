@@ -4,11 +4,16 @@ import type { FailoverTimings } from "./failover-marks.ts";
 import type { ScenarioId } from "./scenario.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
 
-/** The record that a drill leaves behind, as values. All `ms` are since the fault; negative ones before it. */
+/** The types of a drill's results. All times are in ms since the fault, and negative before it. */
 
 /**
- * The role of a node at a moment. `master` took a write; `refusing` says it is master and takes none; `unlinked` a
- * replica without its master; `locked` wants another password; `silent` has a process that does not answer.
+ * The observed state of a node during a drill.
+ *
+ * - `master`: accepted a write
+ * - `refusing`: reports the master role but rejects writes
+ * - `unlinked`: a replica whose link to its master is down
+ * - `locked`: rejects the cluster's password
+ * - `silent`: the process runs but does not reply
  */
 export type ObservedRole =
   | "master"
@@ -21,7 +26,10 @@ export type ObservedRole =
   | "silent"
   | "down";
 
-/** `ms`: from the first to the last of the writes, by the node's own clock; 0 for none. */
+/**
+ * The writes that a replaced master accepted. `ms` is the time from the first to the last of them on the
+ * node's own clock, or 0 if there were none.
+ */
 export interface SplitBrainWrites {
   writes: number;
   nodes: NodeId[];
@@ -34,50 +42,59 @@ export interface RoleTimelineRecord {
   stretches: { fromMs: number; toMs: number; state: ObservedRole }[];
 }
 
-/** How the writing clients of a drill find the master: they ask the Sentinels, or go through the proxy. */
+/** How a drill's writing clients find the master: by querying the Sentinels, or through the proxy. */
 export type DrillClientRouting = "sentinels" | "proxy";
 
-/** One line of the timeline. */
+/** One event in a drill's timeline. */
 export interface DrillEvent {
   ms: number;
-  /** The node it is about, or the Sentinel that said it. */
+  /** The node that the event is about, or the Sentinel that published it. */
   node: NodeId | null;
   kind: "fault" | "heal" | "sentinel" | "state" | "client" | "alert";
   text: string;
-  /** Of `sentinel` only: the event's name; `text` is what Sentinel sent with it. */
+  /** For `sentinel` events, the event name, with the payload in `text`. Null for other kinds. */
   channel: string | null;
 }
 
 export interface DrillWriteMetrics {
   writers: number;
   acknowledged: number;
-  /** Attempts since the fault that were not acknowledged, by what the client was told. */
+  /** The number of unacknowledged write attempts since the fault, by the error that the client received. */
   failed: Record<string, number>;
-  /** Replicas that had to confirm each write; 0: none. */
+  /** The number of replicas that had to confirm each write; 0 for none. */
   confirmedBy: number;
-  /** Acknowledged and not on the master at the end. Null when they could not be read back. */
+  /**
+   * The number of acknowledged writes that are missing from the final master. Null if they could not be read
+   * back.
+   */
   lost: number | null;
-  /** Of those: acknowledged so early that they must have been on disk. Null as `lost`. */
+  /** The lost writes that were acknowledged early enough to have been on disk. Null if `lost` is null. */
   lostOnDisk: number | null;
-  /** Of those: all but what a failing master acknowledged last, when its replicas could not have it yet. Null as `lost`. */
+  /**
+   * The lost writes that should have reached the replicas: all except the last ones before the master failed.
+   * Null if `lost` is null.
+   */
   lostReplicated: number | null;
-  /** Applied more than once: their clients were not told, and tried again. */
+  /** The number of writes that were applied more than once because a client got no reply and retried. */
   duplicated: number | null;
-  /** The longest time without an acknowledged write. Null when none was acknowledged after the fault. */
+  /** The longest time without an acknowledged write. Null if no write was acknowledged after the fault. */
   gapMs: number | null;
-  /** When that began. */
+  /** When the longest write gap started. */
   gapFromMs: number | null;
 }
 
 export interface DrillReadMetrics {
   reads: number;
-  /** Reads that did not see the newest acknowledged write. */
+  /** The number of reads that did not see the newest acknowledged write. */
   stale: number;
   maxStaleMs: number;
   unanswered: number;
 }
 
-/** Per bucket of time: acknowledged writes, those of them that were lost later, and failed attempts. */
+/**
+ * Write counts per time bucket: acknowledged writes, acknowledged writes that were later lost, and failed
+ * attempts.
+ */
 export interface DrillThroughput {
   fromMs: number;
   bucketMs: number;
@@ -86,21 +103,21 @@ export interface DrillThroughput {
   failed: number[];
 }
 
-/** One node at the end. */
+/** The state of one node after a drill. */
 export interface NodeAudit extends Pick<RedisStatus, "node" | "role" | "link"> {
-  /** Acknowledged writes that it does not hold; null when it could not be asked. */
+  /** The number of acknowledged writes that the node lacks; null if it could not be queried. */
   missing: number | null;
 }
 
-/** The outcome of the alert that a scenario names; `unknown` where it could not be judged. */
+/** Whether the alert that a scenario expects has fired; `unknown` if that could not be determined. */
 export type DrillAlertStatus = { name: AlertName } & (
   | { state: "fired"; afterMs: number }
-  /** Its condition held for longer than the ms that it needs. */
+  /** The alert did not fire, although its condition held for longer than `needsMs`. */
   | { state: "silent"; needsMs: number }
   | { state: "unknown"; why: string }
 );
 
-/** One line of the verdict. `ok` is null for what is told and not judged. */
+/** One check in a drill's result. `ok` is null for a check that is only informational. */
 export interface DrillCheck {
   id:
     | "recovered"
@@ -121,24 +138,24 @@ export interface DrillCheck {
 export interface DrillRun {
   scenario: ScenarioId;
   ok: boolean;
-  /** Wall clock ms. */
+  /** The start of the run (Unix time in ms). */
   startedAt: number;
   durationMs: number;
   before: { master: NodeId; epoch: number | null };
   after: { master: NodeId | null; epoch: number | null };
   promoted: NodeId[];
-  /** Those of them that were promoted before the first fault was taken back. */
+  /** The nodes that were promoted before the first fault was reverted. */
   promotedUnhealed: NodeId[];
   marks: FailoverTimings;
   writes: DrillWriteMetrics;
   reads: DrillReadMetrics;
-  /** Writes that a node took while another one was master already. */
+  /** Writes that a node accepted while another node was already master. */
   secondMaster: SplitBrainWrites;
   nodes: NodeAudit[];
-  /** Null where the scenario names none. */
+  /** The result for the expected alert; null if the scenario expects none. */
   alert: DrillAlertStatus | null;
   checks: DrillCheck[];
-  /** The parts of the cluster that still were not back when the drill gave up waiting. */
+  /** Descriptions of the parts of the cluster that had not recovered when the drill stopped waiting. */
   missing: string[];
   caveat: string | null;
   events: DrillEvent[];

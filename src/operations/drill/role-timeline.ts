@@ -5,20 +5,20 @@ import { connectNode, type Context } from "../context.ts";
 import type { ObservedRole } from "./record.ts";
 import type { Clock } from "../../clock.ts";
 
-/** How often every node is asked, and how long it may take: ms. */
+/** The interval and timeout for querying each node, in ms. */
 const POLL_INTERVAL_MS = 50;
 const QUERY_TIMEOUT_MS = 300;
 
-/** A node's state from one moment to the next change. */
+/** A node's state from a point in time until the next change. */
 export interface RolePeriod {
-  /** Monotonic ms. */
+  /** The start of the period on the monotonic clock, in ms. */
   at: number;
   state: ObservedRole;
 }
 
 /**
- * Asks one node over and over what it is, and whoever says that it is master is made to prove it with a write: two
- * nodes that take writes at one time are found whatever the Sentinels think.
+ * Polls one node's role and records its changes. A node that reports the master role is tested with a write,
+ * which detects split brain regardless of what the Sentinels report.
  */
 export class RoleTimeline {
   readonly periods: RolePeriod[] = [];
@@ -28,7 +28,7 @@ export class RoleTimeline {
   constructor(
     private readonly ctx: Context,
     readonly node: ClusterNode,
-    /** A key of the drill's own: what is written there is no part of the checked writes. */
+    /** The key for the test writes. These writes are not part of the audit. */
     private readonly key: string,
     private readonly onChange: (node: NodeId, state: ObservedRole, at: number) => void,
   ) {}
@@ -54,7 +54,8 @@ export class RoleTimeline {
       return await this.queryRole(await this.open());
     } catch (error) {
       this.close();
-      // A promotion ends every connection (CLIENT KILL): only one that cannot be made again tells of a dead node.
+      // A promotion closes all connections (`CLIENT KILL`), so the node is down only if reconnecting also
+      // fails.
       if (wasConnected && error instanceof RedisError && error.kind === "closed") return this.readState();
       return getStateFromError(error);
     }
@@ -99,21 +100,22 @@ function getStateFromError(error: unknown): ObservedRole {
   return error.kind === "loading" ? "loading" : "down";
 }
 
-/** A write that a node took, whoever is master. */
+/** A write that a node accepted, whether or not it was the current master. */
 export interface AcceptedWrite {
-  /** When it was done, by the node's own clock: monotonic ms. */
+  /** When the node ran the write according to its own clock, converted to local monotonic time in ms. */
   at: number;
   node: NodeId;
 }
 
-/** The key goes by itself if nobody is left to delete it: s. */
+/** The TTL of the test key in seconds, in case the drill is killed before it deletes the key. */
 const KEY_TTL_SECONDS = 900;
 
 /**
- * Writes the node's name, and returns when that was done. By the node's own clock: a client may be told much later, on a
- * busy machine or because the server froze between the write and its answer.
+ * Writes the node's name to `key` and returns when the node ran the write.
  *
- * @throws RedisError when the write was not taken
+ * Uses the node's own clock, because the reply may arrive much later on a busy host, or if the server freezes
+ * between the write and the reply.
+ * @throws RedisError if the write was not accepted
  */
 export async function writeWithServerTime(
   clock: Clock,

@@ -2,7 +2,7 @@ import type { AlertName } from "../../topology/alerts.ts";
 import { usesBridgeNetwork, getSentinelMajority, type Topology, type NodeId } from "../../topology/model.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 
-/** The definition of a practised failure, as data: one runner, the reports and the live tests read it. */
+/** Drill scenarios are defined as data, which the runner, the reports and the live tests all read. */
 
 export type ScenarioId =
   | "kill"
@@ -22,19 +22,21 @@ export type ScenarioId =
   | "switchover"
   | "restore";
 
-/** How a process is made to fail: SIGKILL, SIGTERM, SIGSTOP. */
+/** How a process is made to fail: with SIGKILL, SIGTERM or SIGSTOP. */
 export type ProcessFault = "kill" | "stop" | "hang";
 
-/** The target of a step. Which node that is, is decided when the drill begins. */
+/** The target of a drill step. It is resolved to nodes when the drill starts. */
 export type DrillTarget =
   | "master"
   | "replica"
   | "sentinel"
-  /** So many Sentinels that those left cannot agree on a failover. */
+  /** Enough Sentinels that the remaining ones cannot authorize a failover. */
   | "quorum"
   | "everything";
 
-/** A span of time as the cluster measures it: `downAfters` times its down-after, and `ms` more. */
+/**
+ * A duration relative to the cluster's `down-after-milliseconds`: `downAfters` times that setting, plus `ms`.
+ */
 export interface DrillDuration {
   downAfters: number;
   ms: number;
@@ -42,53 +44,66 @@ export interface DrillDuration {
 
 export type DrillStep =
   | { do: ProcessFault; target: DrillTarget }
-  /** SIGCONT. */
+  /** Resumes a frozen process (SIGCONT). */
   | { do: "continue"; target: DrillTarget }
-  /** Starts what a step before has ended, through safe start. */
+  /** Starts a node that an earlier step has stopped, using safe start. */
   | { do: "start"; target: DrillTarget }
-  /** Locks replicas and Sentinels out of the master; clients that are connected go on. */
+  /** Blocks the replicas and Sentinels from the master. Connected clients keep working. */
   | { do: "cut-off" }
-  /** Takes the master out of the nodes' network: nobody reaches it. */
+  /** Disconnects the master from the nodes' network, so that it is unreachable. */
   | { do: "unplug" }
-  /** Fills the file system of the master's data. */
+  /** Fills the file system that holds the master's data. */
   | { do: "fill-disk" }
   | { do: "kill-steward" }
-  /** Of everything, by a replica. */
+  /** Creates a full backup from a replica. */
   | { do: "back-up" }
   /** Kills every process and deletes the data of every node. */
   | { do: "destroy" }
-  /** From that backup. */
+  /** Restores the backup from the `back-up` step. */
   | { do: "restore" }
-  /** Moves the master on purpose, to whoever is best. */
+  /** Performs a switchover to the best replica. */
   | { do: "switchover" }
-  /** Until a majority names another master, it takes writes, and the other replicas follow it. */
+  /**
+   * Waits until a majority of the Sentinels reports a new master, that master accepts writes, and the other
+   * replicas replicate from it.
+   */
   | { do: "await-other-master" }
-  /** Watches for so long: for what must not happen meanwhile. */
+  /** Observes for the given duration, to detect anything that must not happen. */
   | { do: "let-pass"; span: DrillDuration };
 
-/** A requirement on the place where a scenario runs; where it is not met, the scenario is skipped and says why. */
+/** A scenario's requirement on its environment. If it is not met, the scenario is skipped with the reason. */
 export type ScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;
 
-/** A figure is judged against its threshold, or only told: `told` says why it cannot be a failure. */
+/**
+ * Whether a metric is checked against its threshold, or is only reported, with the reason why it cannot fail
+ * the drill.
+ */
 export type MetricCheckMode = { check: true } | { check: false; reason: string };
 
 export interface DrillExpectations {
   /**
-   * How many nodes the Sentinels promote. `null`: none or one, depending on who is faster. `healed`: none before the
-   * faults are taken back; then, with the master started last, none or one.
+   * The expected number of promotions.
+   *
+   * - `null`: zero or one, depending on timing
+   * - `healed`: none before the faults are reverted, then zero or one, because the master is started last
    */
   promotions: 0 | 1 | null | "healed";
-  /** The longest time without an acknowledged write. */
+  /** How to check the longest time without an acknowledged write. */
   writeGap: MetricCheckMode;
   /**
-   * Acknowledged writes that are gone afterwards. A confirmed write must never be: that is always judged.
-   * `backed up` judges only those that were acknowledged before the backup, `on disk` only those that their node had had time to bring to its disk, `replicated` those that a master which
-   * fails had had time to bring to its replicas: it answers before they have a write, so its last ones may be lost.
+   * How to check for lost acknowledged writes. The loss of a confirmed write always fails the drill.
+   *
+   * - `backed up`: counts only writes that were acknowledged before the backup
+   * - `on disk`: counts only writes that the node had time to persist
+   * - `replicated`: counts only writes that the failed master had time to replicate; replication is
+   *   asynchronous, so its last writes may be lost
    */
   lostWrites: MetricCheckMode | { check: "on disk" | "replicated" | "backed up" };
   /**
-   * Writes that a node took while another one was master already. `returning`: one that comes back as master may take a few
-   * before it hears who is, and for no longer than `withinMs` by its own clock.
+   * How to check for writes that a node accepted while another node was already master.
+   *
+   * With `returning`, a node that returns as master may accept writes until it learns of the new master, for
+   * at most `withinMs` on its own clock.
    */
   secondMaster: MetricCheckMode | { check: "returning"; withinMs: number };
 }
@@ -96,38 +111,41 @@ export interface DrillExpectations {
 export interface DrillScenario {
   id: ScenarioId;
   title: string;
-  /** The lesson of the scenario: a sentence or two for people. */
+  /** One or two sentences that explain to the user what the scenario demonstrates. */
   description: string;
   requirements: readonly ScenarioRequirement[];
   steps: readonly DrillStep[];
   expects: DrillExpectations;
-  /** The alert that fires where monitoring watches and the condition lasts long enough; null where none should. */
+  /**
+   * The alert that should fire if monitoring is enabled and the condition lasts long enough; null if none
+   * should.
+   */
   alert: AlertName | null;
-  /** The note that the report must give on how the fault is made; null where it is the fault itself. */
+  /** A remark for the report on how the fault is simulated; null if the fault is real. */
   caveat: string | null;
 }
 
-/** The master fails, and the Sentinels move it. */
+/** Returns the steps that make the master fail and wait for the Sentinels to promote a replica. */
 export function createMasterFailureSteps(fault: ProcessFault): DrillStep[] {
   return [{ do: fault, target: "master" }, { do: "await-other-master" }];
 }
 
-/** Milliseconds of a span on a cluster with this down-after. */
+/** Converts a drill duration to ms for the given `down-after-milliseconds`. */
 export function resolveDrillDurationMs({ downAfters, ms }: DrillDuration, downAfterMs: number): number {
   return Math.max(0, Math.round(downAfters * downAfterMs + ms));
 }
 
-/** Facts about the place that a topology does not tell. */
+/** Facts about a drill's environment that the topology does not contain. */
 export interface DrillEnvironment {
-  /** A steward supervises the cluster. */
+  /** True if a supervisor is running for the cluster. */
   hasSupervisor: boolean;
-  /** The master's data is on a small file system of its own, which may be filled. */
+  /** True if the master's data is on a small, dedicated file system that may be filled. */
   hasSmallDisk: boolean;
-  /** It is a copy of which nothing is to be kept. */
+  /** True if the cluster is a disposable copy. */
   isDisposable: boolean;
 }
 
-/** Why this scenario cannot be run there, or null when it can. */
+/** Returns the reason why a scenario cannot run in this environment, or null if it can. */
 export function findScenarioSkipReason(
   scenario: DrillScenario,
   topology: Topology,
@@ -172,15 +190,18 @@ const REQUIREMENT_CHECKS = {
     environment.isDisposable ? null : "only in a --sandbox: it deletes the data of every node",
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
 
-/** How many Sentinels must answer for a failover. */
+/** Returns the number of Sentinels that must be reachable for a failover. */
 function getRequiredVotes(topology: Topology): number {
   return Math.max(getSentinelMajority(topology), topology.sentinel.quorum);
 }
 
-/** Which node plays which part in one run. */
+/** The nodes that each target refers to in one drill run. */
 export type DrillTargetNodes = Record<DrillTarget, NodeId[]>;
 
-/** Deals the parts out; another run of the same scenario takes other nodes in turn. */
+/**
+ * Resolves each drill target to nodes. Successive runs of a scenario rotate through the replicas and
+ * Sentinels.
+ */
 export function assignDrillTargets(
   topology: Topology,
   snapshot: Snapshot,

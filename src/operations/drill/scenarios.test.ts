@@ -22,14 +22,14 @@ function getSkipReason(
   return findScenarioSkipReason(scenario, topology, environment);
 }
 
-describe("scenarios", () => {
-  it("have names of their own, and make a fault before they wait for anything", () => {
+describe("drill scenarios", () => {
+  it("gives each scenario a unique ID and a first step that is not a wait", () => {
     expect(new Set(DRILL_SCENARIOS.map(({ id }) => id)).size).toBe(DRILL_SCENARIOS.length);
     for (const { steps } of DRILL_SCENARIOS)
       expect(["await-other-master", "let-pass"]).not.toContain(steps[0]?.do);
   });
 
-  it("expect a promotion exactly where they wait for one", () => {
+  it("expects a promotion exactly in the scenarios that wait for one", () => {
     for (const { steps, expects, requirements } of DRILL_SCENARIOS.filter(
       (scenario) => scenario.steps.length > 0,
     )) {
@@ -39,7 +39,7 @@ describe("scenarios", () => {
     }
   });
 
-  it("freeze for less than down-after where nothing may be promoted", () => {
+  it("freezes the master for less than down-after in hang-short", () => {
     const short = findDrillScenario("hang-short")?.steps.find((step) => step.do === "let-pass");
     for (const downAfter of [1_000, 1_500, 5_000, 30_000]) {
       const ms = resolveDrillDurationMs(
@@ -51,7 +51,7 @@ describe("scenarios", () => {
     }
   });
 
-  it("run on the seed's cluster, but for what this version has not", () => {
+  it("supports every scenario on the default topology except unplugged, which needs Docker", () => {
     const skipped = DRILL_SCENARIOS.filter(({ id }) => getSkipReason(id) !== null).map(({ id }) => id);
     expect(skipped).toEqual(["unplugged"]);
     const { topology } = parseTopology("runtime: docker\n", "/x/vedette.yaml", "vedette.yaml");
@@ -100,13 +100,13 @@ describe("scenarios", () => {
       /--sandbox/,
       () => getSkipReason("disk-full", undefined, { ...FULL_ENVIRONMENT, hasSmallDisk: false }),
     ],
-  ])("%s is skipped where it cannot be run", (_, reason, getReason) => {
+  ])("skips %s when its requirement is not met", (_, reason, getReason) => {
     expect(getReason()).toMatch(reason);
   });
 });
 
-describe("parts", () => {
-  it("are dealt to nodes that have the role, others in turn", () => {
+describe("drill targets", () => {
+  it("assigns nodes by role and rotates them between runs", () => {
     const fixture = buildDefaultCluster();
     const assignments = [0, 1, 2, 3].map((run) =>
       assignDrillTargets(fixture.topology, fixture.snapshot, "redis-master", run),
@@ -122,8 +122,8 @@ describe("parts", () => {
   });
 });
 
-describe("a cut-off", () => {
-  it("ends replicas and Sentinels, and no clients", () => {
+describe("partition fault", () => {
+  it("selects the connections of replicas and Sentinels, but not of clients", () => {
     const clients = [
       "id=3 addr=127.0.0.1:5 laddr=127.0.0.1:6 fd=8 name= age=2 flags=S db=0 cmd=replconf user=default",
       "id=4 addr=127.0.0.1:7 name=sentinel-0a1b2c3d-cmd age=2 flags=N db=0 cmd=ping",

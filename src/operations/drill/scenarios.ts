@@ -11,7 +11,7 @@ function createReportOnlyMode(reason: string): MetricCheckMode {
   return { check: false, reason };
 }
 
-/** A move of the master as it should be: everything judged. */
+/** The expectations for a clean master change: one promotion, with every metric checked. */
 const ONE_MASTER_CHANGE: DrillExpectations = {
   promotions: 1,
   writeGap: CHECKED,
@@ -26,12 +26,15 @@ const NO_FAILOVER: DrillExpectations = { ...ONE_MASTER_CHANGE, promotions: 0 };
 const EXPECTED_WRITE_OUTAGE = createReportOnlyMode(
   "nobody can take writes until the fault is over: refusing them is right",
 );
-/** It comes back as master, and finds word that it is none any more. */
+/** A node that resumes as master finds a queued demotion command, so it may accept writes only briefly. */
 const RESUMED_MASTER = { check: "returning", withinMs: 10 } as const;
-/** Its clients may reach it before whoever brings it word; Sentinel alone would take 10 s. */
+/**
+ * Clients may reach a reconnected master before the demotion command does. Sentinel alone would take 10 s to
+ * demote it.
+ */
 const RECONNECTED_MASTER = { check: "returning", withinMs: 1_000 } as const;
 
-/** Every scenario, in the order in which `drill all` runs them: the gentle ones first. */
+/** All drill scenarios, in the order in which `drill all` runs them, least disruptive first. */
 export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   {
     id: "replica-loss",
@@ -189,7 +192,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
       { do: "kill", target: "master" },
       { do: "let-pass", span: { downAfters: 2, ms: 2_000 } },
     ],
-    // The old master may be the next one, and has what was on its disk.
+    // The old master may become master again, with only the data on its disk.
     expects: {
       ...NO_FAILOVER,
       promotions: "healed",
@@ -261,6 +264,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
   },
 ];
 
+/** Returns the drill scenario with the given ID, or null if there is none. */
 export function findDrillScenario(id: string): DrillScenario | null {
   return DRILL_SCENARIOS.find((scenario) => scenario.id === id) ?? null;
 }

@@ -3,22 +3,25 @@ import type { RedisNode } from "../../topology/model.ts";
 import { connectNode, type Context } from "../context.ts";
 import type { RecordedWrite } from "./writer.ts";
 
-/** How long after its acknowledgement a write was, or still was not, to be read there. */
+/** An acknowledged write and how long it took to become readable on a node. */
 export interface StalenessSample extends RecordedWrite {
-  /** ms after the acknowledgement; 0 when it was there at the first look. */
+  /**
+   * The time from the acknowledgment until the write was readable or the reader gave up, in ms; 0 if the
+   * first read found it.
+   */
   staleMs: number;
 }
 
 const SAMPLE_INTERVAL_MS = 50;
 const RETRY_INTERVAL_MS = 5;
 const QUERY_TIMEOUT_MS = 300;
-/** A write that is not there after so long is told as that old, and the next one looked for: ms. */
+/** How long to wait for a write to become readable, in ms. The reader then records that age and moves on. */
 const VISIBILITY_TIMEOUT_MS = 5_000;
 
-/** Reads the newest acknowledged write on one node, over and over, and notes how stale the node was. */
+/** Repeatedly reads the newest acknowledged write from one node and records how stale the node was. */
 export class StaleReader {
   readonly reads: StalenessSample[] = [];
-  /** Reads that got no answer. */
+  /** The number of reads that failed or got no reply. */
   unanswered = 0;
   private redis: RedisConnection | null = null;
 
@@ -58,7 +61,7 @@ export class StaleReader {
     }
   }
 
-  /** Null without an answer. */
+  /** Returns whether the node has the write, or null if the read fails. */
   private async hasWrite({ key, number }: RecordedWrite): Promise<boolean | null> {
     try {
       this.redis ??= await connectNode(this.ctx, this.node, QUERY_TIMEOUT_MS);

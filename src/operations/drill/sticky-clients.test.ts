@@ -7,7 +7,9 @@ import { mapNodes } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 import { StickyClients } from "./sticky-clients.ts";
 
-/** How long each of three clients waits after its first write got this reply: ms, the shortest first. */
+/**
+ * Returns how long each of three clients waits after its first write gets this reply, in ms, shortest first.
+ */
 async function measurePausesAfter(reply: string | Error): Promise<number[]> {
   const server = await FakeRedis.start((command) => (command === "SET" ? reply : "OK"));
   onTestFinished(() => server.stop());
@@ -23,10 +25,10 @@ async function measurePausesAfter(reply: string | Error): Promise<number[]> {
   return pauses.toSorted((a, b) => a - b);
 }
 
-it("all write as fast as they may where their writes are taken", async () => {
+it("keeps all clients at the normal interval while writes are accepted", async () => {
   expect(await measurePausesAfter("OK")).toEqual([5, 5, 5]);
 });
 
-it("one keeps that pace where they are refused, so that no moment as a second master is missed", async () => {
+it("keeps one client at the normal interval while writes are rejected, so that split brain is not missed", async () => {
   expect(await measurePausesAfter(new Error("READONLY it is a replica"))).toEqual([5, 50, 50]);
 });

@@ -5,17 +5,25 @@ import type { RedisNode } from "../../topology/model.ts";
 import { connectNode, type Context } from "../context.ts";
 import { writeWithServerTime, type AcceptedWrite } from "./role-timeline.ts";
 
-/** Between two writes of one client: ms. */
+/** The interval between two writes of one client, in ms. */
 const WRITE_INTERVAL_MS = 5;
-/** While the node takes none, one client goes on at that pace, which is enough to see it begin again, and the others rest so long: ms. */
+/**
+ * The retry interval while the node rejects writes, in ms. One client keeps the normal interval, which is
+ * enough to detect when the node accepts writes again.
+ */
 const BACKOFF_MS = 50;
-/** A frozen server answers when it wakes, and a client without a time limit waits for that: ms. */
+/**
+ * The write timeout, in ms. It is long, to simulate a client without a timeout that waits for a frozen server
+ * to resume.
+ */
 const WRITE_TIMEOUT_MS = 600_000;
 const CONNECT_TIMEOUT_MS = 300;
 
 /**
- * Clients that write to one node, keep their connections and ask nobody who is master: a pool behind a fixed address, a
- * script, a driver without Sentinel. Whatever a replaced master still takes, it takes from them.
+ * Simulates clients that keep writing to one node without querying Sentinel, such as a pool with a fixed
+ * address, a script, or a driver without Sentinel support.
+ *
+ * These clients reveal any writes that a replaced master still accepts.
  */
 export class StickyClients {
   readonly accepted: AcceptedWrite[] = [];
@@ -27,9 +35,9 @@ export class StickyClients {
     private readonly count: number,
   ) {}
 
-  /** Writes until `signal` aborts. */
+  /** Runs all clients until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    setMaxListeners(0, signal); // one a client, which is no leak
+    setMaxListeners(0, signal); // Each client adds one listener, so the leak warning does not apply.
     await Promise.all(
       Array.from({ length: this.count }, (_, i) =>
         this.runOne(signal, i === 0 ? WRITE_INTERVAL_MS : BACKOFF_MS),
@@ -49,7 +57,8 @@ export class StickyClients {
         this.accepted.push(await writeWithServerTime(ctx.clock, redis, key, node.id, WRITE_TIMEOUT_MS));
       } catch (error) {
         pauseMs = backoffMs;
-        // Refused by a replica or behind a fence it stays where it is; only the server ends its connection.
+        // Keep the connection after an error reply from a replica or a fenced master. Reconnect only after a
+        // connection failure.
         if (!(error instanceof RedisError && error.reply !== null)) {
           redis?.close();
           redis = null;

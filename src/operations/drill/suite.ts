@@ -17,15 +17,15 @@ import type { DrillEvent, DrillRun, DrillClientRouting } from "./record.ts";
 import { summarizeDrillRuns, DRILL_METRICS, type DrillMetricSummary } from "./figures.ts";
 import { requireHealthyCluster } from "./trial.ts";
 
-/** One scenario with all its runs. */
+/** The results of all runs of one drill scenario. */
 export interface ScenarioResult {
   id: ScenarioId;
   title: string;
   shows: string;
-  /** Null when it was skipped: then `skipped` says why. */
+  /** Whether all runs passed; null if the scenario was skipped, with the reason in `skipped`. */
   ok: boolean | null;
   skipped: string | null;
-  /** Why a run could not be brought to its end. */
+  /** Why a run could not be completed; null if all were. */
   failed: string | null;
   runs: DrillRun[];
   summary: DrillMetricSummary;
@@ -36,7 +36,7 @@ export interface DrillSuite {
   sandbox: boolean;
   through: DrillClientRouting;
   ok: boolean;
-  /** Wall clock ms. */
+  /** The start of the suite (Unix time in ms). */
   startedAt: number;
   slo: Topology["slo"];
   scenarios: ScenarioResult[];
@@ -48,11 +48,11 @@ export interface DrillSuiteRequest {
   environment: DrillEnvironment;
   sandbox: boolean;
   requiredReplicas: number;
-  /** Absent: sentinels. */
+  /** How the clients find the master; defaults to `sentinels`. */
   through?: DrillClientRouting;
 }
 
-/** Told as it goes. */
+/** Callbacks that report the progress of a drill suite. */
 export interface DrillSuiteListener {
   onRunStart(scenario: DrillScenario, run: number): void;
   onSkip(scenario: DrillScenario, reason: string): void;
@@ -63,11 +63,16 @@ export interface DrillSuiteListener {
 
 export interface DrillRequest extends Pick<DrillSuiteRequest, "scenarios" | "runs"> {
   through: DrillClientRouting;
-  /** The place, where it is a copy of which nothing is to be kept. */
+  /** The environment of the sandbox if the drills run on a disposable copy; otherwise null. */
   sandboxEnvironment: DrillEnvironment | null;
 }
 
-/** `eventsFor` gets the ids under which the Sentinels vote for each other. */
+/**
+ * Creates the operation that implements `vedette drill`.
+ *
+ * @param createListener creates the listener from a map of Sentinel run IDs, which appear in votes, to node
+ *   IDs
+ */
 export function createDrillOperation(
   createListener: (voters: ReadonlyMap<string, NodeId>) => DrillSuiteListener,
 ): Operation<DrillRequest, object, DrillSuite> {
@@ -104,12 +109,15 @@ function buildConfirmation(
     : { text: `Run ${subject} on ${name}? Its clients will notice.`, answer: "yes" };
 }
 
-/** With confirmed durability a write counts once a majority of the nodes has it: WAIT says so. */
+/**
+ * Returns the number of replicas that must confirm each write with `WAIT`. With `confirmed` durability, a
+ * write counts once a majority of the nodes has it.
+ */
 function getRequiredReplicas({ durability, redis }: Topology): number {
   return durability === "confirmed" ? getMinReplicasToWrite(durability, redis.nodes.length - 1) : 0;
 }
 
-/** The suite as JSON, for programs: see docs/json-output.md. */
+/** Returns the JSON output for a drill suite; see docs/json-output.md. */
 export function toDrillSuiteJson(suite: DrillSuite) {
   return {
     schema: 1,
@@ -122,12 +130,17 @@ export function toDrillSuiteJson(suite: DrillSuite) {
   };
 }
 
-/** After a run that failed: how long the cluster may take to be whole before the next one begins: ms. */
+/**
+ * How long the cluster may take to become healthy after a failed scenario before the next one starts, in ms.
+ */
 const RECOVERY_TIMEOUT_MS = 60_000;
 
 /**
- * Runs scenarios one after the other. One that fails does not keep the others from running, as long as the cluster is
- * whole again. Throws when `signal` aborts; every fault is taken back by then. Throws at once when another cluster answers.
+ * Runs drill scenarios in order. A failed scenario does not stop the others as long as the cluster becomes
+ * healthy again.
+ *
+ * @throws if `signal` aborts (after all faults are reverted), or immediately if the nodes belong to another
+ *   cluster
  */
 export async function runDrillSuite(
   ctx: Context,
@@ -207,7 +220,10 @@ function createScenarioResult(
   return { id, title, shows: description, ...outcome, runs, summary: summarizeDrillRuns(runs) };
 }
 
-/** Writes what was practised on a throw-away copy of a cluster into the cluster's own history: the copy's goes with it. */
+/**
+ * Appends the results of sandbox drills to the real cluster's history, because the sandbox's history is
+ * deleted with it.
+ */
 export async function appendSandboxDrillHistory(ctx: Context, { scenarios }: DrillSuite): Promise<void> {
   for (const run of scenarios.flatMap(({ runs }) => runs)) {
     const { time, kind, cause, durationsMs, by } = toHistoryEntry(run, ctx.clock.now());
@@ -215,7 +231,7 @@ export async function appendSandboxDrillHistory(ctx: Context, { scenarios }: Dri
   }
 }
 
-/** A run as the history has it. */
+/** Converts a drill run to a history entry. */
 function toHistoryEntry(run: DrillRun, time: number) {
   const { lost, acknowledged } = run.writes;
   const verdict = run.ok ? "passed" : "FAILED";

@@ -15,33 +15,39 @@ import { createMasterFailureSteps, type ProcessFault } from "./scenario.ts";
 
 export interface FailoverTestRequest {
   fault: ProcessFault;
-  /** The master that the user was shown: if another one is named by now, the test is refused. */
+  /** The master that was shown to the user. The test is refused if the master has changed since. */
   master: NodeId;
 }
 
-/** The findings of a test of the failover. */
+/** The result of a failover test. */
 export interface FailoverTestResult {
   cluster: string;
   fault: ProcessFault;
-  /** Another node is master, takes writes, and the old one is back as its replica. */
+  /** True if another node is master and accepts writes, and the old master has rejoined as its replica. */
   ok: boolean;
   before: NodeId;
-  /** The master at the end; null when no failover came in time. */
+  /** The master after the test; null if no failover happened in time. */
   after: NodeId | null;
   epochBefore: number | null;
   epochAfter: number | null;
   timings: FailoverTimings;
   writes: WriteGap & {
     acknowledged: number;
-    /** Acknowledged, and not on the master at the end. Null when they could not be read back. */
+    /**
+     * The number of acknowledged writes that are missing from the final master. Null if they could not be
+     * read back.
+     */
     lost: number | null;
   };
-  /** The parts of the cluster that are still missing when the old master did not come back in time. */
+  /** Descriptions of the parts of the cluster that had not recovered when the test stopped waiting. */
   missing: string[];
   events: { ms: number; sentinel: NodeId; event: string; message: string }[];
 }
 
-/** The cluster as the user is shown it before the test. Throws when the test is not allowed now. */
+/**
+ * Returns the current master and the Sentinels' run IDs, to show before a failover test. Throws if the test
+ * is not currently allowed.
+ */
 export async function prepareFailoverTest(
   ctx: Context,
 ): Promise<{ master: NodeId; voters: Map<string, NodeId> }> {
@@ -56,13 +62,17 @@ export async function prepareFailoverTest(
 
 export interface FailoverTestPlan {
   master: NodeId;
-  /** Run ids of the Sentinels, by which their votes name them. */
+  /** Maps each Sentinel's run ID, which identifies it in votes, to its node ID. */
   voters: Record<string, NodeId>;
-  /** The steward would ask a Sentinel at once. */
+  /** True if the supervisor is expected to request the failover immediately (`failover.fast`). */
   fast: boolean;
 }
 
-/** `onEvent` gets what the Sentinels say as they say it, with who they are. */
+/**
+ * Creates the operation that implements `vedette test-failover`.
+ *
+ * @param onEvent receives Sentinel events as they happen, with the plan that identifies the Sentinels
+ */
 export function createFailoverTestOperation(
   onEvent: (event: DrillEvent, plan: FailoverTestPlan) => void,
 ): Operation<{ fault: ProcessFault }, FailoverTestPlan, FailoverTestResult> {
@@ -84,10 +94,11 @@ export function createFailoverTestOperation(
 }
 
 /**
- * The drill of a master that fails, for a look at what its clients see: with one of them, also in a cluster that is not whole,
- * and without a verdict. `onEvent` gets what the Sentinels say as they say it.
+ * Makes the master fail and measures the effect on one client. Unlike a drill, it also runs on a degraded
+ * cluster and checks no thresholds.
  *
- * Whatever happens, also when `signal` aborts, the fault is taken back before this returns or throws.
+ * The fault is reverted before this function returns or throws, even if `signal` aborts.
+ * @param onEvent receives Sentinel events as they happen
  */
 export async function testFailover(
   ctx: Context,
@@ -98,7 +109,7 @@ export async function testFailover(
   const action = `testing the failover of ${ctx.topology.name}`;
   const forwardEvent = (event: DrillEvent) => {
     if (event.kind === "sentinel") onEvent(event);
-    // A user who interrupts the test wants to know what becomes of the master.
+    // After an interruption, report how the master is being restored.
     if (event.kind === "heal" && signal.aborted) ctx.report(`${event.node ?? ""} ${event.text}`);
   };
   return withLease(
@@ -167,7 +178,7 @@ async function buildTestResult(
   };
 }
 
-/** Writes a failover that happened into the history. */
+/** Appends the failover to the history, if one happened. */
 async function appendFailoverHistory(
   ctx: Context,
   { after, before, epochAfter, fault, timings, writes }: FailoverTestResult,

@@ -18,19 +18,22 @@ import { isMasterUndisputed } from "./undo-fault.ts";
 import { queryInfo } from "../../redis/client.ts";
 import { isSameAddress } from "../../topology/names.ts";
 
-/** Writes of each client before the fault: they show what is usual. */
+/** The number of writes per client before the fault, which establish a baseline. */
 const WARM_UP_WRITES = 60;
-/** Writes of each client, more or less, after the cluster is whole: they show that it is usual again. */
+/** The approximate number of writes per client after recovery, which show the return to the baseline. */
 const COOL_DOWN_WRITES = 25;
 const COOL_DOWN_TIMEOUT_MS = 10_000;
 
-/** How long the Sentinels may take, with one failed attempt (they wait twice their timeout before the next): ms. */
+/**
+ * Returns how long a failover may take, in ms. Allows for one failed attempt, after which the Sentinels wait
+ * twice the failover timeout.
+ */
 export function getDrillFailoverTimeoutMs(ctx: Context): number {
   const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;
   return downAfterMs + 3 * failoverTimeoutMs + 10_000;
 }
 
-/** The failure to cause, and the cluster to cause it in. */
+/** The steps of a drill and the state of the cluster before them. */
 export interface FaultPlan {
   steps: readonly DrillStep[];
   before: Snapshot;
@@ -38,7 +41,10 @@ export interface FaultPlan {
   action: string;
 }
 
-/** Nodes that were not well before: their troubles are not of our making, and nobody waits for them. */
+/**
+ * Returns the nodes and Sentinels that are down or not in sync. A drill does not wait for those that were
+ * unhealthy before it started.
+ */
 export function listUnhealthyNodes({ nodes, sentinels }: Snapshot): NodeId[] {
   return [
     ...nodes.filter(({ state, link }) => state !== "up" || link === "down" || link === "sync"),
@@ -46,18 +52,20 @@ export function listUnhealthyNodes({ nodes, sentinels }: Snapshot): NodeId[] {
   ].map(({ node }) => node);
 }
 
-/** The outcome of the steps. */
+/** The outcome of running a drill's steps. */
 export interface DrillStepsOutcome {
   completed: boolean;
   missing: string[];
   timings: Pick<FailoverTimings, "switchedMs" | "reconfiguredMs" | "backMs">;
-  /** When the master was made to fail, or whoever fails first: monotonic ms. */
+  /** When the master was made to fail, or else the time of the first fault (monotonic clock, in ms). */
   faultAt: number;
-  /** Up to when acknowledged writes are in a backup: monotonic ms; null without one. */
+  /**
+   * The time up to which acknowledged writes are in a backup (monotonic clock, in ms); null without a backup.
+   */
   backedUpAt: number | null;
 }
 
-/** Runs the steps under an observer that watches, and takes every fault back whatever happens. */
+/** Runs a drill's steps while an observer records them, and always reverts the faults. */
 export class DrillStepRunner {
   private readonly initiallyUnhealthy: readonly NodeId[];
   private faultAt = Infinity;
@@ -98,7 +106,7 @@ export class DrillStepRunner {
     return { completed, missing, timings: this.timings, faultAt: this.faultAt, backedUpAt: this.backedUpAt };
   }
 
-  /** False when what the step waits for did not come true in time. */
+  /** Runs one step. Returns false if the condition that it waits for times out. */
   private async runStep(step: DrillStep): Promise<boolean> {
     if (step.do === "let-pass") {
       await this.ctx.clock.sleep(
@@ -120,7 +128,10 @@ export class DrillStepRunner {
     return true;
   }
 
-  /** A switchover goes on for a second or more after clients have moved: marks that were taken at its end would tell of that. */
+  /**
+   * Records the failover timings while a switchover is still running. It continues for a second or more after
+   * clients have moved, which would inflate the timings.
+   */
   private async measureDuringSwitchover(switchover: Promise<void>): Promise<void> {
     let isOver = false;
     const settled = Promise.allSettled([switchover]).then(() => (isOver = true));
@@ -177,7 +188,10 @@ export class DrillStepRunner {
     if (reconfigured.every((each) => each === true)) this.timings.reconfiguredMs = this.getMsSinceFault();
   }
 
-  /** After an interruption or a failure; the error that led here is told together with what goes wrong now. */
+  /**
+   * Reverts all faults after an interruption or failure. If that also fails, throws an error that includes
+   * both causes.
+   */
   private async recoverAfterError(error: unknown): Promise<void> {
     const { ctx } = this;
     try {
@@ -204,7 +218,10 @@ export class DrillStepRunner {
     ctx.report(`no master takes writes after ${timeoutMs / 1000} s: type \`vedette status\``);
   }
 
-  /** Waits until the cluster is whole, as it was before. Returns what is missing at the deadline. */
+  /**
+   * Waits until the cluster is as healthy as it was before the drill. Returns the problems that remain at the
+   * timeout.
+   */
   private async waitForRecovery(): Promise<string[]> {
     const { ctx, observer, initiallyUnhealthy } = this;
     let missing: string[];
@@ -235,7 +252,7 @@ export class DrillStepRunner {
     return roundToTenths(this.ctx.clock.monotonic() - this.faultAt);
   }
 
-  /** As `until`, but an interruption is an error. */
+  /** Like `pollUntil`, but throws if the drill is interrupted. */
   private async wait<T>(condition: () => Promise<T | null | false>, timeoutMs: number): Promise<T | null> {
     const { clock } = this.ctx;
     const met = await pollUntil(condition, { timeoutMs, intervalMs: 10, clock, signal: this.signal });
@@ -244,7 +261,7 @@ export class DrillStepRunner {
   }
 }
 
-/** The node is a replica of that master, with its link up. False when it does not answer. */
+/** Returns true if the node replicates from `master` with its link up, and false if it is unreachable. */
 async function isReplicatingFrom(ctx: Context, node: RedisNode, master: Address): Promise<boolean> {
   try {
     const info = await withNode(ctx, node, (redis) => queryInfo(redis, "replication"));
@@ -255,7 +272,11 @@ async function isReplicatingFrom(ctx: Context, node: RedisNode, master: Address)
   }
 }
 
-/** The cluster as a drill must find it, or a refusal with everything that is missing. */
+/**
+ * Waits until the cluster is healthy enough for a drill and returns its snapshot.
+ *
+ * @throws VedetteError that lists the remaining problems after the timeout
+ */
 export async function requireHealthyCluster(
   ctx: Context,
   action: string,

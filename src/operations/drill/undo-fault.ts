@@ -10,10 +10,16 @@ import {
   PendingDemotion,
 } from "../actions/promotion/pending-demotion.ts";
 
-/** A SHUTDOWN waits up to shutdown-timeout (10 s) for replicas, and then saves for as long as that comes further: ms. */
+/**
+ * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to
+ * `shutdown-timeout` (10 s) for replicas and then saves.
+ */
 const EXIT_TIMEOUT_MS = 60_000;
 
-/** Starts a node once its process has ended, through safe start. */
+/**
+ * Waits for a node's process to exit, then starts it using safe start. Does nothing if the runtime restarts
+ * nodes itself.
+ */
 export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise<void> {
   if (ctx.runtime.restartsByItself === "always") return;
   const hasExited = async () =>
@@ -32,10 +38,12 @@ export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise
 }
 
 /**
- * Lets a frozen master go on. It wakes up as a master: where the Sentinels have named another one, it finds word of it.
- * Left to Sentinel that takes four publish periods (8 s), and whatever it acknowledges meanwhile is lost.
- * For the same reason it stays frozen, where it does no harm, while the Sentinels already hold it for down but have
- * not named another; and one that woke up too late to prevent a failover is watched until that is over.
+ * Resumes a frozen master. If the Sentinels have chosen another master, a demotion command is queued first.
+ * Sentinel alone would take four hello periods (8 s) to demote it, and writes in that time would be lost.
+ *
+ * For the same reason, the master stays frozen while the Sentinels consider it down but have not yet chosen
+ * another. If it resumes too late to prevent a failover, this function waits for that failover and then
+ * demotes it.
  */
 export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Promise<void> {
   const currentMaster = await waitForMasterDecision(ctx, oldMaster);
@@ -50,13 +58,19 @@ export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Pr
   }
 }
 
-/** Whether it arrives shows in `stepDown`. */
+/**
+ * Queues a demotion command on the frozen master. Errors are ignored, because `demoteIfReplaced` demotes the
+ * master again.
+ */
 async function queueDemotion(demotion: PendingDemotion, master: Address): Promise<void> {
   const queued = await demotion.demote(master).catch(() => null);
   queued?.applied.catch(() => {});
 }
 
-/** Makes a node that still says it is master a replica of the one that the Sentinels name, if that is another. */
+/**
+ * Makes the old master a replica if the Sentinels have chosen another master. Reports a failure instead of
+ * throwing.
+ */
 export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
   const currentMaster = await waitForMasterDecision(ctx, oldMaster);
   if (currentMaster === null || currentMaster.node === oldMaster.id) return;
@@ -71,7 +85,10 @@ export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Prom
   }
 }
 
-/** The master that the Sentinels name, once that is another master or they have no doubt about this one; null when they do not decide in time. */
+/**
+ * Waits until the Sentinels either report a new master or agree that the old one is healthy, and returns
+ * their master. Returns null on timeout.
+ */
 async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promise<Snapshot["master"]> {
   const readDecision = async () => {
     const snapshot = await observeCluster(ctx);
@@ -86,7 +103,10 @@ async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promis
   });
 }
 
-/** No Sentinel holds the master for down or fails it over, and all that answer name the same one. */
+/**
+ * Returns true if all reachable Sentinels report the same master, and none considers it down or is failing it
+ * over.
+ */
 export function isMasterUndisputed({ master, sentinels }: Snapshot): boolean {
   const reachable = sentinels.filter((sentinel) => sentinel.up);
   const failureFlags = ["s_down", "o_down", "failover_in_progress"];

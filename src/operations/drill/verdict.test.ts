@@ -15,7 +15,7 @@ import { hasPassedDrillChecks, evaluateDrillChecks, type DrillEvidence } from ".
 
 const SLO = { writeGapMs: 10_000, lostWrites: 0 };
 
-/** A failover as it should be. */
+/** The evidence of a clean failover. */
 const CLEAN_FAILOVER: DrillEvidence = {
   completed: true,
   promoted: ["b"],
@@ -73,35 +73,35 @@ const withLostWrites = (count: number, { onDisk = 0, replicated = count } = {}) 
 
 const masterUnchanged = { promoted: [], after: { master: "a", epoch: 0 } };
 
-describe("the verdict", () => {
+describe("drill checks", () => {
   it.each<[what: string, id: ScenarioId, change: Partial<DrillEvidence>, failed: string[]]>([
     ["a clean failover", "kill", {}, []],
-    ["no promotion where one is due", "kill", { promoted: [] }, ["promotions"]],
-    ["an alert that stays silent", "kill", withAlert({ state: "silent", needsMs: 30_000 }), ["alert"]],
+    ["a missing promotion", "kill", { promoted: [] }, ["promotions"]],
+    ["an alert that does not fire", "kill", withAlert({ state: "silent", needsMs: 30_000 }), ["alert"]],
     ["an alert that fires", "kill", withAlert({ state: "fired", afterMs: 31_000 }), []],
-    ["an alert that nobody could see", "kill", withAlert({ state: "unknown", why: "why" }), []],
+    ["an alert that could not be checked", "kill", withAlert({ state: "unknown", why: "why" }), []],
     ["a double failover", "kill", { promoted: ["b", "c"] }, ["promotions"]],
     ["a promotion without a quorum", "quorum-loss", { promotedUnhealed: ["b"] }, ["promotions"]],
-    ["none without a quorum", "quorum-loss", { promoted: [] }, []],
-    ["one once the Sentinels are back", "quorum-loss", {}, []],
-    ["two once they are back", "quorum-loss", { promoted: ["b", "a"] }, ["promotions"]],
+    ["no promotion without a quorum", "quorum-loss", { promoted: [] }, []],
+    ["one promotion after the Sentinels return", "quorum-loss", {}, []],
+    ["two promotions after the Sentinels return", "quorum-loss", { promoted: ["b", "a"] }, ["promotions"]],
     ["one promotion at a full restart", "full-restart", {}, []],
     ["two promotions at a full restart", "full-restart", { promoted: ["b", "a"] }, ["promotions"]],
-    ["a long gap", "kill", withWrites({ gapMs: 10_001 }), ["writeGap"]],
-    ["a long gap that is right", "quorum-loss", { promoted: [], ...withWrites({ gapMs: 60_000 }) }, []],
-    ["no write any more", "kill", withWrites({ gapMs: null }), ["recovered", "writeGap"]],
-    ["a step that did not come true", "kill", { completed: false }, ["recovered"]],
+    ["a write gap above the limit", "kill", withWrites({ gapMs: 10_001 }), ["writeGap"]],
+    ["an expected long write gap", "quorum-loss", { promoted: [], ...withWrites({ gapMs: 60_000 }) }, []],
+    ["no write after the fault", "kill", withWrites({ gapMs: null }), ["recovered", "writeGap"]],
+    ["a step that timed out", "kill", { completed: false }, ["recovered"]],
     ["no master", "kill", { after: { master: null, epoch: 1 }, nodes: [] }, ["recovered"]],
     ["a lost write", "kill", withLostWrites(1), ["lostWrites"]],
-    ["a write that was on its way to the replicas", "kill", withLostWrites(1, { replicated: 0 }), []],
+    ["a lost write that was not yet replicated", "kill", withLostWrites(1, { replicated: 0 }), []],
     [
-      "one on its way when the master was moved",
+      "an unreplicated write lost in a switchover",
       "switchover",
       withLostWrites(1, { replicated: 0 }),
       ["lostWrites"],
     ],
     [
-      "one on its way from a master that stays",
+      "an unreplicated write lost without a master change",
       "hang-short",
       { ...masterUnchanged, ...withLostWrites(1, { replicated: 0 }) },
       ["lostWrites"],
@@ -119,25 +119,25 @@ describe("the verdict", () => {
       withWrites({ lost: null, lostOnDisk: null }),
       ["lostWrites", "replicas"],
     ],
-    ["the last writes before a full restart", "full-restart", withLostWrites(5), []],
+    ["unpersisted writes lost in a full restart", "full-restart", withLostWrites(5), []],
     [
-      "a write on disk lost by a full restart",
+      "a persisted write lost in a full restart",
       "full-restart",
       withLostWrites(5, { onDisk: 1 }),
       ["lostWrites"],
     ],
-    ["the last writes of all who had them", "quorum-loss", withLostWrites(5), []],
+    ["unpersisted writes lost without a quorum", "quorum-loss", withLostWrites(5), []],
     ["a second master", "kill", withSplitBrain(0), ["secondMaster"]],
-    ["the first writes of a master that woke up", "hang", withSplitBrain(10), []],
-    ["a woken master that goes on", "hang", withSplitBrain(10.1), ["secondMaster"]],
+    ["brief writes on a resumed master", "hang", withSplitBrain(10), []],
+    ["continued writes on a resumed master", "hang", withSplitBrain(10.1), ["secondMaster"]],
     ["a replica that lacks a write", "kill", withReplicaMissing(1), ["replicas"]],
-    ["a replica that does not answer", "kill", withReplicaMissing(null), ["replicas"]],
-    ["a node that is not back", "kill", { missing: ["a is down"] }, ["whole"]],
-  ])("of %s (%s)", (_, id, change, failed) => {
+    ["an unreachable replica", "kill", withReplicaMissing(null), ["replicas"]],
+    ["a node that has not recovered", "kill", { missing: ["a is down"] }, ["whole"]],
+  ])("reports the expected failed checks for %s (%s)", (_, id, change, failed) => {
     expect(listFailedChecks(id, change)).toEqual(failed);
   });
 
-  it("goes by the topology's thresholds", () => {
+  it("applies the configured SLO thresholds", () => {
     expect(listFailedChecks("kill", withWrites({ gapMs: 300 }), { writeGapMs: 299, lostWrites: 0 })).toEqual([
       "writeGap",
     ]);
@@ -148,7 +148,7 @@ describe("the verdict", () => {
   });
 });
 
-describe("figures", () => {
+describe("drill metrics", () => {
   it.each<[times: number[], faultAt: number, gap: { from: number; ms: number } | null]>([
     [[80, 90, 100, 400, 410], 105, { from: 100, ms: 300 }],
     [[10, 80, 90, 100, 130, 500, 510], 105, { from: 130, ms: 370 }],
@@ -156,11 +156,11 @@ describe("figures", () => {
     [[400, 90], 105, { from: 90, ms: 310 }],
     [[80, 90], 105, null],
     [[], 105, null],
-  ])("longest gap of %j after %d", (times, faultAt, gap) => {
+  ])("finds the longest write gap in %j after a fault at %d", (times, faultAt, gap) => {
     expect(findLongestWriteGap(times, faultAt)).toEqual(gap);
   });
 
-  it("a lost write is excused if the old master acknowledged it just before its end, and no other is", () => {
+  it("tolerates a lost write only if the old master acknowledged it just before failing", () => {
     const [old, next] = [
       { host: "h", port: 1 },
       { host: "h", port: 2 },
@@ -183,7 +183,7 @@ describe("figures", () => {
   const createSwitch = (sentinel: string, at: number, to: string) => ({ sentinel, at, to });
   const createWrites = (node: string, ...times: number[]) => times.map((at) => ({ at, node }));
 
-  it("promotions are those of the Sentinel that heard of the most", () => {
+  it("takes the promotions from the Sentinel that announced the most", () => {
     expect(listPromotedNodes([], "a", "a")).toEqual([]);
     expect(listPromotedNodes([], "a", "b")).toEqual(["b"]);
     expect(listPromotedNodes([createSwitch("1", 5, "b"), createSwitch("2", 6, "b")], "a", "b")).toEqual([
@@ -198,7 +198,7 @@ describe("figures", () => {
     ).toEqual(["b", "a"]);
   });
 
-  it("a second master is one that takes writes after another has begun", () => {
+  it("counts writes as split brain only after another node has become master", () => {
     expect(findSplitBrainWrites([...createWrites("a", 1, 2), ...createWrites("b", 3, 4)], [])).toEqual({
       writes: 0,
       nodes: [],
@@ -225,7 +225,7 @@ describe("figures", () => {
     });
   });
 
-  it("throughput counts every event once", () => {
+  it("counts every event in exactly one throughput bucket", () => {
     const span = { from: 1_000, to: 1_250, zeroAt: 1_100 };
     expect(
       computeThroughput(
@@ -242,7 +242,7 @@ describe("figures", () => {
     });
   });
 
-  it("lanes reach from change to change, the last one to the end", () => {
+  it("extends each role period to the next change, and the last one to the end of the run", () => {
     const periods = [
       { at: 10, state: "master" as const },
       { at: 25, state: "down" as const },
@@ -255,7 +255,7 @@ describe("figures", () => {
     ]);
   });
 
-  it("reasons are told by how often they were given", () => {
+  it("sorts failure reasons by frequency", () => {
     expect(Object.entries(countByReason(["x", "y", "y"]))).toEqual([
       ["y", 2],
       ["x", 1],
@@ -267,7 +267,7 @@ describe("figures", () => {
     [[3], { median: 3, min: 3, max: 3, runs: 1 }],
     [[9, 1, 4], { median: 4, min: 1, max: 9, runs: 3 }],
     [[9, 1, 4, 2], { median: 3, min: 1, max: 9, runs: 4 }],
-  ])("spread of %j", (values, expected) => {
+  ])("computes the median and range of %j", (values, expected) => {
     expect(computeMetricRange(values)).toEqual(expected);
   });
 });

@@ -2,16 +2,16 @@ import type { Topology } from "../../topology/model.ts";
 import type { DrillCheck, DrillRun } from "./record.ts";
 import type { DrillExpectations, MetricCheckMode, DrillScenario } from "./scenario.ts";
 
-/** The evidence that the verdict is drawn from. */
+/** The measurements from which a drill run's checks are evaluated. */
 export type DrillEvidence = Pick<
   DrillRun,
   "promoted" | "promotedUnhealed" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
 > & {
-  /** Every step of the scenario came to its end: what it waits for came true. */
+  /** True if every step of the scenario finished without a timeout. */
   completed: boolean;
 };
 
-/** Every check of a run, judged and told ones. */
+/** Evaluates all checks of a drill run, including the informational ones. */
 export function evaluateDrillChecks(
   scenario: DrillScenario,
   slo: Topology["slo"],
@@ -30,7 +30,7 @@ export function evaluateDrillChecks(
   ];
 }
 
-/** A run is well when nothing that is judged failed. */
+/** Returns true if no check failed. Informational checks are ignored. */
 export function hasPassedDrillChecks(checks: readonly DrillCheck[]): boolean {
   return checks.every((check) => check.ok !== false);
 }
@@ -93,7 +93,7 @@ function checkLostWrites(
       ok: false,
     };
   const measured = `${lost} of ${acknowledged}`;
-  // Writes that a majority has confirmed must survive whatever the scenario is.
+  // Writes that a majority has confirmed must survive every scenario.
   if (confirmedBy > 0) return { ...check, expected: "none: all were confirmed", measured, ok: lost === 0 };
   const mode = expects.lostWrites;
   if (typeof mode.check === "string") {
@@ -149,7 +149,10 @@ function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
   };
 }
 
-/** Nobody looks at a cluster that is not known to be in trouble: an alert that stays silent is a failure. */
+/**
+ * Checks that the expected alert fired. A missing alert is a failure, because operators would not notice the
+ * fault.
+ */
 function checkAlertFired({ alert: status }: DrillEvidence): DrillCheck[] {
   if (status === null) return [];
   const check = { id: "alert", what: `alert ${status.name}` } as const;

@@ -7,13 +7,15 @@ import type { Context } from "../context.ts";
 import { DrillWorkload } from "./workload.ts";
 import type { MasterRoute } from "./writer.ts";
 
-/** One client of a master that gives each command the same reply, after `slowMs`. */
+/**
+ * Starts a one-writer workload against a fake master that gives every command the same reply after `slowMs`.
+ */
 async function startWorkload(master: { reply: string; slowMs: number }, clock: Clock = systemClock) {
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.on("data", (commands) => {
       const replies = `${master.reply}\r\n`.repeat(commands.toString().split("*").length - 1);
-      setTimeout(() => socket.write(replies), master.slowMs); // allow-sleep: it is the slow one
+      setTimeout(() => socket.write(replies), master.slowMs); // allow-sleep: simulates a slow master
     });
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -30,25 +32,25 @@ async function startWorkload(master: { reply: string; slowMs: number }, clock: C
   return workload;
 }
 
-it("begins with a master that is slower than a write usually may be", async () => {
+it("completes the warm-up when the master is slower than the default write timeout", async () => {
   const workload = await startWorkload({ reply: ":1", slowMs: 400 });
   await workload.warmUp(2, "a drill");
   expect(workload.acknowledged).toBeGreaterThanOrEqual(2);
   expect(workload.caveat).toMatch(/waited up to \d+ ms for one, not 250/);
 });
 
-it("grows no more patient after that: waiting at a master that hangs would lengthen the write gap", async () => {
+it("stops increasing the timeout after warm-up, which would inflate the write gap", async () => {
   const master = { reply: ":1", slowMs: 0 };
   const workload = await startWorkload(master);
   await workload.warmUp(2, "a drill");
-  master.slowMs = 1_500; // the fourth try would wait for that
+  master.slowMs = 1_500; // With a growing timeout, the fourth attempt would succeed.
   const before = workload.listFailedWrites().length;
   expect(
     await pollUntil(async () => workload.listFailedWrites().length > before + 5, { timeoutMs: 15_000 }),
   ).toBe(true);
 });
 
-it("says what kept a client from writing", async () => {
+it("reports the error that prevented a client from writing", async () => {
   const fastClock = { ...systemClock, monotonic: () => 10 * systemClock.monotonic() };
   const workload = await startWorkload({ reply: "-NOPERM no way", slowMs: 0 }, fastClock);
   await pollUntil(async () => workload.listFailedWrites().length > 0, { timeoutMs: 15_000 });

@@ -19,19 +19,22 @@ import {
   type WriteVerification,
 } from "./writer.ts";
 
-/** How many clients write at one time while a drill looks closely. */
+/** The number of concurrent writers in a detailed drill. */
 const WRITER_COUNT = 4;
 
-/** Reading and deleting some thousand numbers, a batch at a time: ms a batch. */
+/** The timeout for each batch when the drill's writes are read back or deleted, in ms. */
 const BATCH_TIMEOUT_MS = 5_000;
 
-/** A master that has just come back refuses writes for a moment: ms. */
+/**
+ * How long to retry deleting the drill's keys, in ms. A master that has just restarted briefly rejects
+ * writes.
+ */
 const CLEANUP_TIMEOUT_MS = 20_000;
 const RECENT_WRITE_COUNT = 200;
-/** So long a writer may have no write acknowledged before the fault: ms. */
+/** How long a writer may go without an acknowledged write during warm-up, in ms. */
 const WARM_UP_STALL_TIMEOUT_MS = 10_000;
 
-/** Clients that write, clients that read from every node, and what they were told. */
+/** Runs a drill's writers and one reader per node, and collects their results. */
 export class DrillWorkload {
   private readonly abortController = new AbortController();
   private readonly writers: DrillWriter[];
@@ -40,9 +43,9 @@ export class DrillWorkload {
 
   constructor(
     private readonly ctx: Context,
-    /** Keys begin with this; `lane` is left for the lanes. */
+    /** The prefix of all keys. The suffix `lane` is reserved for the role timelines. */
     private readonly prefix: string,
-    /** Without it one client writes, and nobody reads. */
+    /** If false, runs a single writer and no readers. */
     isDetailed: boolean,
     route: MasterRoute,
     listAccessOptions: () => readonly ConnectionCredentials[],
@@ -66,7 +69,7 @@ export class DrillWorkload {
     return this.writers.length;
   }
 
-  /** The key that a node which says it is master is made to prove it with. */
+  /** The key that is written to test whether a node that reports the master role accepts writes. */
   get roleKey(): string {
     return `${this.prefix}lane`;
   }
@@ -82,7 +85,7 @@ export class DrillWorkload {
     await Promise.all(this.loops);
   }
 
-  /** A Sentinel has announced another master. */
+  /** Directs all writers to a new master that a Sentinel has announced. */
   switchTo(to: Address): void {
     for (const writer of this.writers) writer.connection.switchTo(to);
   }
@@ -92,9 +95,10 @@ export class DrillWorkload {
   }
 
   /**
-   * Waits until every writer has had `each` writes acknowledged, which show what is usual; from then on none grows more patient.
+   * Waits until every writer has `writesPerClient` acknowledged writes as a baseline, then fixes the writers'
+   * timeouts at their current values.
    *
-   * @throws VedetteError when the slowest gets no further
+   * @throws VedetteError if the slowest writer stops making progress
    */
   async warmUp(writesPerClient: number, action: string, signal?: AbortSignal): Promise<void> {
     const { writers, ctx } = this;
@@ -122,7 +126,10 @@ export class DrillWorkload {
     );
   }
 
-  /** A warning to read its figures with; null when they are as usual. */
+  /**
+   * A warning for the report if slow replies increased the writers' timeout, which can inflate the write gap;
+   * otherwise null.
+   */
   get caveat(): string | null {
     const ms = Math.max(...this.writers.map(({ connection }) => connection.timeoutMs));
     if (ms === DRILL_WRITE_TIMEOUT_MS) return null;
@@ -138,7 +145,10 @@ export class DrillWorkload {
     return this.listRecentWrites().find((write) => write.at > at) ?? null;
   }
 
-  /** Of each writer the last writes only: for conditions that are asked again and again. */
+  /**
+   * Returns only the latest writes of each writer, oldest first. It is cheap enough for conditions that are
+   * polled.
+   */
   listRecentWrites(): AcknowledgedWrite[] {
     return this.writers
       .flatMap((writer) => writer.acknowledged.slice(-RECENT_WRITE_COUNT))
@@ -160,7 +170,10 @@ export class DrillWorkload {
     };
   }
 
-  /** The writes that one node lacks, and holds twice; null when it could not be asked. */
+  /**
+   * Returns the acknowledged writes that a node lacks and the number that it applied twice, or null if the
+   * node cannot be queried.
+   */
   async auditNode(id: NodeId): Promise<WriteVerification | null> {
     const count = async (redis: RedisConnection) => {
       const counts: WriteVerification[] = [];
@@ -176,7 +189,7 @@ export class DrillWorkload {
     }
   }
 
-  /** Deletes the clients' keys. What cannot be deleted now expires by itself. */
+  /** Deletes the clients' keys. Keys that cannot be deleted now expire through their TTL. */
   async deleteKeys(): Promise<void> {
     let reason = "no master is named";
     const keys = [...this.writers.map((writer) => writer.key), this.roleKey];
@@ -198,12 +211,18 @@ export class DrillWorkload {
   }
 }
 
-/** When the last write before the fault must have been made to be on the disk by then: ms before it. */
+/**
+ * Returns the longest time that any node may take to persist an acknowledged write, in ms. Infinity if a node
+ * gives no such guarantee.
+ */
 export function getMaxPersistenceDelayMs(topology: Topology): number {
   return Math.max(...topology.redis.nodes.map(getPersistenceDelayMs));
 }
 
-/** A background fsync may postpone a write by two seconds (flushAppendOnlyFile). */
+/**
+ * Returns how long a node may take to persist a write, in ms. A background fsync may postpone a write by two
+ * seconds (flushAppendOnlyFile).
+ */
 function getPersistenceDelayMs(node: RedisNode): number {
   const policy = node.directives
     .find((directive) => directive.name === "appendfsync")

@@ -6,43 +6,54 @@ import type { Context } from "../context.ts";
 import { getCredentialsForAddress, type ConnectionCredentials } from "../../redis/access.ts";
 import { resolveConnectTarget, type Topology } from "../../topology/model.ts";
 
-/** One write that a master acknowledged. */
+/** A write that a master acknowledged during a drill. */
 export interface AcknowledgedWrite {
   number: number;
-  /** Monotonic ms. */
+  /** Time of the acknowledgment, in ms on the monotonic clock. */
   at: number;
   master: Address;
 }
 
-/** An acknowledged write and the key that it is in. `sentAt` is monotonic ms. */
+/**
+ * An acknowledged write, with the key that holds it and the time it was sent (`sentAt`, in ms on the
+ * monotonic clock).
+ */
 export type RecordedWrite = AcknowledgedWrite & { key: string; sentAt: number };
 
-/** A write that was not acknowledged: what its client was told. */
+/** A write attempt that was not acknowledged, with the error that the client received. */
 export interface FailedWrite {
-  /** Monotonic ms. */
+  /** Time of the failure, in ms on the monotonic clock. */
   at: number;
-  /** `READONLY`, `NOREPLICAS`, `timeout`, `refused`, `no master`, `unconfirmed`, … */
+  /**
+   * The error code or failure kind, such as `READONLY`, `NOREPLICAS`, `timeout`, `refused`, `no master` or
+   * `unconfirmed`.
+   */
   reason: string;
 }
 
-/** Acknowledged writes that a node does not hold, and how many it holds more than once. */
+/**
+ * The acknowledged writes that are missing on a node, and the number of writes that it applied more than
+ * once.
+ */
 export interface WriteVerification {
   missing: RecordedWrite[];
   duplicates: number;
 }
 
 const WRITE_INTERVAL_MS = 10;
-/** The keys go by themselves if nobody is left to delete them: s. */
+/** TTL of the drill's keys, in seconds. It removes them if the drill exits without cleaning up. */
 const KEY_TTL_S = 900;
-/** Its expiry is set again every so many writes, should the first ones have been lost. */
+/** The TTL is set again after this many writes, in case an earlier `EXPIRE` was lost. */
 const WRITES_PER_TTL_REFRESH = 50;
-/** Numbers per round trip when they are looked for. */
+/** Number of hash fields read per round trip when the writes are verified. */
 const VERIFY_BATCH_SIZE = 500;
 
 /**
- * A client that counts numbers up in a hash, one after the other, trying each until it is acknowledged, as clients do. It
- * remembers outside Redis which ones were: what was acknowledged and is not there is lost, and what is there more than once
- * was applied although its client was told otherwise.
+ * A test client that increments consecutively numbered fields of a hash. Like a typical application, it
+ * retries each write until it is acknowledged.
+ *
+ * Acknowledged writes are recorded outside Redis. An acknowledged field that is missing was lost. A field
+ * with a value above 1 was applied although the client received an error.
  */
 export class DrillWriter {
   readonly acknowledged: RecordedWrite[] = [];
@@ -53,7 +64,10 @@ export class DrillWriter {
     private readonly ctx: Context,
     readonly key: string,
     readonly connection: WriterConnection,
-    /** So many replicas must have confirmed a write (WAIT) before it counts as acknowledged; 0 for none. */
+    /**
+     * Number of replicas that must confirm a write (`WAIT`) before it counts as acknowledged; 0 disables
+     * `WAIT`.
+     */
     private readonly requiredReplicas: number,
   ) {}
 
@@ -68,7 +82,7 @@ export class DrillWriter {
     this.connection.close();
   }
 
-  /** Compares a node with what was acknowledged. */
+  /** Reads the acknowledged writes back from a node, and reports those that are missing or duplicated. */
   async verifyOn(redis: RedisConnection): Promise<WriteVerification> {
     const result: WriteVerification = { missing: [], duplicates: 0 };
     const writes = [...this.acknowledged];
@@ -85,7 +99,7 @@ export class DrillWriter {
     return result;
   }
 
-  /** Tries once, and never throws: what was not acknowledged is part of what is seen. */
+  /** Attempts one write. Never throws: a failure is recorded as part of the measurement. */
   private async write(): Promise<void> {
     const number = this.nextNumber;
     try {
@@ -100,7 +114,7 @@ export class DrillWriter {
       this.acknowledged.push({ number, at: this.ctx.clock.monotonic(), master: by, key: this.key, sentAt });
       this.nextNumber += 1;
     } catch (error) {
-      // After any error (closed, silent, READONLY, NOREPLICAS): ask anew who is master.
+      // After any error (disconnect, timeout, READONLY, NOREPLICAS), rediscover the master.
       this.connection.close();
       this.connection.recordError(error);
       this.recordFailure(getFailureReason(error));
@@ -133,22 +147,28 @@ function getFailureReason(error: unknown): string {
   return describeError(error);
 }
 
-/** A write, or a step of connecting, without an answer for so long is given up and counts as not acknowledged: ms. */
+/**
+ * Initial timeout for a drill write or a connection step, in ms. A write that times out counts as not
+ * acknowledged.
+ */
 export const DRILL_WRITE_TIMEOUT_MS = 250;
 const MAX_WRITE_TIMEOUT_MS = 2_000;
 
-/** How a client comes to the master. */
+/** A strategy by which a drill client discovers the master and connects to it. */
 export interface MasterRoute {
-  /** Where to look for it, the most likely address first. */
+  /** Returns the addresses to try, most likely first. */
   listAddresses(): Address[];
   getConnectOptions(address: Address, access: ConnectionCredentials): Omit<ConnectOptions, "timeoutMs">;
-  /** Null for who is no master. */
+  /** Returns the address of the master that the connection reaches, or null if the server is not a master. */
   identifyMaster(redis: RedisConnection, address: Address): Promise<Address | null>;
-  /** Whether it hears of another master that a Sentinel announces. */
+  /** Whether the client is notified when a Sentinel announces a new master. */
   receivesSwitchEvents: boolean;
 }
 
-/** To a node that says itself that it is master. */
+/**
+ * Creates the route of a Sentinel-aware client, which connects directly to a node and confirms with `ROLE`
+ * that it is the master.
+ */
 export function createSentinelRoute(topology: Topology, listAddresses: () => Address[]): MasterRoute {
   return {
     listAddresses,
@@ -164,13 +184,16 @@ export function createSentinelRoute(topology: Topology, listAddresses: () => Add
   };
 }
 
-/** To one address, taking whoever is behind it for the master: to end a connection is the proxy's business. */
+/**
+ * Creates the route of a client that connects to the proxy and treats the server behind it as the master. The
+ * proxy is responsible for closing connections after a failover.
+ */
 export function createProxyRoute({ redis: { nodes } }: Topology, proxy: Address): MasterRoute {
   return {
     listAddresses: () => [proxy],
     getConnectOptions: (address, access) => ({ ...address, ...access }),
     identifyMaster: async (redis) => {
-      // Nodes have ports of their own, on this machine as in their network.
+      // The port identifies the node: each node has a unique port, on the host and in the container network.
       const port = Number(/^tcp_port:(\d+)/m.exec(String(await redis.call("INFO", "server")))?.[1]);
       const node = nodes.find((each) => each.port === port);
       return node === undefined ? proxy : { host: node.host, port: node.port };
@@ -179,35 +202,46 @@ export function createProxyRoute({ redis: { nodes } }: Topology, proxy: Address)
   };
 }
 
-/** A connection, and the master that it leads to. */
+/** An open connection and the address of the master that it reaches. */
 interface MasterConnection {
   redis: RedisConnection;
   master: Address;
 }
 
-/** A writing client's one connection, found anew when it has ended. */
+/** The single connection of a drill writer. After a disconnect, it rediscovers the master and reconnects. */
 export class WriterConnection {
   private current: MasterConnection | null = null;
-  /** ms. It doubles with each timeout before the fault: on a busy machine each cost a TLS handshake, which made the next one sure. */
+  /**
+   * The current timeout, in ms. It doubles with each timeout before the fault is injected: on a busy host,
+   * every timeout forced a new TLS handshake, which then caused the next timeout.
+   */
   timeoutMs = DRILL_WRITE_TIMEOUT_MS;
-  /** From the fault on, for waiting at a master that hangs counts as write gap. */
+  /**
+   * Set when the fault is injected. The timeout must not grow after that, because time spent waiting on a
+   * hung master counts toward the write gap.
+   */
   isTimeoutFrozen = false;
-  /** The failure since the last write was answered, in words. */
+  /** Description of the latest error since the last successful write, or null. */
   lastError: string | null = null;
 
   constructor(
     private readonly route: MasterRoute,
-    /** Ways in to try, the most likely first. */
+    /** Returns the access settings (authentication and TLS) to try, most likely first. */
     private readonly listAccessSettings: () => readonly ConnectionCredentials[],
   ) {}
 
-  /** Null when there is no master to be had. */
+  /**
+   * Returns the connection to the master, connecting if necessary. Returns null if no master is reachable.
+   */
   async open(): Promise<MasterConnection | null> {
     this.current ??= await this.findMaster();
     return this.current;
   }
 
-  /** A Sentinel has announced another master: leave the present one, as a Sentinel-aware client does. */
+  /**
+   * Handles a Sentinel's announcement of a new master: disconnects from the old master, as a Sentinel-aware
+   * client does.
+   */
   switchTo({ host, port }: Address): void {
     const master = this.current?.master;
     if (this.route.receivesSwitchEvents && (master?.host !== host || master.port !== port)) this.close();
@@ -246,7 +280,7 @@ export class WriterConnection {
       const master = await this.route.identifyMaster(redis, address);
       if (master !== null) return { redis, master };
     } catch (error) {
-      // Dead, hung or loading: the next address.
+      // The server is down, hung or loading. The caller tries the next address.
       redis?.close();
       this.recordError(error);
       return error instanceof RedisError && error.kind === "auth" ? "wrong password" : null;

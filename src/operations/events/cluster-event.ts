@@ -6,20 +6,27 @@ import { toHistoryEventJson } from "../history/happenings.ts";
 import { parseSentinelLogEvent } from "../history/failover-logs.ts";
 import { isEventForCluster } from "./sentinel-events.ts";
 
-/** An event that `vedette events` reports. `time` is wall clock ms. */
+/** An event that `vedette events` reports. `time` is a Unix timestamp in ms. */
 export type ClusterEvent = { time: number } & (
   | { kind: "sentinel"; sentinel: NodeId; event: SentinelEvent }
   | { kind: "history"; event: HistoryEvent }
-  /** A Sentinel can no longer be listened to, and can again: what it said meanwhile comes from its log. */
+  /**
+   * The subscription to a Sentinel was lost (`lost`) or restored (`back`). Events from the interval between
+   * are read from its log.
+   */
   | { kind: "lost"; sentinel: NodeId; reason: string }
   | { kind: "back"; sentinel: NodeId }
 );
 
+/** Wraps a history entry as a cluster event. */
 export function toClusterEvent(event: HistoryEvent): ClusterEvent {
   return { time: event.time, kind: "history", event };
 }
 
-/** The event in a line of a Sentinel's log, or nothing. */
+/**
+ * Parses a Sentinel log line. Returns an array with its event, or an empty array if the line has no event
+ * about this cluster.
+ */
 export function parseSentinelLogEvents(topology: Topology, line: LogLine): ClusterEvent[] {
   const { node: sentinel, time } = line;
   const event = parseSentinelLogEvent(line);
@@ -27,7 +34,7 @@ export function parseSentinelLogEvents(topology: Topology, line: LogLine): Clust
   return [{ time, kind: "sentinel", sentinel, event }];
 }
 
-/** One object a line, with the event as it was said. */
+/** Formats an event as one line of JSON. Sentinel events keep their original message. */
 export function formatEventJson(event: ClusterEvent): string {
   const time = new Date(event.time).toISOString();
   switch (event.kind) {
@@ -47,8 +54,8 @@ export function formatEventJson(event: ClusterEvent): string {
 }
 
 /**
- * Puts what comes from several sources into the order of time: some are heard at once and some only looked at now
- * and then, so everything is held back a little.
+ * Sorts events from several sources by time. Some sources push events immediately and others are polled, so
+ * every event is delayed briefly.
  */
 export class EventReorderBuffer {
   private pending: ClusterEvent[] = [];
@@ -59,7 +66,10 @@ export class EventReorderBuffer {
     this.pending.push(event);
   }
 
-  /** The events that are old enough by now, oldest first. `now` is wall clock ms; Infinity gives everything. */
+  /**
+   * Removes and returns the events whose delay has passed, oldest first. `now` is a Unix timestamp in ms;
+   * pass `Infinity` to drain the buffer.
+   */
   takeReady(now: number): ClusterEvent[] {
     const isReady = ({ time }: ClusterEvent) => time <= now - this.delayMs;
     const ready = this.pending.filter(isReady).sort((a, b) => a.time - b.time);

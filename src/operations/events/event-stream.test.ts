@@ -14,7 +14,7 @@ beforeEach(async () => {
 });
 afterEach(() => redis.stop());
 
-it("ends as a whole when one log cannot be read, so that the command ends, too", async () => {
+it("closes all subscriptions when one log cannot be read, so that the command can exit", async () => {
   const { topology } = buildDefaultCluster();
   const pointAtFakeRedis = (node: SentinelNode): SentinelNode => ({
     ...node,

@@ -14,13 +14,19 @@ import { isEventForCluster, SentinelSubscription, type ReceivedSentinelEvent } f
 
 const FLUSH_INTERVAL_MS = 50;
 const HISTORY_POLL_INTERVAL_MS = 250;
-/** The history is looked at less often than the Sentinels speak: what is this old can be put into order. */
+/**
+ * Events are delayed by this long so that they can be sorted: Sentinel events arrive immediately, but the
+ * history is polled.
+ */
 const REORDER_DELAY_MS = 400;
 
-/** Everything that happens to one cluster: what each Sentinel says, and what the history gets. */
+/** The stream of all events of one cluster: the events of every Sentinel, and new history entries. */
 export class EventStream {
   private readonly history: HistoryReader;
-  /** The start of the stream; Sentinel events from then on are told by `follow`, earlier ones by `last`: wall clock ms. */
+  /**
+   * Creation time of the stream (Unix ms). `EventStream.follow` delivers Sentinel events from this time on,
+   * and `EventStream.readRecent` returns earlier ones.
+   */
   private readonly startedAt: number;
 
   constructor(private readonly ctx: Context) {
@@ -29,8 +35,9 @@ export class EventStream {
   }
 
   /**
-   * The last `count` events until now that are wanted, oldest first. To be called once, before `follow`; `wanted` is
-   * asked of each in the order of time.
+   * Returns the last `count` past events that pass the filter, oldest first. Call it once, before
+   * `EventStream.follow`.
+   * @param shouldInclude the filter; it is called for each event in time order
    */
   async readRecent(count: number, shouldInclude: (event: ClusterEvent) => boolean): Promise<ClusterEvent[]> {
     const { topology } = this.ctx;
@@ -46,9 +53,10 @@ export class EventStream {
       .slice(-count);
   }
 
-  /** Hands on what happens, in the order of time, until `signal` aborts. Throws when a log cannot be read. */
+  /** Delivers new events in time order until `signal` aborts. Throws if a log cannot be read. */
   async follow(signal: AbortSignal, onEvent: (event: ClusterEvent) => void): Promise<void> {
-    // An error thrown by one of the tasks ends the others: they would keep the process alive after its last word.
+    // If one task throws, abort the others. Otherwise they would keep the process alive after it has reported
+    // the error.
     const controller = new AbortController();
     const stopSignal = AbortSignal.any([signal, controller.signal]);
     const buffer = new EventReorderBuffer(REORDER_DELAY_MS);
@@ -86,23 +94,26 @@ export class EventStream {
 const RESUBSCRIBE_DELAY_MS = 250;
 
 /**
- * Everything that one Sentinel says: what it said while nobody was subscribed is read from its log, so nothing is
- * missing and nothing is told twice.
+ * Delivers every event of one Sentinel exactly once. Events published while there was no subscription are
+ * read from the Sentinel's log.
  */
 export class GaplessSubscription {
-  /** The events that came between the subscription and the end of the look at the log: they may be in both. */
+  /**
+   * Keys of the events received between subscribing and finishing the log read. The log may contain them too.
+   * Null once the log has been read.
+   */
   private overlapKeys: Set<string> | null = new Set();
   private isLost = false;
 
   constructor(
     private readonly ctx: Context,
     private readonly node: SentinelNode,
-    /** Since when nobody is subscribed, null while somebody is: wall clock ms. */
+    /** Start of the current period without a subscription (Unix ms), or null while subscribed. */
     private unsubscribedAt: number | null,
     private readonly onEvent: (event: ClusterEvent) => void,
   ) {}
 
-  /** Until `signal` aborts. */
+  /** Keeps the subscription open until `signal` aborts. */
   run(signal: AbortSignal): Promise<void> {
     const subscription = new SentinelSubscription(this.ctx, this.node, {
       onEvent: (received) => this.handleEvent(received),

@@ -35,7 +35,7 @@ function createTestContext(runtime: Partial<Runtime> = {}): Context {
   return createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS);
 }
 
-describe("a subscription", () => {
+describe("Sentinel subscription", () => {
   const createSubscription = () =>
     new SentinelSubscription(createTestContext(), node, {
       onEvent: ({ event }) => notifications.push(event.channel),
@@ -43,7 +43,7 @@ describe("a subscription", () => {
       onLost: (reason) => notifications.push(reason),
     });
 
-  it("is made again when it has ended, and tells of each silence once", async () => {
+  it("resubscribes after a disconnect and reports each disconnect once", async () => {
     const running = createSubscription().run(stop.signal, 5);
     await vi.waitFor(() => expect(notifications).toEqual(["opened"]));
     sentinel.publish("+sdown", MASTER_DETAILS);
@@ -59,7 +59,7 @@ describe("a subscription", () => {
     expect(notifications).toHaveLength(5);
   });
 
-  it("tells why a Sentinel cannot be heard, once however often it is tried", async () => {
+  it("reports an unreachable Sentinel only once across repeated attempts", async () => {
     await sentinel.stop();
     const subscriber = createSubscription();
     await subscriber.open();
@@ -68,7 +68,7 @@ describe("a subscription", () => {
     sentinel = await FakeRedis.start(() => "OK");
   });
 
-  it("leaves no connection when its subscriber fails", async () => {
+  it("closes the connection when the listener throws", async () => {
     const opened = () => Promise.reject(new Error("no log"));
     const failing = new SentinelSubscription(createTestContext(), node, {
       onEvent: () => {},
@@ -78,7 +78,7 @@ describe("a subscription", () => {
     await vi.waitFor(() => expect(sentinel.subscriberCount).toBe(0));
   });
 
-  it("is one, however often it is asked for", async () => {
+  it("opens only one connection when it is opened repeatedly", async () => {
     const subscriber = createSubscription();
     await Promise.all([subscriber.open(), subscriber.open()]);
     await subscriber.open();
@@ -86,7 +86,7 @@ describe("a subscription", () => {
     subscriber.close();
   });
 
-  it("that is closed while it is being made is none", async () => {
+  it("leaves no connection when it is closed while opening", async () => {
     const subscriber = createSubscription();
     const opening = subscriber.open();
     subscriber.close();
@@ -96,14 +96,14 @@ describe("a subscription", () => {
   });
 });
 
-describe("a subscription without a gap", () => {
+describe("gapless subscription", () => {
   let dir: string;
   beforeEach(() => {
     dir = mkdtempSync(join(tmpdir(), "vedette-gapless-"));
   });
   afterEach(() => rm(dir, { recursive: true }));
 
-  /** A Sentinel's log with one event a second, the last one a moment ago. */
+  /** Writes a Sentinel log with one event per second, the last one 100 ms ago, and returns its path. */
   function writeSentinelLog(...events: string[]): string {
     const last = Date.now() - 100;
     const months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
@@ -118,11 +118,11 @@ describe("a subscription without a gap", () => {
     return file;
   }
 
-  it("reads what was said before it from the log, and tells nothing twice", async () => {
+  it("reads earlier events from the log and delivers no event twice", async () => {
     const startedAt = Date.now() - 1_500;
     const received: ClusterEvent[] = [];
     const logFiles = async () => {
-      // Said between the subscription and the look at the log: it stands in both.
+      // This event is published after subscribing but before the log is read, so both sources contain it.
       sentinel.publish("+odown", MASTER_DETAILS);
       await vi.waitFor(() => expect(received).toHaveLength(1));
       return [writeSentinelLog("+new-epoch", "+sdown", "+odown")];

@@ -5,15 +5,18 @@ import { QUERY_TIMEOUT_MS, queryNode, connectNode, type Context } from "../conte
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { describeError } from "../../errors.ts";
 
-/** One event as one Sentinel told it. */
+/** An event received from a specific Sentinel. */
 export interface ReceivedSentinelEvent {
   sentinel: NodeId;
-  /** Monotonic ms. */
+  /** Time of receipt, in ms on the monotonic clock. */
   at: number;
   event: SentinelEvent;
 }
 
-/** The id under which each Sentinel votes → its name. It is not the run id that its INFO shows. */
+/**
+ * Returns a map from the ID that each reachable Sentinel votes with (`SENTINEL MYID`) to its name. That ID
+ * differs from the run ID in `INFO`.
+ */
 export async function fetchSentinelVoterIds(ctx: Context): Promise<Map<string, NodeId>> {
   const results = await Promise.allSettled(
     ctx.topology.sentinel.nodes.map(async (node): Promise<[string, NodeId]> => {
@@ -24,13 +27,16 @@ export async function fetchSentinelVoterIds(ctx: Context): Promise<Map<string, N
   return new Map(results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : [])));
 }
 
-/** A Sentinel may watch other masters, too: true unless the event is about one of those. */
+/** Returns false if the event concerns a different master name. A Sentinel may monitor several masters. */
 export function isEventForCluster({ name }: Topology, event: SentinelEvent): boolean {
   if (event.kind === "switch-master") return event.name === name;
   return event.kind !== "instance" || event.master.name === name;
 }
 
-/** Listens to one Sentinel on a connection of its own. Throws RedisError when it cannot be subscribed to. */
+/**
+ * Subscribes to all events of a Sentinel on a dedicated connection.
+ * @throws {RedisError} if connecting or subscribing fails
+ */
 export async function subscribeToSentinel(
   ctx: Context,
   node: SentinelNode,
@@ -48,19 +54,25 @@ export async function subscribeToSentinel(
   }
 }
 
-/** The notifications that a subscriber gets. */
+/** The callbacks of a `SentinelSubscription`. */
 export interface SentinelListener {
   onEvent(received: ReceivedSentinelEvent): void;
-  /** It is subscribed, also after each `lost`. */
+  /** Called when the subscription is established, including after each disconnect. */
   onSubscribed?(): Promise<void>;
-  /** Nothing can be heard until `opened`. What is told then does not continue what was told before. */
+  /**
+   * Called when the subscription is lost or cannot be established. Events published before it is restored are
+   * not delivered.
+   */
   onLost?(reason: string): void;
 }
 
-/** A subscription to everything that one Sentinel says. A restart of the Sentinel ends it; it can be made again. */
+/**
+ * A subscription to all events of one Sentinel. It closes when the Sentinel restarts, and can then be
+ * reopened.
+ */
 export class SentinelSubscription {
   private redis: RedisConnection | null = null;
-  /** Of the process that the last look found. */
+  /** Run ID of the Sentinel process in the latest observation. */
   private runId: string | null = null;
   private isOpening = false;
   private isLost = false;
@@ -72,7 +84,10 @@ export class SentinelSubscription {
     private readonly listener: SentinelListener,
   ) {}
 
-  /** Subscribes, unless it is subscribed. Never throws for a Sentinel that cannot be heard: `lost` tells why. */
+  /**
+   * Subscribes unless already subscribed. If the Sentinel is unreachable, reports the reason to
+   * `SentinelListener.onLost` instead of throwing.
+   */
   async open(): Promise<void> {
     if (this.isOpening || this.redis !== null) return;
     this.isOpening = true;
@@ -88,17 +103,24 @@ export class SentinelSubscription {
     if (this.redis !== null) await this.listener.onSubscribed?.();
   }
 
-  /** Subscribes once a look has found it to be ours: another cluster may answer at the address of one that is down. */
+  /**
+   * Subscribes once a snapshot confirms that the Sentinel is up and belongs to this cluster. While a Sentinel
+   * is down, another cluster may be using its address.
+   */
   updateFromSnapshot({ sentinels }: Snapshot): void {
     const status = sentinels.find(({ node, up }) => up && node === this.node.id);
     if (status === undefined) return;
-    // A Sentinel that ended with its machine has not closed the connection, on which nothing is said any more. The next look makes another.
+    // If the Sentinel's host crashed, the connection stays open but receives nothing. Close it; the next
+    // observation reconnects.
     if (status.runId !== this.runId) this.redis?.close();
     this.runId = status.runId;
     void this.open();
   }
 
-  /** Stays subscribed until `signal` aborts: what has ended is made again after `retryMs`. Throws what `opened` throws. */
+  /**
+   * Stays subscribed until `signal` aborts, and resubscribes `retryMs` after a disconnect. Propagates errors
+   * thrown by `SentinelListener.onSubscribed`.
+   */
   async run(signal: AbortSignal, retryMs: number): Promise<void> {
     try {
       while (!signal.aborted) {

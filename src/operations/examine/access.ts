@@ -8,7 +8,10 @@ import { getProxyHost } from "../../topology/proxy.ts";
 import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
 import { parseInfoMetrics } from "./replies.ts";
 
-/** Queries every node and Sentinel, and the proxy, for the access that they allow now. Omits nodes that do not answer. */
+/**
+ * Queries every node, every Sentinel and the proxy for the access that they currently allow. Omits nodes that
+ * do not reply.
+ */
 export async function collectAccessDiagnostics(ctx: Context, snapshot: Snapshot): Promise<AccessDiagnostics> {
   const [nodes, proxyAcceptsPlaintext] = await Promise.all([
     Promise.all(listAllNodes(ctx.topology).map((node) => queryNodeAccess(ctx, node).catch(() => null))),
@@ -38,7 +41,9 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAcc
   return { node: node.id, enabledUsers, acceptsPlaintext };
 }
 
-/** Sends a plaintext PING to the proxy. Any Redis reply, also NOAUTH, means that the proxy forwarded it. */
+/**
+ * Sends a plaintext PING to the proxy. Any Redis reply, including NOAUTH, means that the proxy forwarded it.
+ */
 async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
   if (proxy === null || !snapshot.companions.some(({ kind, pid }) => kind === "proxy" && pid !== null))
     return false;

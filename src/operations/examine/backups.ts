@@ -7,7 +7,10 @@ import { getLongestScheduleInterval } from "../backup/scheduled.ts";
 import { openBackupStore } from "../backup/store/open-store.ts";
 import type { Context } from "../context.ts";
 
-/** The newest backup and the newest good one, wherever the topology keeps them. */
+/**
+ * Finds the newest backup and the newest good backup in the configured backup store. Returns the error
+ * message if the store cannot be read.
+ */
 export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
   const { topology, clock } = ctx;
   try {

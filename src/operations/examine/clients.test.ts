@@ -1,14 +1,14 @@
 import { expect, it } from "vitest";
 import { findMisdirectedClients, diffRejectionCounters } from "./clients.ts";
 
-it("finds who writes to a replica by the last command of each connection", () => {
+it("identifies clients that write to a replica by the last command of each connection", () => {
   const formatClientLine = (addr: string, name: string, flags: string, cmd: string) =>
     `id=7 addr=${addr} laddr=127.0.0.1:6380 fd=9 name=${name} age=9 idle=0 flags=${flags} db=0 cmd=${cmd} user=default`;
   const list = [
     formatClientLine("10.0.0.5:4000", "worker", "N", "set"),
     formatClientLine("10.0.0.6:4000", "", "N", "xgroup|create"),
     formatClientLine("10.0.0.7:4000", "", "N", "get"),
-    formatClientLine("10.0.0.8:6379", "", "M", "set"), // its master, which sends it all writes
+    formatClientLine("10.0.0.8:6379", "", "M", "set"), // the replica's master, which streams all writes to it
   ];
   expect(findMisdirectedClients(list.join("\n"))).toEqual([
     { client: "10.0.0.5:4000 (worker)", command: "SET" },
@@ -16,7 +16,7 @@ it("finds who writes to a replica by the last command of each connection", () =>
   ]);
 });
 
-it("tells what was refused between two looks at one server, and nothing of another one", () => {
+it("counts the rejections between two samples, and none if the process has changed", () => {
   const before = { process_id: 7, errorstat_READONLY: 3, errorstat_ERR: 1, rejected_connections: 0 };
   const now = {
     ...before,

@@ -6,28 +6,31 @@ import { QUERY_TIMEOUT_MS, type Context } from "../context.ts";
 import { parseInfoMetrics, parseClientList, parseSlowCommands } from "./replies.ts";
 import { HOUR_MS } from "../../topology/units.ts";
 
-/** A client that writes to a replica: it keeps a connection to an old master, or asks nobody who is master. */
+/**
+ * A client that writes to a replica, because it kept its connection to a former master or does not use master
+ * discovery.
+ */
 export interface MisdirectedClient {
-  /** `10.0.0.5:50412`, with its name where it has one. */
+  /** The client's address, such as `10.0.0.5:50412`, followed by its name if it has one. */
   client: string;
   command: string;
 }
 
 export interface RejectionCount {
   node: NodeId;
-  /** The first word of the reply, such as `READONLY`; `maxclients` of connections. */
+  /** The error code, such as `READONLY`, or `maxclients` for rejected connections. */
   reason: string;
   count: number;
 }
 
 export interface ClientsStatus {
-  /** In the last hour, as far as somebody has watched. */
+  /** Rejections in the last hour, limited to the time during which the nodes were polled. */
   rejections: RejectionCount[];
-  /** Now. */
+  /** Clients that are currently writing to a replica. */
   misdirected: (MisdirectedClient & { node: NodeId })[];
 }
 
-/** In the `CLIENT LIST` of a replica: whose last command was a write. */
+/** Returns the clients in a replica's `CLIENT LIST` reply whose last command was a write. */
 export function findMisdirectedClients(reply: unknown): MisdirectedClient[] {
   const writes = new Set(WRITE_COMMANDS);
   return parseClientList(reply)
@@ -38,18 +41,24 @@ export function findMisdirectedClients(reply: unknown): MisdirectedClient[] {
     }));
 }
 
-/** The errors that count as a refusal of somebody's command; a wrong command is its sender's own matter. */
+/**
+ * Matches the `errorstats` counters for commands that the server rejected. Errors caused by an invalid
+ * command are the client's problem and do not count.
+ */
 const REJECTION_STAT_PATTERN =
   /^errorstat_(READONLY|NOREPLICAS|MISCONF|OOM|LOADING|BUSY|MASTERDOWN|NOAUTH|NOPERM|WRONGPASS)$/;
 
-/** The sections that have them, one each: INFO takes several since 7.0 only. */
+/**
+ * The `INFO` sections that contain the counters. Each needs its own command, because `INFO` accepts several
+ * sections only since Redis 7.0.
+ */
 const COUNTER_QUERIES: BatchCommand[] = [
   ["INFO", "server"],
   ["INFO", "stats"],
   ["INFO", "errorstats"],
 ];
 
-/** Looks again and again at what nodes refuse, which they count. */
+/** Tracks rejected commands and connections by polling the error counters of each node. */
 export class RejectionTracker {
   private recentRejections: (RejectionCount & { at: number })[] = [];
   private readonly previousCounters = new Map<NodeId, Record<string, number>>();
@@ -84,7 +93,8 @@ export class RejectionTracker {
       ...each,
     }));
     this.previousCounters.set(node.id, metrics);
-    // A list of thousands holds the server: only where somebody is in it who should not.
+    // `CLIENT LIST` blocks a server with thousands of clients, so run it only on a replica that has just
+    // rejected writes.
     if (!isReplica || !rejections.some(({ reason }) => reason === "READONLY"))
       return { rejections, misdirected: [] };
     const list = await queryNodeBatch(node, [["CLIENT", "LIST", "TYPE", "normal"]], options);
@@ -102,7 +112,10 @@ function sumRejections(rejections: readonly RejectionCount[]): RejectionCount[] 
   return [...totals.values()].toSorted((a, b) => b.count - a.count);
 }
 
-/** Counters that went back were set back by a restart, or by CONFIG RESETSTAT. */
+/**
+ * Returns the rejections that occurred between two samples of a node's `INFO` counters. Ignores counters that
+ * were reset by a restart or by `CONFIG RESETSTAT`.
+ */
 export function diffRejectionCounters(
   before: Record<string, number> | undefined,
   now: Record<string, number>,
@@ -115,19 +128,24 @@ export function diffRejectionCounters(
   });
 }
 
-/** How often a command was slow, by its name alone: arguments are users' data. */
+/**
+ * Slow log statistics for one command on one node. Only the command name is kept, because the arguments are
+ * user data.
+ */
 export interface SlowCommandSummary {
   node: NodeId;
   command: string;
   count: number;
-  /** Together, and the longest: ms. */
+  /** Total duration of all slow executions, in ms. */
   totalMs: number;
   longestMs: number;
 }
 
 const SLOWLOG_ENTRY_LIMIT = 128;
 
-/** The commands in the slow logs of the last hour, those that took longest in all first. */
+/**
+ * Summarizes the last hour of every node's slow log by command, sorted by total duration in descending order.
+ */
 export async function summarizeSlowCommands(ctx: Context): Promise<SlowCommandSummary[]> {
   const { topology, clock } = ctx;
   const sums = new Map<string, SlowCommandSummary>();

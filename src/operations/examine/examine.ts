@@ -19,18 +19,20 @@ import { describeError } from "../../errors.ts";
 import { isSameAddress } from "../../topology/names.ts";
 
 export interface DiagnosticsOptions {
-  /** Between the two looks from which rates are made: ms. */
+  /** Time between the two samples from which rates are computed, in ms. */
   sampleIntervalMs: number;
-  /** Where the host's /proc and /sys are found. */
+  /** The directory that contains the host's `/proc` and `/sys`. */
   root: string;
 }
 
-/** How long a proxy may lead nowhere: ms. */
+/** How long to wait for the proxy to route to a master, in ms. */
 const PROXY_CHECK_TIMEOUT_MS = 2_000;
 
 /**
- * Looks closely: settings, logs, load, the host, backups. It takes a little more than a second, for rates, and changes
- * nothing. What is dead or refuses is left out; the snapshot says so.
+ * Collects detailed diagnostics on settings, logs, load, the host and backups, without changing anything.
+ *
+ * Takes slightly more than a second, because rates need two samples. Nodes that are down or reject the
+ * connection are omitted; the snapshot reports their state.
  */
 export async function collectDiagnostics(
   ctx: Context,
@@ -45,7 +47,8 @@ export async function collectDiagnostics(
       detectInstalledServer(ctx).catch(() => null),
       Promise.all(ctx.topology.sentinel.nodes.map((node) => collectSentinelDiagnostics(ctx, node))),
     ]);
-    await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt)); // allow-sleep: the second is what is measured over
+    // allow-sleep: rates are measured over this interval
+    await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt));
     const snapshot = await observeCluster(ctx);
     const healthChecks = await ctx.runtime.getHealthCheckCommands();
     const hasDataByNode = await checkDataFiles(ctx);
@@ -91,7 +94,10 @@ async function findServerPath({ runtime }: Context): Promise<string | null> {
   }
 }
 
-/** It is asked again for a while: it may have just been started, or have a new master to find. */
+/**
+ * Returns whether the proxy routes to a master, or null if no proxy is running. Retries briefly, because the
+ * proxy may have just started or may still be discovering a new master.
+ */
 async function checkProxyReachesMaster(ctx: Context, { companions }: Snapshot): Promise<boolean | null> {
   const isRunning = companions.some(({ kind, state }) => kind === "proxy" && state === "running");
   if (!isRunning) return null;
@@ -99,19 +105,28 @@ async function checkProxyReachesMaster(ctx: Context, { companions }: Snapshot): 
   return (await pollUntil(() => isProxyRoutingToMaster(ctx), pollOptions)) === true;
 }
 
-/** Somebody else may answer at its address. */
+/**
+ * Returns true if the snapshot shows the node or Sentinel as up. A reply alone is not enough, because a
+ * foreign server may be listening at its address.
+ */
 function isManagedAndUp(snapshot: Snapshot, id: NodeId): boolean {
   return isNodeUp(snapshot, id) || snapshot.sentinels.some(({ node, up }) => node === id && up);
 }
 
-/** Volumes are read at the start of a container alone. */
+/**
+ * Returns whether each node has data files. The map is empty for containers, whose volumes are only read when
+ * a container starts.
+ */
 async function checkDataFiles({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
   if (!runtime.runsHere) return new Map();
   const { redis } = await runtime.readRecords();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }
 
-/** Keys are looked at on one replica, so that the master's clients do not wait for it. */
+/**
+ * Selects the node whose keys are sampled. Prefers a replica, so that sampling does not delay the master's
+ * clients.
+ */
 function selectNodeToSample({ nodes, master }: Snapshot): string | null {
   const replica = nodes.find(
     ({ role, link, state }) => state === "up" && role === "replica" && link === "up",
@@ -119,7 +134,7 @@ function selectNodeToSample({ nodes, master }: Snapshot): string | null {
   return replica?.node ?? master?.node ?? null;
 }
 
-/** A closer look at a Sentinel; null when it does not answer. */
+/** Collects a Sentinel's settings and recent log lines. Returns null if it does not reply. */
 async function collectSentinelDiagnostics(
   ctx: Context,
   node: SentinelNode,
@@ -141,7 +156,7 @@ async function collectSentinelDiagnostics(
       log: await readNodeLogTail(ctx, node.id),
     };
   } catch {
-    return null; // the snapshot says why
+    return null; // the snapshot reports the reason
   }
 }
 
@@ -151,8 +166,10 @@ function parseAnnouncedAddress(settings: ReadonlyMap<string, string>): SentinelD
 }
 
 /**
- * The addresses that Sentinels tell of nodes that answer us, but not there: a client that asks the Sentinels cannot connect.
- * Where a node is reached at the address that is told, its answers have shown that it can be.
+ * Finds the addresses that Sentinels advertise for running nodes but that do not accept connections. Clients
+ * that use Sentinel discovery cannot connect to those nodes.
+ *
+ * Skips an address that Vedette itself uses for the node, since the node has already replied there.
  */
 async function findUnreachableAddresses(
   ctx: Context,
@@ -176,7 +193,10 @@ function isNodeUp({ nodes }: Snapshot, id: NodeId): boolean {
   return nodes.some(({ node, state }) => node === id && state === "up");
 }
 
-/** Null when somebody accepts a connection there. */
+/**
+ * Opens a TCP connection to the address. Returns the reason for a failure, or null if the connection is
+ * accepted.
+ */
 function probeTcpAddress({ host, port }: Address): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = createConnection({ host, port, timeout: QUERY_TIMEOUT_MS });

@@ -3,7 +3,10 @@ import { join } from "node:path";
 import type { HostDiagnostics } from "../../cluster/doctor/examination.ts";
 import { tryReadText } from "../../runtimes/file-reads.ts";
 
-/** The facts that Linux reports of itself; elsewhere, and where it may not be read, nothing. */
+/**
+ * Reads memory sizes and kernel settings from `/proc` and `/sys`. A value is null if it cannot be read, for
+ * example on a system other than Linux.
+ */
 export function collectHostDiagnostics(root: string): HostDiagnostics {
   const memory = readTrimmed(root, "proc/meminfo") ?? "";
   return {
@@ -16,7 +19,7 @@ export function collectHostDiagnostics(root: string): HostDiagnostics {
   };
 }
 
-/** The soft limit of open files of a process of this machine; null when it cannot be read. */
+/** Returns the soft limit on open files of a local process, or null if it cannot be read. */
 export async function readOpenFileLimit(pid: number, root: string): Promise<number | null> {
   const limits = await readFile(join(root, `proc/${pid}/limits`), "utf8").catch(() => "");
   return parseCount(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? null);

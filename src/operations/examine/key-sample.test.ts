@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import { groupKeysByPrefix } from "./key-sample.ts";
 
-it("tells what takes the memory by the beginnings of names, and no name that few keys share", () => {
+it("groups memory usage by key prefix and hides prefixes that few keys share", () => {
   const createKeys = (prefix: string, count: number, bytes: number) =>
     Array.from({ length: count }, (_, i): [string, number] => [`${prefix}${i}`, bytes]);
   const sampled = [

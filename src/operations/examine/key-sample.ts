@@ -5,26 +5,29 @@ import { observeCluster } from "../look.ts";
 import { selectConnectionTarget } from "../inspect/choose-node.ts";
 import type { NodeId } from "../../topology/model.ts";
 
-/** With so few every key is looked at; of more, so many at random. */
+/**
+ * A database with up to this many keys is scanned completely. From a larger one, this many keys are picked at
+ * random.
+ */
 const KEY_SAMPLE_SIZE = 5_000;
-/** Asked at once: a node that serves clients answers them in between. */
+/** Number of commands per pipeline. The node serves its other clients between batches. */
 const BATCH_SIZE = 200;
-/** Of a collection so many elements are measured (MEMORY USAGE ... SAMPLES). */
+/** Number of elements measured in each collection (`MEMORY USAGE ... SAMPLES`). */
 const ELEMENT_SAMPLE_SIZE = 5;
-/** Smaller keys are not worth a place in the list: bytes. */
+/** Keys below this size are not reported as big keys. */
 const MIN_BIG_KEY_BYTES = 2 ** 20;
-/** Of big keys, and of prefixes, so many are told. */
+/** Maximum number of big keys or prefixes to report. */
 const MAX_RESULTS = 20;
 
 export interface SampledDatabase {
   database: number;
-  /** How many keys it has. */
+  /** Total number of keys in the database. */
   size: number;
-  /** Names of some, or of all, and what each takes: bytes. */
+  /** The name of each sampled key and its memory usage in bytes. */
   keys: [string, number][];
 }
 
-/** Looks at the sizes of keys, of all databases. Not at their values. */
+/** Samples the memory usage of keys in every database, without reading their values. */
 async function sampleKeys(redis: RedisConnection, databases = 16): Promise<SampledDatabase[]> {
   const samples: SampledDatabase[] = [];
   for (let database = 0; database < databases; database += 1) {
@@ -38,6 +41,10 @@ async function sampleKeys(redis: RedisConnection, databases = 16): Promise<Sampl
   return samples;
 }
 
+/**
+ * Samples a node's keys. Returns the sample size and the largest keys of at least 1 MiB, in descending order
+ * of size.
+ */
 export async function findBigKeys(
   redis: RedisConnection,
   metrics: Record<string, number>,
@@ -81,36 +88,42 @@ async function measureKeySizes(redis: RedisConnection, keys: readonly string[]):
       batch.map((key) => ["MEMORY", "USAGE", key, "SAMPLES", ELEMENT_SAMPLE_SIZE] as const),
     );
     replies.forEach((bytes, i) => {
-      // Null: deleted meanwhile, or a name that is no text.
+      // The reply is null if the key has since been deleted or its name is binary.
       if (typeof bytes === "number") sizes.push([batch[i] ?? "", bytes]);
     });
   }
   return sizes;
 }
 
-/** Keys whose names begin alike, up to the first colon. */
+/** The estimated memory usage of the keys that share a prefix, which extends to the first colon. */
 export interface KeyPrefixUsage {
-  /** `session:`; null for all whose beginnings are too rare to be named. */
+  /** For example `session:`. Null groups the keys that have no prefix or one that is too rare to report. */
   prefix: string | null;
-  /** About so many, and so much memory: bytes. */
+  /** Estimated number of keys with the prefix, extrapolated from the sample like `bytes`. */
   keys: number;
   bytes: number;
 }
 
 export interface KeyPrefixReport {
   node: NodeId;
-  /** How many keys were looked at. */
+  /** Number of keys in the sample. */
   sampled: number;
-  /** The prefix that takes most memory comes first. */
+  /** The prefixes, in descending order of memory usage. */
   prefixes: KeyPrefixUsage[];
 }
 
-/** A prefix that only few keys begin with may be a name or a token itself. */
+/**
+ * A prefix shared by fewer sampled keys is not reported, because it could itself be a personal name or a
+ * token.
+ */
 const MIN_KEYS_PER_PREFIX = 3;
-/** A sample is some hundred short questions one after the other: ms for each. */
+/** Timeout for each request, in ms. A sample consists of up to several hundred short, sequential requests. */
 const SAMPLE_QUERY_TIMEOUT_MS = 5_000;
 
-/** The key prefixes that take the memory, by a sample of keys from the replica that lags least, where it holds up no writes. */
+/**
+ * Estimates which key prefixes use the most memory. Samples the replica with the least lag, so that writes
+ * are not delayed, or the master if the topology has no replicas.
+ */
 export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport> {
   const snapshot = await observeCluster(ctx);
   const hasReplicas = ctx.topology.redis.nodes.length > 1;
@@ -122,6 +135,10 @@ export async function analyzeKeyPrefixes(ctx: Context): Promise<KeyPrefixReport>
   return { node, sampled, prefixes: groupKeysByPrefix(samples) };
 }
 
+/**
+ * Groups sampled keys by prefix and extrapolates key counts and memory usage to the whole database. Returns
+ * the largest groups first.
+ */
 export function groupKeysByPrefix(samples: readonly SampledDatabase[]): KeyPrefixUsage[] {
   const groups = new Map<string | null, KeyPrefixUsage & { sampleCount: number }>();
   const add = (

@@ -21,41 +21,47 @@ import {
 import { readOpenFileLimit } from "./host.ts";
 import { openLogs } from "../logs/logs.ts";
 
-/** For everything that one node is asked: ms. */
+/** Timeout for each request to the node, in ms. */
 const NODE_QUERY_TIMEOUT_MS = 5_000;
 
-/** The facts that the snapshot between the two looks tells of the node. */
+/** Inputs for the second sample of a node, mostly from the snapshot taken between the two samples. */
 interface NodeCollectionInputs {
   pid: number | null;
-  /** Where the host's /proc is found. */
+  /** The directory that contains the host's `/proc`. */
   root: string;
-  /** Its keys are to be looked at. */
+  /** Whether to sample this node's keys. */
   shouldSampleKeys: boolean;
-  /** The host of the master that it follows. */
+  /** The host of the master that the node replicates from. */
   masterHost: string | null;
   healthCheck: readonly string[] | null;
   files: boolean | null;
 }
 
-/** A node of which the first look is done; the second tells rates. */
+/**
+ * Collects diagnostics from a node whose first sample has been taken. `finish` takes the second sample and
+ * computes rates.
+ */
 export interface NodeDiagnosticsCollector {
   id: NodeId;
   finish(inputs: NodeCollectionInputs): Promise<NodeDiagnostics | null>;
   close(): void;
 }
 
-/** The first look at a node, over a connection that stays open for the second; null when it does not answer. */
+/**
+ * Takes the first sample of a node and keeps the connection open for the second. Returns null if the node
+ * does not reply.
+ */
 export async function startNodeDiagnostics(
   ctx: Context,
   node: RedisNode,
 ): Promise<NodeDiagnosticsCollector | null> {
   const redis = await connectNode(ctx, node, NODE_QUERY_TIMEOUT_MS).catch(() => null);
-  if (redis === null) return null; // the snapshot says why
+  if (redis === null) return null; // the snapshot reports the reason
   try {
     const first = await sampleMetrics(ctx, redis);
     return {
       id: node.id,
-      // Null when it ended meanwhile: the snapshot says so.
+      // Returns null if the node has exited since the first sample; the snapshot reports that.
       finish: (inputs) => finishNodeDiagnostics(ctx, node, redis, first, inputs).catch(() => null),
       close: () => redis.close(),
     };
@@ -94,7 +100,8 @@ async function finishNodeDiagnostics(
     ["ACL", "LIST"],
   ]);
   const measuredRates = computeRates(first, second);
-  // A list of thousands holds the server: only where somebody is in it who should not.
+  // `CLIENT LIST` blocks a server with thousands of clients, so run it only if the node has just rejected
+  // writes with READONLY.
   const isWrittenTo = measuredRates !== null && measuredRates.readOnlyErrors > 0;
   const normalClients = isWrittenTo ? await redis.call("CLIENT", "LIST", "TYPE", "normal") : "";
   const { runsHere } = ctx.runtime;
@@ -122,13 +129,19 @@ async function finishNodeDiagnostics(
   };
 }
 
-/** The configuration that a container was started with is in its volume, which is read at its start alone. */
+/**
+ * Lists the ACL users that have unapplied configuration changes. The list is empty for a container, because
+ * its startup configuration is in its volume, which is only read when it starts.
+ */
 async function listPendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
   const pending = runtime.runsHere ? await runtime.getPendingChanges(id) : [];
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
 }
 
-/** Counters that went back were set back by a restart, or by CONFIG RESETSTAT. */
+/**
+ * Computes per-second rates from two samples. Returns null after a restart; a counter reset by
+ * `CONFIG RESETSTAT` gives a rate of 0.
+ */
 function computeRates(first: MetricsSample, second: MetricsSample): NodeActivityRates | null {
   if (first.metrics["process_id"] !== second.metrics["process_id"]) return null;
   const seconds = (second.at - first.at) / 1000;
@@ -147,7 +160,10 @@ function computeRates(first: MetricsSample, second: MetricsSample): NodeActivity
   };
 }
 
-/** As much as is certain: the reply was made at some moment between `before` and `after`. */
+/**
+ * Returns how far the node's clock is ahead of the local clock, in ms (negative if behind). The result is a
+ * lower bound, because the `TIME` reply was generated at an unknown moment between `before` and `after`.
+ */
 function estimateClockSkewMs(reply: unknown, before: number, after: number): number | null {
   if (!Array.isArray(reply)) return null;
   const time = Number(reply[0]) * 1000 + Number(reply[1]) / 1000;
@@ -160,11 +176,14 @@ async function readDiskSpace(dir: string): Promise<NodeDiagnostics["disk"]> {
     const { bavail, blocks, bsize } = await statfs(dir);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   } catch {
-    return null; // not of this machine
+    return null; // the directory is not on this host
   }
 }
 
-/** A name is looked up on this machine, which is the node's as well; an address always resolves. */
+/**
+ * Returns `host` if it does not resolve, otherwise null. The lookup runs locally, on the same host as the
+ * node. An IP address always resolves.
+ */
 async function findUnresolvableHost(host: string | null): Promise<string | null> {
   if (host === null) return null;
   try {
@@ -175,10 +194,13 @@ async function findUnresolvableHost(host: string | null): Promise<string | null>
   }
 }
 
-/** How many lines of each log are read: a full copy writes some twenty, a link that fails four a second. */
+/**
+ * Number of lines to read from each log. A full resync logs about 20 lines, and a failing replication link
+ * logs four per second.
+ */
 const LOG_TAIL_LINES = 400;
 
-/** The last lines of a node's log; none where it cannot be read. */
+/** Returns the last lines of a node's log, or an empty array if the log cannot be read. */
 export async function readNodeLogTail(ctx: Context, id: NodeId): Promise<DiagnosticLogLine[]> {
   try {
     const [reader] = openLogs(ctx, [id]);

@@ -6,7 +6,7 @@ import {
   redactPasswordSettings,
 } from "./replies.ts";
 
-it("settings show whether a password is set, and not which", () => {
+it("redacts passwords but shows whether they are set", () => {
   const reply = [
     "requirepass",
     "hunter2",
@@ -26,7 +26,7 @@ it("settings show whether a password is set, and not which", () => {
   expect([parseKeyValueReply(null).size, parseKeyValueReply(["requirepass"]).size]).toEqual([0, 0]);
 });
 
-it("clients have their fields, and replicas what waits for them", () => {
+it("parses the fields of each client and the output buffer size of each replica", () => {
   const replica = "id=3 addr=[::1]:5000 laddr=[::1]:6379 name= omem=20504 cmd=replconf";
   expect(parseClientList(`${replica}\n`)).toEqual([
     { id: "3", addr: "[::1]:5000", laddr: "[::1]:6379", name: "", omem: "20504", cmd: "replconf" },

@@ -12,7 +12,10 @@ import { ACL_USERS, getAclUserName } from "../../topology/users.ts";
 import type { Context } from "../context.ts";
 import { parseInfo } from "../../redis/info.ts";
 
-/** `CONFIG GET *` without its secrets, and whether the login at a master is right. */
+/**
+ * Parses the reply to `CONFIG GET *`. Returns the settings with passwords redacted, and whether the node's
+ * replication credentials are correct.
+ */
 export function parseConfigReply(
   reply: unknown,
   ctx: Context,
@@ -21,7 +24,10 @@ export function parseConfigReply(
   return { settings: redactPasswordSettings(raw, "(set)"), isMasterAuthValid: hasValidMasterAuth(raw, ctx) };
 }
 
-/** Whether there is a password stays to be seen. @param mark what stands in its place */
+/**
+ * Replaces non-empty passwords in the settings with a placeholder, so that the result still shows whether a
+ * password is set.
+ */
 export function redactPasswordSettings(
   settings: ReadonlyMap<string, string>,
   placeholder: string,
@@ -33,7 +39,11 @@ export function redactPasswordSettings(
   return Object.fromEntries(entries) as Record<string, string>;
 }
 
-/** As `authLines` has it in the node's configuration. A master without a password refuses whoever comes with one. */
+/**
+ * Returns whether `masteruser` and `masterauth` match what `renderAuthLines` generates, or null if the node
+ * does not report them. Without authentication, `masterauth` must be empty, because a master that has no
+ * password rejects `AUTH`.
+ */
 function hasValidMasterAuth(
   raw: ReadonlyMap<string, string>,
   { topology, secrets }: Context,
@@ -47,13 +57,14 @@ function hasValidMasterAuth(
   return masterAuth === passwords.replication || masterAuth === also.replication;
 }
 
-/** `ACL LIST`, without what would help to guess a password. */
+/** Parses the reply to `ACL LIST`. The result omits anything that would help an attacker guess a password. */
 export function parseAclUsers(reply: unknown, ctx: Context): AclUserDiagnostics[] | null {
   if (!Array.isArray(reply)) return null;
   const expectedHashes = getExpectedPasswordHashes(ctx);
   return reply.map((line): AclUserDiagnostics => {
     const [, name = "", ...rules] = String(line).split(" ");
-    // Each server has an order of its own (acl.c, ACLDescribeSelectorCommandRules), and says what is usual or not.
+    // Normalize the rules: servers differ in rule order (acl.c, ACLDescribeSelectorCommandRules) and in
+    // whether they list defaults.
     const normalizedRules = rules.filter((rule) => rule !== "sanitize-payload").toSorted();
     const fingerprint = createHash("sha256").update(normalizedRules.join(" ")).digest("hex");
     const [isEnabled, expectedHash] = [rules.includes("on"), expectedHashes.get(name)];
@@ -62,7 +73,7 @@ export function parseAclUsers(reply: unknown, ctx: Context): AclUserDiagnostics[
   });
 }
 
-/** By name, what `ACL LIST` has of the password of each user of the topology. */
+/** Maps the name of each user in the topology to its password hash, in the form that `ACL LIST` shows. */
 function getExpectedPasswordHashes({
   topology: { security },
   secrets: { passwords },
@@ -76,7 +87,10 @@ function getExpectedPasswordHashes({
   );
 }
 
-/** Newest first; only the name of a command, since its arguments are users' data. */
+/**
+ * Parses the reply to `SLOWLOG GET`, newest first. Keeps only command names, because the arguments are user
+ * data.
+ */
 export function parseSlowCommands(reply: unknown): SlowCommand[] {
   return parseSlowlog(reply).map(({ time, durationMicros, command }) => ({
     time,
@@ -85,7 +99,9 @@ export function parseSlowCommands(reply: unknown): SlowCommand[] {
   }));
 }
 
-/** `ACL LOG`; empty before Redis 6 and where it is not allowed. */
+/**
+ * Parses the reply to `ACL LOG`. Returns an empty array before Redis 6 or if the command is not permitted.
+ */
 export function parseAclLog(reply: unknown, now: number): AclDenial[] {
   if (!Array.isArray(reply)) return [];
   return reply.flatMap((entry): AclDenial[] => {
@@ -105,7 +121,7 @@ export function parseAclLog(reply: unknown, now: number): AclDenial[] {
   });
 }
 
-/** The buffered output that waits for each of a master's replicas. */
+/** Returns the output buffer size of each replica, in bytes, from a master's `CLIENT LIST` reply. */
 export function parseReplicaBuffers(reply: unknown): NodeDiagnostics["replicaBuffers"] {
   return parseClientList(reply).flatMap(({ addr, omem }) =>
     addr === undefined || omem === undefined
@@ -114,13 +130,13 @@ export function parseReplicaBuffers(reply: unknown): NodeDiagnostics["replicaBuf
   );
 }
 
-/** `CLIENT LIST`: the fields of each connection. */
+/** Parses the reply to `CLIENT LIST` into the fields of each connection. */
 export function parseClientList(reply: unknown): Record<string, string>[] {
   const lines = typeof reply === "string" ? reply.split("\n") : [];
   return lines.filter((line) => line.trim() !== "").map(parseClientInfo);
 }
 
-/** One line of it, as `ACL LOG` has it, too. */
+/** Parses one line of `CLIENT LIST`. The `client-info` field of `ACL LOG` has the same format. */
 export function parseClientInfo(line: string): Record<string, string> {
   const fields = line.trim().split(" ");
   return Object.fromEntries(
@@ -128,7 +144,7 @@ export function parseClientInfo(line: string): Record<string, string> {
   );
 }
 
-/** A flat reply of names and values. */
+/** Converts a flat array reply of alternating names and values into a map. */
 export function parseKeyValueReply(reply: unknown): Map<string, string> {
   const entries = new Map<string, string>();
   if (!Array.isArray(reply)) return entries;
@@ -137,7 +153,9 @@ export function parseKeyValueReply(reply: unknown): Map<string, string> {
   return entries;
 }
 
-/** All fields of an INFO reply that are numbers, by name; of an `errorstat_X` its count. */
+/**
+ * Returns all numeric fields of an `INFO` reply by name. For an `errorstat_X` field, the value is its count.
+ */
 export function parseInfoMetrics(text: string): Record<string, number> {
   const metrics: Record<string, number> = {};
   for (const fields of parseInfo(text).values()) {

@@ -47,7 +47,7 @@ describe("OUTSIDE_SERVICE", () => {
     });
   });
 
-  it("is absent if all processes run in the unit, with cgroup v1 or v2", () => {
+  it("reports nothing if all processes run in the unit, with cgroup v1 or v2", () => {
     for (const pid of [MASTER, SENTINEL]) write(`proc/${pid}/cgroup`, IN_UNIT);
     write(`proc/${SUPERVISOR}/cgroup`, `2:cpu:/\n1:name=systemd:/system.slice/${unit}\n`);
     expect(findWarning()).toBeUndefined();
@@ -59,11 +59,11 @@ describe("OUTSIDE_SERVICE", () => {
     expect(findWarning()?.message).toMatch(/: redis-master$/);
   });
 
-  it("is absent for containers", () => {
+  it("reports nothing for containers", () => {
     expect(findWarning({ ...fixture.topology, runtime: "docker" })).toBeUndefined();
   });
 
-  it.each(["run/systemd/system", SYSTEM_UNIT_DIR])("is absent without %s", (path) => {
+  it.each(["run/systemd/system", SYSTEM_UNIT_DIR])("reports nothing without %s", (path) => {
     rmSync(join(root, path), { recursive: true });
     expect(findWarning()).toBeUndefined();
   });

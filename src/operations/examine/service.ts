@@ -14,11 +14,15 @@ import { readTextIfExists } from "../write-files.ts";
 
 export const SYSTEM_UNIT_DIR = "/etc/systemd/system";
 
+/** Returns the directory of the current user's systemd units. */
 export function getUserUnitDir(): string {
   return join(process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd", "user");
 }
 
-/** Returns the installed systemd unit of this cluster, with its missing programs and the processes that run outside it; null without a unit. */
+/**
+ * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the
+ * unit. Returns null if no unit is installed.
+ */
 export function collectServiceDiagnostics(
   topology: Topology,
   snapshot: Snapshot,
@@ -49,7 +53,10 @@ export function collectServiceDiagnostics(
   return null;
 }
 
-/** @param cgroups the content of /proc/PID/cgroup, such as `0::/system.slice/vedette-shop.service` */
+/**
+ * Returns true if a process belongs to the systemd unit.
+ * @param cgroups the content of /proc/PID/cgroup, such as `0::/system.slice/vedette-shop.service`
+ */
 function isInUnit(cgroups: string, unit: string): boolean {
   return cgroups.split(/[/\n]/).includes(unit);
 }

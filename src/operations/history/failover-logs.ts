@@ -3,32 +3,41 @@ import { parseSentinelEvent, type SentinelEvent } from "../../redis/events.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 
-/** One move of the master as one Sentinel logged it. Times are wall clock ms; null is what it did not log. */
+/**
+ * One failover as recorded in the log of one Sentinel. Times are Unix timestamps in ms; a field is null if
+ * the Sentinel did not log it.
+ */
 export interface SentinelFailoverLog {
   sentinel: NodeId;
   from: NodeId;
   to: NodeId;
   epoch: number | null;
-  /** It led the failover: its epoch is certain, others may have heard of a later one meanwhile. */
+  /**
+   * Whether this Sentinel led the failover. Only the leader's epoch is reliable: the others may have learned
+   * of a later epoch in the meantime.
+   */
   isLeader: boolean;
-  /** It held the master for down (s_down), and a quorum agreed (o_down). */
+  /**
+   * When the Sentinel marked the master as subjectively down (`+sdown`). The next field is when the quorum
+   * agreed (`+odown`).
+   */
   downAt: number | null;
   agreedAt: number | null;
-  /** `3/2`: how many agreed, of how many needed. */
+  /** The number of Sentinels that agreed that the master was down, and the quorum, such as `3/2`. */
   quorumVotes: string | null;
-  /** It was asked for this failover (SENTINEL FAILOVER). */
+  /** When the Sentinel received `SENTINEL FAILOVER`. */
   askedAt: number | null;
   attemptedAt: number | null;
   electedAt: number | null;
-  /** How many attempts it made itself, this one included. */
+  /** Number of failover attempts by this Sentinel, including the current one. */
   attempts: number;
-  /** It saw the replica answer as master. */
+  /** When the Sentinel saw the selected replica report the master role. */
   promotedAt: number | null;
-  /** From then on it told clients the new master. */
+  /** When the Sentinel started to return the new master to clients. */
   announcedAt: number;
 }
 
-/** The lines of a Sentinel's log that tell of failovers. */
+/** Matches the Sentinel log lines that are relevant to failovers. */
 export const SENTINEL_EVENT_LINE_PATTERN =
   /(?:[*#] |message=")(?:[+-][a-z]|Executing user requested FAILOVER)/;
 
@@ -37,7 +46,7 @@ type PendingFailover = Omit<SentinelFailoverLog, "sentinel" | "from" | "to" | "a
   to: NodeId | null;
 };
 
-/** The moves of this topology's master that a Sentinel's log tells, oldest first. */
+/** Extracts the failovers of this cluster from Sentinel log lines, oldest first for each Sentinel. */
 export function parseSentinelFailovers(topology: Topology, lines: readonly LogLine[]): SentinelFailoverLog[] {
   const sentinels = [...new Set(lines.map((line) => line.node))];
   return sentinels.flatMap((id) =>
@@ -45,7 +54,7 @@ export function parseSentinelFailovers(topology: Topology, lines: readonly LogLi
   );
 }
 
-/** The event that a log line tells, or null. */
+/** Parses the event in a Sentinel log line. Returns null if the line is not an event. */
 export function parseSentinelLogEvent({ message }: LogLine): SentinelEvent | null {
   if (!/^[+-][a-z]/.test(message)) return null;
   const [channel = "", ...args] = message.split(" ");
@@ -70,7 +79,8 @@ class SentinelLogParser {
       else if (line.message === `Executing user requested FAILOVER of '${this.topology.name}'`)
         this.pending.askedAt = line.time;
     }
-    // It names the promoted replica before it has ended the failover.
+    // The leader announces the promoted replica before it finishes the failover, so report an unfinished
+    // failover too.
     const { from, to, promotedAt } = this.pending;
     if (from !== null && to !== null && promotedAt !== null) this.recordFailover(from, to, promotedAt);
     return this.failovers;
@@ -96,7 +106,8 @@ class SentinelLogParser {
         if (isAboutMaster) pending.downAt ??= time;
         break;
       case "-sdown":
-        // The old master answers again, as a replica, before a failover under way has ended.
+        // Ignore `-sdown` during a failover: the old master may come back as a replica before the failover
+        // finishes.
         if (isAboutMaster && pending.attemptedAt === null)
           Object.assign(pending, { downAt: null, agreedAt: null });
         break;
@@ -163,19 +174,24 @@ function createPendingFailover(attempts: number): PendingFailover {
   };
 }
 
-/** An event in a data node's log about its part in a failover. Times are wall clock ms. */
+/** A failover-related event in the log of a data node. `time` is a Unix timestamp in ms. */
 export type NodeLogEvent = { node: NodeId; time: number } & NodeLogEventDetails;
 
 type NodeLogEventDetails =
   | { kind: "promoted" }
-  /** Where its history ends and its own begins: bytes. */
+  /**
+   * The node started a new replication history. The history with ID `replId` is valid up to `offset` (bytes).
+   */
   | { kind: "forks"; replId: string; offset: number }
   | { kind: "lost" }
-  /** It has everything up to this offset and asks for what follows: bytes. */
+  /** The node has all data up to `offset` (bytes) and requests a partial resync from there. */
   | { kind: "asks"; replId: string; offset: number }
   | { kind: "linked"; to: NodeId | null };
 
-/** The lines of a node's log that tell of failovers. Valkey says primary where Redis says master. */
+/**
+ * Matches the data node log lines that are relevant to failovers. Valkey logs "primary" where Redis logs
+ * "master".
+ */
 export const NODE_FAILOVER_LINE_PATTERN =
   /(?:MASTER|PRIMARY) MODE enabled|Setting secondary replication ID|Connection with (?:master|primary) lost|Connecting to (?:MASTER|PRIMARY)|Trying a partial resync|Successful partial resync|sync: Finished with success/;
 
@@ -185,7 +201,7 @@ const CONNECTING_PATTERN = /^Connecting to (?:MASTER|PRIMARY) (.+):(\d+)/;
 const SYNC_FINISHED_PATTERN =
   /^(?:Successful partial resynchronization|(?:MASTER|PRIMARY) <-> REPLICA sync: Finished with success)/;
 
-/** The failover events that all nodes log, oldest first. */
+/** Extracts the failover-related events from the log lines of all data nodes, oldest first. */
 export function parseNodeLogEvents(topology: Topology, lines: readonly LogLine[]): NodeLogEvent[] {
   const masterByNode = new Map<NodeId, NodeId>();
   return lines
@@ -207,6 +223,6 @@ function parseNodeLogMessage(message: string, master: NodeId | null): NodeLogEve
   const [, forkId, forkOffset] = NEW_REPL_ID_PATTERN.exec(message) ?? [];
   if (forkId !== undefined) return { kind: "forks", replId: forkId, offset: Number(forkOffset) - 1 };
   const [, psyncId, psyncOffset] = PSYNC_REQUEST_PATTERN.exec(message) ?? [];
-  // It names the first byte that it does not have.
+  // The logged offset is that of the first byte that the replica is missing.
   return psyncId === undefined ? null : { kind: "asks", replId: psyncId, offset: Number(psyncOffset) - 1 };
 }

@@ -4,22 +4,25 @@ import { explainPromotionChoice, type PromotionRule } from "./promotion-choice.t
 import type { FailoverGroup } from "./failover-sources.ts";
 import type { FailoverEvidence } from "./failover-times.ts";
 
-/** Why that replica was promoted. */
+/** Explains why a particular replica was promoted in a failover. */
 export interface PromotionExplanation {
-  /** The rule of sentinelSelectSlave that decided. */
+  /** The deciding rule of `sentinelSelectSlave` (sentinel.c). */
   rule: PromotionRule | null;
   why: string | null;
-  /** Its `lagBytes`: how far behind the old master it was, approximately. */
+  /** Approximate replication lag of the promoted replica behind the old master, in bytes. */
   behindBytes: number | null;
   candidates: HistoryCandidate[] | null;
 }
 
-/** The text that the steward writes for a failover of which it knows no more. */
+/** The cause that the supervisor records for a failover when it has no further information. */
 export const DEFAULT_FAILOVER_CAUSE = "the Sentinels moved the master";
 
 /**
- * `steward`, `vedette …`; `sentinel` when it decided by itself; `unknown` when it was asked by nobody of ours; null
- * when nobody told. `asked` is wall clock ms.
+ * Determines who initiated a failover.
+ *
+ * @param requestedAt when the failover was requested (Unix ms), or null if it was not requested
+ * @returns `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover, `unknown` for a
+ *   request from outside Vedette, or null if no source records it
  */
 export function findFailoverInitiator(
   { events, sentinelLogs }: FailoverGroup,
@@ -40,7 +43,10 @@ function isFailoverRequest({ kind, askedAt }: HistoryEvent): boolean {
   return kind === "switchover" || askedAt !== undefined;
 }
 
-/** Why it happened, as a sentence: what the asker says, else what Sentinel saw, and what others add. */
+/**
+ * Describes the cause of a failover. Uses the initiator's stated cause if there is one; otherwise combines
+ * what the Sentinels logged with the causes in the history.
+ */
 export function describeFailoverCause(
   { events, sentinelLogs, from }: FailoverGroup,
   initiator: string | null,
@@ -61,7 +67,11 @@ function getFirstLine(text: string): string {
   return text.split("\n")[0] ?? "";
 }
 
-/** The choice of the new master, by what the steward or a test saw before the failover, else by what the nodes logged. `promoted` is wall clock ms. */
+/**
+ * Explains why the new master was selected. Uses the candidates that the supervisor or a test recorded before
+ * the failover, and falls back to the node logs.
+ * @param promotedAt the time of the promotion (Unix ms)
+ */
 export function explainPromotion(
   evidence: FailoverEvidence,
   promotedAt: number | null,
@@ -80,7 +90,10 @@ export function explainPromotion(
   };
 }
 
-/** The candidates, by what the nodes say of their own offsets when they change masters; none of them tells its priority. */
+/**
+ * Reconstructs the candidates from the offsets that the nodes log when they change masters. The logs do not
+ * contain replica priorities.
+ */
 function inferCandidatesFromLogs(
   { topology, group, nodeEvents }: FailoverEvidence,
   promotedAt: number | null,

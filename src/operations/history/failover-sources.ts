@@ -2,30 +2,39 @@ import type { NodeId } from "../../topology/model.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { SentinelFailoverLog } from "./failover-logs.ts";
 
-/** The accounts that different sources give of one and the same failover. */
+/** The records from different sources that describe the same failover. */
 export interface FailoverGroup {
   from: NodeId | null;
   to: NodeId | null;
   epoch: number | null;
-  /** When the new master was first named, or whoever told of it alone noticed: wall clock ms. */
+  /**
+   * When a Sentinel first announced the new master or, without Sentinel logs, when the first history entry
+   * was written (Unix ms).
+   */
   announcedAt: number;
-  /** The first sign of it: wall clock ms. */
+  /** Time of the earliest sign of the failover (Unix ms). */
   startedAt: number;
   sentinelLogs: SentinelFailoverLog[];
   events: HistoryEvent[];
 }
 
-/** Within which time two sources that do not both know the epoch mean the same failover: ms. */
+/**
+ * If an epoch is unknown, two records with the same new master describe the same failover when they are at
+ * most this far apart.
+ */
 const SAME_FAILOVER_WINDOW_MS = 60_000;
-/** A follower may have heard of a later epoch (somebody wanted to be elected) before it heard of the switch: ms. */
+/**
+ * A non-leader Sentinel may learn of a later epoch, from another election attempt, before it learns of the
+ * switch. Within this window, its record is matched despite the different epoch.
+ */
 const EPOCH_MISMATCH_WINDOW_MS = 15_000;
 
 /**
- * Puts together what belongs together, oldest first.
+ * Groups history entries and Sentinel log records by failover, oldest first.
  *
- * A config epoch is given to one failover only, so two that tell of the same epoch and the same new master tell of
- * one failover however far their clocks are apart: a steward that was dead notices hours later. `from` may differ,
- * since who missed some failovers believes in an older master.
+ * A config epoch belongs to exactly one failover. Records with the same epoch and the same new master
+ * therefore match regardless of their timestamps: a supervisor that was down may notice a failover hours
+ * later. `from` may differ, because a source that missed some failovers still assumes an older master.
  */
 export function groupFailoverRecords(
   events: readonly HistoryEvent[],
@@ -41,12 +50,12 @@ export function groupFailoverRecords(
   return groups.sort((a, b) => a.announcedAt - b.announcedAt);
 }
 
-/** The event tells of a new master; a switchover that came to nothing moved nobody. */
+/** Returns true if the history entry records a new master. A failed switchover does not count. */
 export function isMasterChange(event: HistoryEvent): event is HistoryEvent & { to: NodeId } {
   return (event.kind === "failover" || event.kind === "switchover") && typeof event.to === "string";
 }
 
-/** Adds a failover of which nothing is known but its nodes. */
+/** Appends and returns a group for a failover of which only the old and new master are known so far. */
 function addGroup(groups: FailoverGroup[], from: NodeId | null, to: NodeId): FailoverGroup {
   const group = {
     from,

@@ -2,45 +2,52 @@ import { getSentinelMajority, type NodeId, type Topology } from "../../topology/
 import type { FailoverGroup } from "./failover-sources.ts";
 import type { NodeLogEvent } from "./failover-logs.ts";
 
-/** All that is known of one failover. */
+/** All available records of one failover. */
 export interface FailoverEvidence {
   topology: Topology;
   kind: "failover" | "switchover";
   group: FailoverGroup;
-  /** The events that the nodes logged between the failover before and the one after. */
+  /** The events that the data nodes logged between the previous failover and the next one. */
   nodeEvents: readonly NodeLogEvent[];
 }
 
-/** As in the marks of `test-failover`: ms, since the beginning or of the wall clock. Null is what nobody told. */
+/**
+ * The milestones of a failover, as in the output of `test-failover`. Values are in ms, either since the start
+ * of the failover or as Unix timestamps. A milestone is null if no source recorded it.
+ */
 export interface FailoverTimes {
-  /** The first one knew: a Sentinel held the master for down, or the asker knew it. */
+  /** The failure was first detected: a Sentinel marked the master as down, or a failover was requested. */
   detected: number | null;
-  /** A quorum of the Sentinels agreed. */
+  /** A quorum of Sentinels agreed that the master was down. */
   agreed: number | null;
-  /** A Sentinel was asked. */
+  /** A failover was requested from a Sentinel. */
   asked: number | null;
   elected: number | null;
-  /** The replica became master. */
+  /** The selected replica became master. */
   promoted: number | null;
-  /** A majority of the Sentinels named it. */
+  /** A majority of the Sentinels reported the new master. */
   switched: number | null;
   firstWrite: number | null;
-  /** Every replica besides the old master followed it and was in sync. */
+  /** All replicas except the old master were in sync with the new master. */
   reconfigured: number | null;
-  /** The old master was back in sync as its replica. */
+  /** The old master was in sync again, as a replica of the new master. */
   back: number | null;
 }
 
 /**
- * The event that times are counted from: the `fault` itself, the moment it was `detected` or `asked` for where nobody saw a
- * fault, or that somebody `noticed` the new master, where nothing else is known.
+ * The event from which the durations of a failover are measured. This is the `fault` if its time is known,
+ * otherwise the detection (`detected`) or the request (`asked`). As a last resort, it is the moment the new
+ * master was `noticed`.
  */
 export type FailoverTimeOrigin = "fault" | "detected" | "asked" | "noticed";
 
-/** A log's clock is cut to ms, and the Sentinel that publishes last is not the last to know: ms. */
+/**
+ * Tolerance for comparing timestamps from different logs. Log times are truncated to ms, and Sentinels do not
+ * necessarily publish an event in the order in which they learn of it.
+ */
 const TIMESTAMP_TOLERANCE_MS = 2_000;
 
-/** When everything happened: wall clock ms. */
+/** Computes the milestones of a failover as Unix timestamps in ms. */
 export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes {
   const { sentinelLogs, events, from } = evidence.group;
   const leader = sentinelLogs.find((each) => each.isLeader) ?? null;
@@ -61,7 +68,7 @@ export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes 
   };
 }
 
-/** When it began: wall clock ms. */
+/** Returns the start time of a failover (Unix ms) and the kind of event that defines it. */
 export function findFailoverStart(
   evidence: FailoverEvidence,
   times: FailoverTimes,
@@ -74,7 +81,7 @@ export function findFailoverStart(
   return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
 }
 
-/** The promotion, as the promoted node logged it itself. */
+/** Returns the promotion event from the new master's own log, or null if there is none. */
 export function findPromotionEvent({
   group: { to, announcedAt },
   nodeEvents,
@@ -84,7 +91,11 @@ export function findPromotionEvent({
   return nodeEvents.findLast(isPromotion) ?? null;
 }
 
-/** The time of the fault is known to the command that caused it; else the replicas lose their link in the moment in which the master's process ends. */
+/**
+ * Returns the time of the fault, or null if it is unknown. A command that injected the fault records the
+ * time. Otherwise the time comes from the replicas, which lose their replication link as soon as the master
+ * process exits.
+ */
 function findFaultTime(
   { topology, group, nodeEvents }: FailoverEvidence,
   times: FailoverTimes,
@@ -103,7 +114,7 @@ function findFaultTime(
   return linkLostTimes.length === 0 ? null : Math.max(...linkLostTimes);
 }
 
-/** When a majority of the Sentinels named it. */
+/** Returns the time at which a majority of the Sentinels reported the new master. */
 function findMajoritySwitchTime({ topology, group }: FailoverEvidence): number | null {
   const times = group.sentinelLogs.map((each) => each.announcedAt).sort((a, b) => a - b);
   return times[getSentinelMajority(topology) - 1] ?? null;
@@ -122,7 +133,10 @@ function findSyncTime(
   return syncEvent?.time ?? null;
 }
 
-/** Null when one of them never was: there is no moment in which all were. */
+/**
+ * Returns the time at which the last of the other replicas was in sync with the new master, or null if any of
+ * them never was.
+ */
 function findReconfiguredTime(evidence: FailoverEvidence, promotedAt: number | null): number | null {
   const { from, to } = evidence.group;
   const others = evidence.topology.redis.nodes.filter(({ id }) => id !== from && id !== to);

@@ -6,7 +6,7 @@ import { parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
 
 const { topology } = buildDefaultCluster();
 const LOG_DAY_START = new Date(2026, 10, 23).getTime();
-/** `12:33:34.001` on the day of all these logs: wall clock ms. */
+/** Converts a time such as `12:33:34.001` on the day of the test logs to a Unix timestamp in ms. */
 const toTimestamp = (clock: string) => {
   const [hours = "", minutes = "", seconds = ""] = clock.split(":");
   return (
@@ -18,7 +18,7 @@ const MASTER_PREFIX = "mymaster 127.0.0.1";
 const formatReplica = (port: number, masterPort: number) =>
   `slave 127.0.0.1:${port} 127.0.0.1 ${port} @ ${MASTER_PREFIX} ${masterPort}`;
 
-/** `12:33:34.001 +switch-master …`, a line each. */
+/** Builds a node's log from lines such as `12:33:34.001 +switch-master …`. */
 function parseLog(node: string, text: string): LogLine[] {
   const lines = text.trim().split("\n");
   return lines.map((line) => {
@@ -27,7 +27,7 @@ function parseLog(node: string, text: string): LogLine[] {
   });
 }
 
-/** A crash at 12:33:32.074 with nobody but the Sentinels about, as Redis 7.0 logs it. */
+/** Redis 7.0 logs of a master crash at 12:33:32.074, which the Sentinels handled without a supervisor. */
 const crashLogs = {
   sentinels: [
     ...parseLog(
@@ -111,8 +111,8 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   ...overrides,
 });
 
-describe("a failover that nobody but Sentinels and nodes logged", () => {
-  it("is told with all times, counted from the moment in which the replicas lost their master", () => {
+describe("failover recorded only in Sentinel and node logs", () => {
+  it("reports all milestones, measured from when the replicas lost the master", () => {
     expect(expectSingle(reconstruct([], crashLogs))).toMatchObject({
       kind: "failover",
       time: toTimestamp("12:33:32.076"),
@@ -139,7 +139,7 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
     });
   });
 
-  it("has the offsets that the nodes logged, and does not invent priorities", () => {
+  it("reports the logged offsets and leaves the priorities unknown", () => {
     const { chosen } = expectSingle(reconstruct([], crashLogs));
     expect(chosen.candidates?.map(({ node, offset, priority }) => [node, offset, priority])).toEqual([
       ["redis-slave-1", 428, null],
@@ -150,7 +150,7 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
     expect(chosen.why).toContain("priorities not known");
   });
 
-  it("is told while its leader has not yet ended it", () => {
+  it("reports a failover that the leader has not finished yet", () => {
     const running = crashLogs.sentinels.filter(
       (line) => line.node === "redis-sentinel-3" && (line.time ?? 0) < toTimestamp("12:33:36"),
     );
@@ -159,24 +159,24 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
     expect(result.durationsMs.switched, "one Sentinel is no majority").toBeNull();
   });
 
-  it("has no time of reconfiguration when a replica never followed", () => {
+  it("reports no reconfiguration time if a replica never synced with the new master", () => {
     const nodes = crashLogs.nodes.filter((line) => line.node !== "redis-slave-2");
     expect(expectSingle(reconstruct([], { ...crashLogs, nodes })).durationsMs.reconfigured).toBeNull();
   });
 
-  it("is counted from its detection when no replica lost its link (a hang)", () => {
+  it("measures from the detection if no replica lost its link (hung master)", () => {
     const nodes = crashLogs.nodes.filter((line) => !line.message.startsWith("Connection"));
     const result = expectSingle(reconstruct([], { ...crashLogs, nodes }));
     expect(result).toMatchObject({ countedFrom: "detected", time: toTimestamp("12:33:33.681") });
     expect(result.durationsMs).toMatchObject({ detected: 0, promoted: 320 });
   });
 
-  it("does not take a link lost long before for its beginning", () => {
+  it("does not use a much earlier link loss as the start of the failover", () => {
     const nodes = parseLog("redis-slave-2", "12:20:00.000 Connection with master lost.");
     expect(expectSingle(reconstruct([], { ...crashLogs, nodes })).countedFrom).toBe("detected");
   });
 
-  it("is one, also when a Sentinel heard of a later epoch before it heard of the switch", () => {
+  it("reports one failover if a Sentinel learned of a later epoch before the switch", () => {
     const sentinels = crashLogs.sentinels.flatMap((line) =>
       line.node === "redis-sentinel-1" && line.message.startsWith("+config")
         ? parseLog(line.node, "12:33:34.000 +new-epoch 2")
@@ -185,7 +185,7 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
     expect(expectSingle(reconstruct([], { ...crashLogs, sentinels })).epoch).toBe(1);
   });
 
-  it("is one, also when a Sentinel was down and hears of it an hour later", () => {
+  it("reports one failover if a Sentinel was down and learned of it an hour later", () => {
     const late = parseLog(
       "redis-sentinel-2",
       `13:33:34.000 +new-epoch 1
@@ -195,7 +195,7 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
     expect(expectSingle(reconstruct([], { ...crashLogs, sentinels })).durationsMs.switched).toBe(2296);
   });
 
-  it("of another master is not ours", () => {
+  it("ignores failovers of a different master name", () => {
     const sentinels = crashLogs.sentinels.map((line) => ({
       ...line,
       message: line.message.replaceAll("mymaster", "theirs"),
@@ -204,8 +204,8 @@ describe("a failover that nobody but Sentinels and nodes logged", () => {
   });
 });
 
-describe("several sources of one failover", () => {
-  it("that the steward only noticed, hours later and with an older master in mind, are one", () => {
+describe("failover recorded by several sources", () => {
+  it("merges an entry that the supervisor wrote hours later with an outdated old master", () => {
     const result = expectSingle(
       reconstruct([createFailoverEvent("17:00:00", { from: "redis-slave-3" })], crashLogs),
     );
@@ -234,7 +234,7 @@ describe("several sources of one failover", () => {
     by: "vedette test-failover",
   });
 
-  it("that the steward asked for and a test caused are one", () => {
+  it("merges the supervisor's request with the entry of the test that caused the failover", () => {
     const result = expectSingle(reconstruct([requestedEvent, testEvent], NO_LOGS));
     expect(result).toMatchObject({
       time: toTimestamp("12:33:32.070"),
@@ -263,7 +263,7 @@ describe("several sources of one failover", () => {
     });
   });
 
-  it("that a test caused with nobody to ask was Sentinel's own", () => {
+  it("attributes a failover caused by a test to Sentinel if none was requested", () => {
     const result = expectSingle(reconstruct([testEvent], crashLogs));
     expect(result).toMatchObject({
       askedBy: "sentinel",
@@ -274,7 +274,7 @@ describe("several sources of one failover", () => {
     expect(result.durationsMs).toMatchObject({ promoted: 1931, firstWrite: 271.5 });
   });
 
-  it("one of them a switchover, are a switchover that its command asked for", () => {
+  it("reports a switchover initiated by its command if one source records a switchover", () => {
     const switchoverEvent = createFailoverEvent("12:33:35", {
       kind: "switchover",
       durationsMs: { paused: 120 },
@@ -300,13 +300,13 @@ describe("several sources of one failover", () => {
   });
 });
 
-describe("who asked", () => {
+describe("failover initiator", () => {
   const sentinels = [
     ...parseLog("redis-sentinel-3", "12:33:33.700 Executing user requested FAILOVER of 'mymaster'"),
     ...crashLogs.sentinels.filter((line) => !line.message.includes("down")),
   ];
 
-  it("is unknown when it was nobody of ours", () => {
+  it("reports an unknown initiator for a request from outside Vedette", () => {
     expect(expectSingle(reconstruct([], { sentinels, nodes: [] }))).toMatchObject({
       askedBy: "unknown",
       cause: "SENTINEL FAILOVER was sent",
@@ -314,7 +314,7 @@ describe("who asked", () => {
     });
   });
 
-  it("is the operation that was under way", () => {
+  it("attributes a request to the operation that was running at the time", () => {
     const operation: HistoryEvent = {
       time: toTimestamp("12:33:50"),
       kind: "operation",
@@ -326,8 +326,8 @@ describe("who asked", () => {
   });
 });
 
-describe("several failovers", () => {
-  it("between the same two nodes within seconds are told apart by their epochs", () => {
+describe("multiple failovers", () => {
+  it("distinguishes failovers between the same two nodes within seconds by their epochs", () => {
     const createForwardEvent = (epoch: number, clock: string) => createFailoverEvent(clock, { epoch });
     const failback = createFailoverEvent("12:33:36", { epoch: 2, from: "redis-slave-1", to: "redis-master" });
     const result = reconstruct(
@@ -343,18 +343,18 @@ describe("several failovers", () => {
     expect(result[2]).toMatchObject({ leader: null, countedFrom: "noticed", askedBy: null });
   });
 
-  it("without epochs are one when they are told of at the same time", () => {
+  it("merges records without an epoch only if they are close in time", () => {
     expect(reconstruct([createFailoverEvent("12:33:34", { epoch: null })], crashLogs)).toHaveLength(1);
     expect(reconstruct([createFailoverEvent("12:43:34", { epoch: null })], crashLogs)).toHaveLength(2);
   });
 
-  it("that moved nobody are none", () => {
+  it("ignores a switchover that did not change the master", () => {
     expect(reconstruct([createFailoverEvent("12:33:34", { kind: "switchover", to: null })], NO_LOGS)).toEqual(
       [],
     );
   });
 
-  it("that failed are counted as attempts of the one that did not", () => {
+  it("counts aborted failovers as attempts of the successful one", () => {
     const sentinels = [
       ...parseLog(
         "redis-sentinel-3",

@@ -18,32 +18,41 @@ import type { HistoryEvent } from "../../runtimes/history.ts";
 import type { LogLine } from "../../runtimes/logs/log-lines.ts";
 import { parseNodeLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
 
-/** One failover or switchover, put together from everybody who told of it. What nobody told is null. */
+/**
+ * A failover or switchover, reconstructed from all sources that recorded it. A field is null if no source
+ * provides it.
+ */
 export interface FailoverRecord {
   kind: "failover" | "switchover";
-  /** When it began: wall clock ms. */
+  /** Start of the failover (Unix ms). */
   time: number;
   countedFrom: FailoverTimeOrigin;
   from: NodeId | null;
   to: NodeId | null;
   epoch: number | null;
-  /** `steward`, `vedette …`; `sentinel` when it decided by itself; `unknown` when it was asked by nobody of ours. */
+  /**
+   * Who initiated the failover: `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover,
+   * or `unknown` for a request from outside Vedette.
+   */
   askedBy: string | null;
   cause: string;
-  /** The Sentinel that led it. */
+  /** The Sentinel that led the failover. */
   leader: NodeId | null;
-  /** How many times the leader began, this time included. */
+  /** Number of attempts by the leader, including the successful one. */
   attempts: number | null;
-  /** ms since `time`. */
+  /** The milestones of the failover, in ms since `time`. */
   durationsMs: FailoverTimes;
-  /** For how long no write was acknowledged; known of tests, drills and switchovers. */
+  /** How long no write was acknowledged. Only tests, drills and switchovers measure this. */
   writeGapMs: number | null;
   chosen: PromotionExplanation;
-  /** The sources that told of it: Sentinels, nodes, `steward`, commands. */
+  /** The sources that recorded the failover: Sentinels, nodes, the supervisor (`steward`) or commands. */
   sources: string[];
 }
 
-/** Everything that is known of every failover, oldest first. */
+/**
+ * Reconstructs all failovers and switchovers from the history, the Sentinel logs and the node logs, oldest
+ * first.
+ */
 export function reconstructFailovers(
   topology: Topology,
   sources: { events: readonly HistoryEvent[]; sentinels: readonly LogLine[]; nodes: readonly LogLine[] },
@@ -107,7 +116,10 @@ function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
   return durations.find((ms) => ms !== undefined) ?? null;
 }
 
-/** The facts of a failover beside its name, each with what it tells: only those that somebody knows. */
+/**
+ * Returns the details of a failover as label and text pairs: cause, replica selection, replication lag and
+ * write gap. Omits unknown details.
+ */
 export function describeFailoverDetails(failover: FailoverRecord): [string, string][] {
   const { chosen, writeGapMs } = failover;
   const lagBytes = chosen.behindBytes;
@@ -138,7 +150,7 @@ const ORIGIN_LABELS = {
   noticed: () => "a new master is noticed",
 };
 
-/** The steps of a failover, one after the other: ms since it began. */
+/** Returns the steps of a failover in chronological order, each with its time in ms since the start. */
 export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; text: string }[] {
   const { countedFrom, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
@@ -155,7 +167,7 @@ export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; t
   };
   const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
     .filter((name) => name !== countedFrom)
-    // A caller that asks for a failover has detected what it asks for.
+    // For a requested failover, detection and request are the same moment, so show only the request.
     .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.asked)
     .flatMap((name) => {
       const ms = durationsMs[name];

@@ -20,7 +20,7 @@ const writesResumedAt = (time: number) => createEvent(time, "writes-again");
 const toRanges = (gaps: readonly { fromMs: number; toMs: number }[]) =>
   gaps.map(({ fromMs, toMs }) => [fromMs, toMs]);
 
-it("invents no outage, and leaves none open whose end nobody saw", () => {
+it("reports only recorded outages and drops those whose end was not observed", () => {
   expect(
     toRanges(findObservedOutages([writesStoppedAt(1), writesResumedAt(5), writesStoppedAt(8)], 10)),
   ).toEqual([
@@ -36,11 +36,11 @@ it("invents no outage, and leaves none open whose end nobody saw", () => {
       ),
     ),
   ).toEqual([[8, 9]]);
-  // A clock that was set back in between.
+  // The clock was set back between the two entries.
   expect(findObservedOutages([writesStoppedAt(9), writesResumedAt(5)], 20)).toEqual([]);
 });
 
-it("counts what the steward saw with the failover that ended it, once, and what it saw alone by itself", () => {
+it("merges an observed outage with the failover that ended it and reports other outages separately", () => {
   const failover = {
     kind: "failover",
     time: 10 * MINUTE_MS + 6_000,
@@ -62,7 +62,7 @@ it("counts what the steward saw with the failover that ended it, once, and what 
     { fromMs: 5 * MINUTE_MS, toMs: 6 * MINUTE_MS, reason: "its memory is full" },
     { fromMs: 10 * MINUTE_MS, toMs: 10 * MINUTE_MS + 6_500, reason: "failover from a to b" },
   ]);
-  // The new master took no writes at first, either.
+  // The new master also rejected writes at first.
   expect(toRanges(computeGaps([writesStoppedAt(10 * MINUTE_MS), writesResumedAt(12 * MINUTE_MS)]))).toEqual([
     [10 * MINUTE_MS, 12 * MINUTE_MS],
   ]);

@@ -5,24 +5,28 @@ import { isCommandCompletion, type StatePeriod, type TimeSpan } from "./lanes.ts
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { isMasterChange } from "./failover-sources.ts";
 
-/** A time in which clients could not write, as far as the history tells. Wall clock ms. */
+/** A period in which clients could not write, according to the history. Times are Unix timestamps in ms. */
 export interface WriteGap extends TimeSpan {
   reason: string;
 }
 
-/** The steward notes a new master, and that writes work again, once it has seen it: ms. */
+/**
+ * Allowance for the supervisor's delay in recording a new master or the recovery of writes, which it must
+ * observe first.
+ */
 const RECORDING_DELAY_MS = 5_000;
 
-/** Whether they are one and the same, of which two have told. */
+/** Returns true if two spans are close enough to be the same outage, recorded by two sources. */
 function isNear(first: TimeSpan, second: TimeSpan): boolean {
   return first.fromMs <= second.toMs + RECORDING_DELAY_MS && second.fromMs <= first.toMs + RECORDING_DELAY_MS;
 }
 
 /**
- * When the steward saw that writes were refused, or not answered. One that was never seen to end counts for nothing: whoever saw it begin
- * is gone.
+ * Returns the periods in which the supervisor saw writes being rejected or timing out. An outage without a
+ * recorded end is dropped, because the supervisor that saw it start has exited.
  *
- * @param now when somebody watches still: until then one lasts that goes on
+ * @param now the current time if a supervisor is still running, otherwise null; an ongoing outage extends to
+ *   this time
  */
 export function findObservedOutages(history: readonly HistoryEvent[], now: number | null): WriteGap[] {
   const gaps: WriteGap[] = [];
@@ -32,7 +36,7 @@ export function findObservedOutages(history: readonly HistoryEvent[], now: numbe
       gaps.push({ fromMs: openOutage.time, toMs, reason: openOutage.cause ?? "" });
     openOutage = null;
   };
-  // As they were written down: a clock that was set back must not leave one open.
+  // Use file order, not time order, so that a clock that was set back cannot leave an outage open.
   for (const event of history) {
     if (event.kind === "writes-stopped") openOutage = event;
     else if (event.kind === "writes-again" || isCommandCompletion(event, "down")) closeOutage(event.time);
@@ -41,7 +45,10 @@ export function findObservedOutages(history: readonly HistoryEvent[], now: numbe
   return gaps;
 }
 
-/** Without what a failover beside it tells better. */
+/**
+ * Removes the outage entries that coincide with a failover or switchover, whose own entry is more
+ * informative.
+ */
 export function omitFailoverOutages(history: readonly HistoryEvent[]): HistoryEvent[] {
   const masterChanges = history.filter(isMasterChange).map(({ time }) => ({ fromMs: time, toMs: time }));
   const coveredOutages = findObservedOutages(history, null).filter((gap) =>
@@ -52,12 +59,15 @@ export function omitFailoverOutages(history: readonly HistoryEvent[]): HistoryEv
 }
 
 /**
- * When nobody took writes, oldest first, each once. A move of the master tells it to the ms where somebody measured it, else by its steps; of
- * a master that was down and came back by itself the history of nodes does, and of one that hung or refused them the steward.
+ * Returns the periods in which no master accepted writes, oldest first and without duplicates.
  *
- * @param roles what each node was, all from the same moment on
- * @param off times in which the cluster was stopped by name, which are no gaps
- * @param seen by the steward
+ * A failover contributes its measured write gap or, failing that, the time from its milestones. A master that
+ * was down and recovered without a failover is found in the role timelines. A master that hung or rejected
+ * writes is found in the supervisor's observations.
+ *
+ * @param roles the role timeline of each node; all timelines start at the same time
+ * @param shutdowns periods in which the cluster was stopped on purpose, which do not count as gaps
+ * @param observed the outages that the supervisor observed
  */
 export function computeWriteGaps(
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>,
@@ -76,7 +86,8 @@ export function computeWriteGaps(
   });
   const otherGaps = mergeOverlappingGaps([...masterDownGaps, ...observed.filter(({ toMs }) => toMs > from)]);
   const extendedGaps = failoverGaps.map((failoverGap) => {
-    // A steward that waited for a failover saw all of it, from the end of the old master on; and its successor may have refused writes, too.
+    // Extend the gap: a supervisor that waited for the failover saw the outage from when the old master
+    // failed, and the new master may also have rejected writes.
     const nearby = otherGaps.filter((each) => isNear(each, failoverGap));
     const endingLater = observed.filter(
       (each) => isNear(each, failoverGap) && !isNear({ ...each, fromMs: each.toMs }, failoverGap),
@@ -93,7 +104,7 @@ export function computeWriteGaps(
   ]);
 }
 
-/** Those that overlap as one, with the reason of the first. */
+/** Merges overlapping gaps. A merged gap keeps the reason of the earliest one. */
 function mergeOverlappingGaps(gaps: readonly WriteGap[]): WriteGap[] {
   return gaps
     .toSorted((a, b) => a.fromMs - b.fromMs)
@@ -104,7 +115,7 @@ function mergeOverlappingGaps(gaps: readonly WriteGap[]): WriteGap[] {
     }, []);
 }
 
-/** How long clients waited; null where nobody can tell. */
+/** Returns how long clients could not write during a failover, in ms, or null if it is unknown. */
 export function getFailoverGapMs({ writeGapMs, durationsMs }: FailoverRecord): number | null {
   return writeGapMs ?? durationsMs.firstWrite ?? durationsMs.switched ?? durationsMs.promoted;
 }
@@ -117,7 +128,7 @@ function toWriteGap(failover: FailoverRecord): WriteGap | null {
     : { fromMs: time, toMs: time + ms, reason: `${kind} from ${from ?? "?"} to ${to ?? "?"}` };
 }
 
-/** The spans that no stretch covers. */
+/** Returns the parts of the range from `from` to `to` that none of the given spans covers. */
 function findUncoveredSpans(spans: readonly TimeSpan[], from: number, to: number): TimeSpan[] {
   const gaps = [];
   let cursor = from;
@@ -134,7 +145,7 @@ function findMasterEndingAt(roles: ReadonlyMap<NodeId, readonly StatePeriod[]>, 
   return [...roles].find(([, periods]) => periods.some(isMatch))?.[0] ?? null;
 }
 
-/** All of them in a sentence. */
+/** Summarizes write gaps in one sentence. */
 export function describeWriteGaps(gaps: readonly WriteGap[]): string {
   const worst = findLongestGap(gaps);
   if (worst === null) return "Clients could always write.";
@@ -144,15 +155,20 @@ export function describeWriteGaps(gaps: readonly WriteGap[]): string {
   return `Clients could not write for ${total} in all, ${gaps.length} times; for ${formatSpanDuration(worst)} at most: ${reason}.`;
 }
 
+/** Returns the longest write gap, or null if there is none. */
 export function findLongestGap(gaps: readonly WriteGap[]): WriteGap | null {
   return gaps.toSorted((a, b) => b.toMs - b.fromMs - (a.toMs - a.fromMs))[0] ?? null;
 }
 
+/** Returns the total duration of the spans, in ms. */
 export function sumSpanDurations(spans: readonly TimeSpan[]): number {
   return spans.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
 }
 
-/** As exact as it is worth to be: `256ms`, `1.5s`, `2m 3s`. */
+/**
+ * Formats the duration of a span, such as `256ms`, `1.5s` or `2m 3s`. Durations of a second or more are
+ * rounded to 100 ms.
+ */
 export function formatSpanDuration({ fromMs, toMs }: TimeSpan): string {
   const ms = toMs - fromMs;
   return prettyMs(ms < 1_000 ? Math.round(ms) : Math.round(ms / 100) * 100);

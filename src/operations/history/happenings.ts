@@ -4,10 +4,13 @@ import { listAuxServices } from "../../topology/companions.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 import { omitFailoverOutages } from "./gaps.ts";
 
-/** An entry that `vedette history` shows: a failover is put together from many sources, the rest is as it was written down. */
+/**
+ * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
+ * it was recorded.
+ */
 export type HistoryEntry = { time: number } & ({ failover: FailoverRecord } | { event: HistoryEvent });
 
-/** All from `since` on (wall clock ms), oldest first. */
+/** Merges failovers and events into one list that starts at `since` (Unix ms), oldest first. */
 export function mergeHistoryEntries(
   failovers: readonly FailoverRecord[],
   events: readonly HistoryEvent[],
@@ -21,11 +24,12 @@ export function mergeHistoryEntries(
     .sort((a, b) => a.time - b.time);
 }
 
+/** Returns the failovers and switchovers among the history entries. */
 export function extractFailovers(entries: readonly HistoryEntry[]): FailoverRecord[] {
   return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
 }
 
-/** `vedette history --json`, as docs/json-output.md has it. */
+/** Formats the output of `vedette history --json`, as specified in docs/json-output.md. */
 export function formatHistoryJson(cluster: string, entries: readonly HistoryEntry[]): string {
   const failovers = extractFailovers(entries).map((each) => ({
     ...each,
@@ -35,7 +39,7 @@ export function formatHistoryJson(cluster: string, entries: readonly HistoryEntr
   return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
 }
 
-/** One event of history.jsonl, the same keys always there. */
+/** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
 export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
   const { time, kind, node, from, to, epoch, cause, durationsMs, by } = event;
   return {
@@ -52,8 +56,10 @@ export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record
 }
 
 /**
- * The events that a person reads: without the starts that an operation has a line for, without exporters, unless one does not
- * stay up, and without times without writes that a failover tells of. `--json` has everything.
+ * Filters history events for human-readable output; `--json` shows all of them.
+ *
+ * Omits node starts that an operation's entry already covers, routine starts and stops of auxiliary services
+ * such as exporters, and write outages that a failover explains.
  */
 export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
   const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
@@ -66,15 +72,16 @@ export function filterNotableEvents(topology: Topology, events: readonly History
   });
 }
 
-/** A line about what happened: texts are "" where there is nothing to say. */
+/** The display columns of a history entry. A column that does not apply is an empty string. */
 export interface HistoryRow {
   kind: string;
   nodes: string;
   epoch: string;
-  /** With what it took, and who wanted it. */
+  /** The cause, the durations and the initiator. */
   details: string;
 }
 
+/** Formats a history entry as display columns. */
 export function formatHistoryRow(entry: HistoryEntry): HistoryRow {
   return "failover" in entry ? formatFailoverRow(entry.failover) : formatEventRow(entry.event);
 }

@@ -12,36 +12,36 @@ const createEvent = (ago: number, overrides: Partial<HistoryEvent>): HistoryEven
   by: "steward",
   ...overrides,
 });
-/** `master 60-20, down 20-15, …` in ms before now. */
+/** Formats a node's timeline as `master 60-20, down 20-15, …`, with times in ms before now. */
 const describeTimeline = (history: HistoryEvent[], id: string) =>
   (buildRoleTimelines(snapshot, history, FIXTURE_NOW - 60).get(id) ?? []).map(
     ({ state, fromMs, toMs }) => `${state} ${FIXTURE_NOW - fromMs}-${FIXTURE_NOW - toMs}`,
   );
 
-it("goes back from what nodes are now over all that has changed", () => {
+it("reconstructs earlier roles backward from the current roles", () => {
   const history = [
-    createEvent(90, { kind: "switchover", from: "redis-slave-3", to: "redis-slave-1" }), // before the hour
+    createEvent(90, { kind: "switchover", from: "redis-slave-3", to: "redis-slave-1" }), // before the requested range
     createEvent(20, { kind: "node-down", node: "redis-slave-1" }),
     createEvent(19, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
     createEvent(5, { kind: "node-up", node: "redis-slave-1" }),
     createEvent(3, { kind: "backup", node: "redis-slave-2" }),
-    createEvent(2, { kind: "switchover", from: "redis-master" }), // came to nothing
+    createEvent(2, { kind: "switchover", from: "redis-master" }), // a failed switchover
   ];
   expect(describeTimeline(history, "redis-slave-1")).toEqual(["master 60-20", "down 20-5", "replica 5-0"]);
   expect(describeTimeline(history, "redis-master")).toEqual(["replica 60-19", "master 19-0"]);
   expect(describeTimeline(history, "redis-slave-2")).toEqual(["replica 60-0"]);
-  // A clock that was set back.
+  // The result is the same if the clock was set back.
   expect(describeTimeline(history.toReversed(), "redis-slave-1")).toEqual(
     describeTimeline(history, "redis-slave-1"),
   );
 });
 
-it("begins where the history does", () => {
+it("starts the timeline at the first history entry", () => {
   expect(describeTimeline([createEvent(30, { kind: "steward" })], "redis-master")).toEqual(["master 30-0"]);
   expect(describeTimeline([], "redis-master")).toEqual([]);
 });
 
-it("has all nodes down while the cluster was stopped", () => {
+it("shows all nodes as down while the cluster was stopped", () => {
   const createOperationEvent = (ago: number, by: string) => createEvent(ago, { kind: "operation", by });
   const history = [
     createOperationEvent(59, "vedette up"),
@@ -50,7 +50,7 @@ it("has all nodes down while the cluster was stopped", () => {
     createOperationEvent(30, "vedette up"),
   ];
   expect(describeTimeline(history, "redis-master")).toEqual(["master 59-50", "down 50-40", "master 40-0"]);
-  // And what they were before, when it is stopped now.
+  // If the cluster is still stopped, the timelines show the roles from before the shutdown.
   const stoppedSnapshot = {
     ...snapshot,
     master: null,
@@ -86,7 +86,7 @@ const createFailover = (ago: number, overrides: Partial<FailoverRecord> = {}) =>
     ...overrides,
   }) as FailoverRecord;
 
-it("finds when nobody took writes: by a failover's own times, and where a master came back by itself", () => {
+it("finds the write gaps of a failover and of a master that recovered without one", () => {
   const history = [
     createEvent(60 * MINUTE_MS, { kind: "steward" }),
     createEvent(50 * MINUTE_MS, { kind: "node-down", node: "redis-slave-1" }),

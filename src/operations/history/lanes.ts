@@ -5,31 +5,32 @@ import { isMasterChange } from "./failover-sources.ts";
 
 export type TimelineRole = "master" | "replica" | "down";
 
-/** In the history wall clock ms. */
+/** A time range in ms. For history data, the bounds are Unix timestamps. */
 export interface TimeSpan {
   fromMs: number;
   toMs: number;
 }
 
-/** Something that lasted. */
+/** A time range during which a state, such as a node's role, did not change. */
 export interface StatePeriod<State = TimelineRole> extends TimeSpan {
   state: State;
 }
 
 /**
- * The roles of each node since `wanted`, told backwards from its role now: the history has what changed, and nothing of what stayed. Before
- * it begins nothing is known.
+ * Returns the role timeline of each node. The history records only changes, so the timeline is reconstructed
+ * backward from the current roles. It never starts before the first history entry.
+ * @param since the requested start of the timelines (Unix ms)
  */
 export function buildRoleTimelines(
   { nodes, master, observedAt }: Snapshot,
   history: readonly HistoryEvent[],
   since: number,
 ): Map<NodeId, StatePeriod[]> {
-  // A clock that was set back has written younger events before older ones.
+  // Sort by time: after a clock was set back, the events in the file are out of order.
   const events = history.filter(({ time }) => time <= observedAt).toSorted((a, b) => a.time - b.time);
   const masterChanges = events.filter(isMasterChange);
   const from = Math.max(since, events[0]?.time ?? observedAt);
-  // A cluster whose master has never been moved began with its first node.
+  // If the master has never changed, it is the first node.
   const findMasterAt = (time: number) =>
     masterChanges.findLast((change) => change.time < time)?.to ??
     masterChanges[0]?.from ??
@@ -46,7 +47,7 @@ export function buildRoleTimelines(
   const periodEnds = new Map<NodeId, number>(nodes.map(({ node }) => [node, observedAt]));
   const addPeriod = (id: NodeId, at: number) => {
     const toMs = periodEnds.get(id) ?? at;
-    // Two events of one moment leave nothing between them.
+    // Skip the empty period between two events with the same timestamp.
     if (toMs > at) timelines.get(id)?.unshift({ fromMs: at, toMs, state: getRole(id) });
     periodEnds.set(id, at);
   };
@@ -57,7 +58,7 @@ export function buildRoleTimelines(
       for (const id of [event.from, event.to]) if (id != null && timelines.has(id)) addPeriod(id, time);
       masterId = event.from ?? findMasterAt(time);
     } else if (isCommandCompletion(event, "down")) {
-      // Nobody notes single nodes then.
+      // `vedette down` does not record an event for each node.
       for (const id of timelines.keys()) addPeriod(id, time);
       down = new Set([...timelines.keys()].filter((id) => isDownAt(time, id)));
     } else if (node !== undefined && timelines.has(node) && isNodeStateEvent(event)) {
@@ -78,12 +79,15 @@ export function buildRoleTimelines(
 
 const isNodeStateEvent = ({ kind }: HistoryEvent) => kind === "node-down" || kind === "node-up";
 
-/** Whether it is the end of that command, whoever wanted it: `vedette up for Anna`. */
+/**
+ * Returns true if the event records the completion of the given command, including one run on behalf of a
+ * user (`vedette up for Anna`).
+ */
 export function isCommandCompletion({ kind, by }: HistoryEvent, command: "up" | "down"): boolean {
   return kind === "operation" && (by === `vedette ${command}` || by.startsWith(`vedette ${command} for `));
 }
 
-/** While somebody had stopped the whole cluster. */
+/** Returns the periods in which the cluster was stopped with `vedette down`. */
 export function findShutdownPeriods(history: readonly HistoryEvent[], now: number): StatePeriod<"down">[] {
   const periods: StatePeriod<"down">[] = [];
   for (const event of history) {
@@ -96,7 +100,7 @@ export function findShutdownPeriods(history: readonly HistoryEvent[], now: numbe
   return periods;
 }
 
-/** A stretch with `others` in the place of what they cover. */
+/** Splits a period so that the overlays replace the parts that they cover. */
 function overlayPeriods(period: StatePeriod, overlays: readonly StatePeriod[]): StatePeriod[] {
   const overlap = overlays.find(({ fromMs, toMs }) => fromMs < period.toMs && toMs > period.fromMs);
   if (overlap === undefined) return [period];
@@ -110,7 +114,10 @@ function overlayPeriods(period: StatePeriod, overlays: readonly StatePeriod[]): 
   ];
 }
 
-/** A restart of a replica that nobody noticed leaves two stretches alike. */
+/**
+ * Merges adjacent periods with the same state. They occur, for example, when a replica restart was not
+ * observed.
+ */
 function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
   return periods.reduce<StatePeriod[]>((merged, period) => {
     const last = merged.at(-1);

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { createMemoryStore } from "../../../test/kit/memory-store.ts";
 import { findLastSuccessfulDrills } from "./last-tried.ts";
 
-it("counts drills in a sandbox that have passed, and moved the master or restored", async () => {
+it("counts only passed sandbox drills that caused a failover or restored a backup", async () => {
   const store = createMemoryStore();
   const outcomes = [
     "kill: passed",

@@ -2,7 +2,10 @@ import type { LastSuccessfulTests } from "../../cluster/doctor/production.ts";
 import type { ClusterStore } from "../../runtimes/cluster-store.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 
-/** When a failover and a restore were last tried with success, by the history. A drill in a sandbox leaves its mark as well. */
+/**
+ * Returns when a failover and a restore were last tested successfully, according to the history. Drills in a
+ * sandbox also count.
+ */
 export async function findLastSuccessfulDrills(store: ClusterStore): Promise<LastSuccessfulTests> {
   const events = await store.readHistory();
   return {
@@ -14,13 +17,16 @@ export async function findLastSuccessfulDrills(store: ClusterStore): Promise<Las
 function isSuccessfulFailoverTest({ kind, cause, by, from, to }: HistoryEvent): boolean {
   if (by === "vedette test-failover") return true;
   const [, scenario] = /^([\w-]+): passed/.exec(cause ?? "") ?? [];
-  // The mark of a drill in a sandbox names no nodes.
+  // The history entry of a sandbox drill has no node names, so check the scenario as well.
   return (
     kind === "drill" && scenario !== undefined && (to !== from || ["kill", "stop", "hang"].includes(scenario))
   );
 }
 
-/** When a restore was last practised, and all was there again: wall clock ms; null: nobody knows of one. */
+/**
+ * Returns the time of the last restore drill that recovered all data (Unix ms), or null if the history has
+ * none.
+ */
 export function findLastRestoreDrillTime(history: readonly HistoryEvent[]): number | null {
   const isPassedRestoreDrill = ({ kind, cause }: HistoryEvent) =>
     kind === "drill" && cause?.startsWith("restore: passed") === true;

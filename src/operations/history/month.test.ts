@@ -13,7 +13,7 @@ const createEvent = (hoursIntoMonth: number, overrides: Partial<HistoryEvent>): 
   ...overrides,
 });
 
-it("reads months, December too, and nothing else", () => {
+it("parses valid months, including December, and rejects other text", () => {
   expect(parseMonthSpan("2026-12")).toEqual({
     fromMs: new Date(2026, 11, 1).getTime(),
     toMs: new Date(2027, 0, 1).getTime(),
@@ -21,7 +21,7 @@ it("reads months, December too, and nothing else", () => {
   for (const text of ["2026-13", "2026", "12-2026", "2026-1", ""]) expect(parseMonthSpan(text)).toBeNull();
 });
 
-it("judges what is known of a month, without what was stopped by name or happened in another one", () => {
+it("excludes intentional shutdowns and events of other months from the report", () => {
   const history = [
     createEvent(-40, { kind: "drill", cause: "kill: passed" }),
     createEvent(1, { kind: "node-down", node: "redis-master" }),
@@ -43,12 +43,12 @@ it("judges what is known of a month, without what was stopped by name or happene
     drills: [{ ok: false }, { ok: true }],
   });
   expect(report.gaps.map(({ reason }) => reason)).toEqual(["redis-master was down"]);
-  // A month before the history begins, and one that is yet to come.
+  // A month before the start of the history has no availability.
   const before = { fromMs: month.fromMs - 900 * HOUR, toMs: month.fromMs - 200 * HOUR };
   expect(buildMonthlyReport(currentSnapshot, history, [], before).availability).toBeNull();
 });
 
-it("never rounds a gap away", () => {
+it("rounds availability down, so that an outage never shows as 100 %", () => {
   expect([1, 0.999999, 0.9995, 0.9].map(formatAvailability)).toEqual([
     "100 %",
     "99.999 %",

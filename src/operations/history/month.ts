@@ -5,28 +5,37 @@ import type { FailoverRecord } from "./failovers.ts";
 import { sumSpanDurations, computeWriteGaps, findObservedOutages, type WriteGap } from "./gaps.ts";
 import { buildRoleTimelines, findShutdownPeriods, type StatePeriod, type TimeSpan } from "./lanes.ts";
 
-/** The summary of a month, as far as the history tells. */
+/** The availability report for one month, based on the history. */
 export interface MonthlyReport {
   cluster: string;
-  /** `2026-12` */
+  /** The month, such as `2026-12`. */
   month: string;
   span: TimeSpan;
-  /** Of the month: from where the history begins, until now. */
+  /**
+   * The part of the month that the report covers: not before the first history entry, and not after the
+   * current time.
+   */
   coveredSpan: TimeSpan;
-  /** In which share of that time clients could write, 0 to 1, without times in which the cluster was stopped by name; null: it never ran. */
+  /**
+   * The fraction of the covered time in which clients could write (0 to 1), excluding intentional shutdowns.
+   * Null if the cluster never ran.
+   */
   availability: number | null;
   gaps: WriteGap[];
-  /** Stopped by name: ms. */
+  /** How long the cluster was stopped with `vedette down`, in ms. */
   stoppedMs: number;
   failovers: FailoverRecord[];
   drills: { time: number; what: string; ok: boolean }[];
   backups: { made: number; good: number };
-  /** Times that a failover dropped writes. */
+  /** Number of failovers that lost writes. */
   lostWrites: number;
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>;
 }
 
-/** Of `2026-12`, in local time; null for what is no month. */
+/**
+ * Returns the time span of a month such as `2026-12`, in local time, or null if the text is not a valid
+ * month.
+ */
 export function parseMonthSpan(month: string): TimeSpan | null {
   const [, year, monthNumber] = /^(\d{4})-(0[1-9]|1[0-2])$/.exec(month) ?? [];
   if (year === undefined) return null;
@@ -34,13 +43,16 @@ export function parseMonthSpan(month: string): TimeSpan | null {
   return { fromMs: from.getTime(), toMs: new Date(from.getFullYear(), from.getMonth() + 1, 1).getTime() };
 }
 
-/** The month of a moment (wall clock ms), as `monthSpan` reads it. */
+/** Formats the month of a Unix timestamp (ms) in the form that `parseMonthSpan` accepts. */
 export function formatMonth(time: number): string {
   const date = new Date(time);
   return `${date.getFullYear()}-${String(date.getMonth() + 1).padStart(2, "0")}`;
 }
 
-/** @param span of the month */
+/**
+ * Builds the availability report for one month from the history.
+ * @param span the time span of the month
+ */
 export function buildMonthlyReport(
   snapshot: Snapshot,
   history: readonly HistoryEvent[],
@@ -84,7 +96,7 @@ export function buildMonthlyReport(
       made: backups.length,
       good: backups.filter(({ cause }) => cause?.includes(", verified")).length,
     },
-    // The event for writes that were put back has no epoch of its own.
+    // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
     roles: new Map([...timelines].map(([node, periods]) => [node, clipAll(periods)])),
   };
@@ -95,12 +107,15 @@ function clipSpan<T extends TimeSpan>(span: T, { fromMs, toMs }: TimeSpan): T | 
   return part.toMs > part.fromMs ? part : null;
 }
 
-/** `99.998 %`: rounded down, since nobody may take a month with a gap for one without. */
+/**
+ * Formats availability as a percentage, such as `99.998 %`. Rounds down, so that a month with an outage never
+ * shows 100 %.
+ */
 export function formatAvailability(availability: number): string {
   return `${(Math.floor(availability * 100_000) / 1_000).toFixed(3).replace(/\.?0+$/, "")} %`;
 }
 
-/** `vedette report --json`, as docs/json-output.md has it. */
+/** Returns the output of `vedette report --json`, as specified in docs/json-output.md. */
 export function toMonthlyReportJson(month: MonthlyReport) {
   const { cluster, coveredSpan, availability, gaps, stoppedMs, failovers, drills, backups, lostWrites } =
     month;

@@ -13,16 +13,16 @@ const createCandidate = (node: string, overrides: Partial<HistoryCandidate> = {}
   ...overrides,
 });
 
-describe("why a replica was chosen", () => {
+describe("explanation of the replica selection", () => {
   const cases: [string, HistoryCandidate[], string | null, string][] = [
     [
-      "lower priority first",
+      "selects the lowest priority value first",
       [createCandidate("redis-slave-1", { priority: 50, offset: 1 }), createCandidate("redis-slave-2")],
       "priority",
       "lowest priority, 50 (redis-slave-2 has 100)",
     ],
     [
-      "then the larger offset, over the next best",
+      "breaks a priority tie by offset and compares with the runner-up",
       [
         createCandidate("redis-slave-1"),
         createCandidate("redis-slave-2", { offset: 4_000 }),
@@ -32,7 +32,7 @@ describe("why a replica was chosen", () => {
       "equal priorities; most advanced offset (120 bytes ahead of redis-slave-3)",
     ],
     [
-      "then the run id",
+      "breaks an offset tie by run ID",
       [
         createCandidate("redis-slave-1", { runId: "AAAAAAAAAAAA" }),
         createCandidate("redis-slave-2", { runId: "bbbbbbbbbbbb" }),
@@ -41,19 +41,19 @@ describe("why a replica was chosen", () => {
       "equal priorities and offsets; lowest run id (AAAAAAAA before bbbbbbbb of redis-slave-2)",
     ],
     [
-      "nobody else",
+      "reports the only candidate",
       [createCandidate("redis-slave-1")],
       "only-one",
       "the only replica that could be promoted",
     ],
     [
-      "nobody else but those with priority 0",
+      "reports the only candidate if all others have priority 0",
       [createCandidate("redis-slave-1", { offset: 1 }), createCandidate("redis-slave-2", { priority: 0 })],
       "only-one",
       "the only replica that could be promoted (priority 0: redis-slave-2)",
     ],
     [
-      "what does not explain it",
+      "reports no rule if another candidate ranked higher",
       [
         createCandidate("redis-slave-1"),
         createCandidate("redis-slave-2", { offset: 6_000 }),
@@ -63,7 +63,7 @@ describe("why a replica was chosen", () => {
       "not explained by what was last seen: then redis-slave-2 came first; offsets may have moved since",
     ],
     [
-      "logs, which tell offsets only",
+      "reports no rule if only the offsets from the logs are known",
       [
         createCandidate("redis-slave-1", { priority: null, runId: null }),
         createCandidate("redis-slave-2", { priority: null, runId: null, offset: 4_000 }),
@@ -72,7 +72,7 @@ describe("why a replica was chosen", () => {
       "priorities not known; most advanced offset (1000 bytes ahead of redis-slave-2)",
     ],
     [
-      "run ids without priorities",
+      "reports no rule if run IDs are known but priorities are not",
       [
         createCandidate("redis-slave-1", { priority: null }),
         createCandidate("redis-slave-2", { priority: null }),
@@ -81,7 +81,7 @@ describe("why a replica was chosen", () => {
       "priorities not known; equal offsets; lowest run id (1f00 before 2f00 of redis-slave-2)",
     ],
     [
-      "an offset that nobody knows",
+      "reports no rule if an offset is unknown",
       [createCandidate("redis-slave-1"), createCandidate("redis-slave-2", { offset: null })],
       null,
       "equal priorities; offsets not known",
@@ -92,12 +92,12 @@ describe("why a replica was chosen", () => {
     expect(explainPromotionChoice(candidates.toReversed(), "redis-slave-1")).toEqual({ rule, reason });
   });
 
-  it("cannot be said of one that was not among them", () => {
+  it("returns null if the promoted replica is not among the candidates", () => {
     expect(explainPromotionChoice([createCandidate("redis-slave-2")], "redis-slave-1")).toBeNull();
   });
 });
 
-describe("candidates", () => {
+describe("promotion candidates", () => {
   const before = buildDefaultCluster().snapshot;
   const current = {
     ...before,
@@ -108,7 +108,7 @@ describe("candidates", () => {
     ),
   };
 
-  it("have their links and distances of before the old master's death, their offsets of after it", () => {
+  it("takes link state and lag from before the master failed, and offsets from afterward", () => {
     expect(listPromotionCandidates("redis-master", before, current)[0]).toEqual({
       node: "redis-slave-1",
       priority: 100,
@@ -119,7 +119,7 @@ describe("candidates", () => {
     });
   });
 
-  it("know neither without a look before", () => {
+  it("leaves link state and lag unknown without an earlier snapshot", () => {
     expect(listPromotionCandidates("redis-master", null, current)).toHaveLength(3);
     expect(listPromotionCandidates("redis-master", null, current)[0]).toMatchObject({
       linked: null,
@@ -127,7 +127,7 @@ describe("candidates", () => {
     });
   });
 
-  it("are no nodes that are down, and of another history have no distance", () => {
+  it("excludes nodes that are down and reports no lag for a different replication ID", () => {
     const snapshot = buildDefaultCluster().snapshot;
     const [, first, second] = snapshot.nodes;
     if (first === undefined || second === undefined) throw new Error("no nodes");

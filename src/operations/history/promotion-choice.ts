@@ -5,17 +5,21 @@ import type { NodeId } from "../../topology/model.ts";
 export type PromotionRule = "only-one" | "priority" | "offset" | "run-id";
 
 export interface PromotionChoice {
-  /** The rule that decided in sentinelSelectSlave; null when what was seen does not explain the choice. */
+  /**
+   * The deciding rule of `sentinelSelectSlave` (sentinel.c), or null if the observed values do not explain
+   * the selection.
+   */
   rule: PromotionRule | null;
-  /** The same as a sentence. */
+  /** A human-readable explanation of the selection. */
   reason: string;
 }
 
 /**
- * The replicas that could be promoted in place of `from`.
+ * Lists the replicas that could be promoted to replace the master `from`.
  *
- * Priorities and offsets are those of `now`; links and the old master's offset those of `before`, since after its
- * death every link is down and nobody knows how far it had come. Both may be the same look.
+ * Priorities and offsets come from the current snapshot. Link states and the old master's offset come from
+ * the earlier snapshot, because after the master fails, every link is down and its offset is unknown. The two
+ * snapshots may be the same.
  */
 export function listPromotionCandidates(
   from: NodeId,
@@ -39,13 +43,19 @@ export function listPromotionCandidates(
     });
 }
 
-/** Only offsets of one history can be compared. */
+/**
+ * Returns a replica's lag behind the old master, in bytes. Returns null if an offset is unknown or the
+ * replication IDs differ, since the offsets are then not comparable.
+ */
 function computeLagBytes(oldMaster: RedisStatus | undefined, node: RedisStatus): number | null {
   if (oldMaster?.offset == null || node.offset === null || oldMaster.replId !== node.replId) return null;
   return Math.max(0, oldMaster.offset - node.offset);
 }
 
-/** Which rule of sentinelSelectSlave (priority, then offset, then run id) put `chosen` before all others. */
+/**
+ * Determines which rule of `sentinelSelectSlave` (priority, then offset, then run ID) ranked the promoted
+ * replica first. Returns null if it is not among the candidates.
+ */
 export function explainPromotionChoice(
   candidates: readonly HistoryCandidate[],
   chosen: NodeId,
@@ -73,7 +83,7 @@ function explainOnlyCandidate(candidates: readonly HistoryCandidate[], chosen: N
   return { rule: "only-one", reason: `the only replica that could be promoted${others}` };
 }
 
-/** As compareSlavesForPromotion: what is not known decides nothing. */
+/** Orders candidates like `compareSlavesForPromotion` (sentinel.c). An unknown value counts as a tie. */
 function compareCandidates(a: HistoryCandidate, b: HistoryCandidate): number {
   return (
     compareNullable(a.priority, b.priority) ||
@@ -86,7 +96,7 @@ function compareNullable(a: number | null, b: number | null): number {
   return a === null || b === null ? 0 : a - b;
 }
 
-/** With strcasecmp, not in the order of a language. */
+/** Compares run IDs like `strcasecmp`, independently of the locale. */
 function compareRunIds(a: string | null, b: string | null): number {
   const [left, right] = [a?.toLowerCase(), b?.toLowerCase()];
   if (left === undefined || right === undefined || left === right) return 0;

@@ -6,14 +6,14 @@ import { reconstructFailovers, type FailoverRecord } from "./failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { NODE_FAILOVER_LINE_PATTERN, SENTINEL_EVENT_LINE_PATTERN } from "./failover-logs.ts";
 
-/** No failover takes longer from its first sign to its last: ms. */
+/** Assumed upper bound on the time from the first to the last log line of a failover. */
 const MAX_FAILOVER_DURATION_MS = 3_600_000;
 
 const SAMPLE_LINES = 50;
 
 /**
- * All failovers that the history, the Sentinels' logs and the nodes' logs tell of, oldest first. Logs that ended
- * well before `since` (wall clock ms) are not read.
+ * Reads the Sentinel and node logs and returns all failovers that they or the history record, oldest first.
+ * @param since skips log files that were last written more than an hour before this time (Unix ms)
  */
 export async function readFailovers(
   ctx: Context,
@@ -32,7 +32,7 @@ export async function readFailovers(
   return reconstructFailovers(ctx.topology, { events, sentinels, nodes });
 }
 
-/** Sentinels whose logs say something, and nothing in a form that can be read. */
+/** Returns the Sentinels whose recent log lines are all in an unrecognized format. */
 export async function findUnparsableSentinelLogs({ runtime, topology }: Context): Promise<NodeId[]> {
   const unparsable = await Promise.all(
     topology.sentinel.nodes.map(async ({ id }) => {

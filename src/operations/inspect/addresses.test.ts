@@ -11,7 +11,7 @@ import { probeAdvertisedAddresses } from "./addresses.ts";
 const servers: FakeRedis[] = [];
 afterEach(() => Promise.all(servers.splice(0).map((each) => each.stop())));
 
-it("says no password at an address that Sentinels tell and that is no node's", async () => {
+it("sends no password to an advertised address that is not in the topology", async () => {
   const received: string[] = [];
   const foreignServer = await FakeRedis.start((command) => {
     received.push(command);

@@ -20,21 +20,24 @@ import { withConnection } from "../../redis/client.ts";
 
 export type AddressRole = "master" | "replica" | "sentinel";
 
-/** An address that Sentinels tell to clients, and what was found there from this machine. */
+/** An address that Sentinels advertise to clients, and the result of probing it from this host. */
 export interface AddressStatus extends Address {
-  /** Null for an address that is no node's. */
+  /** The node at this address, or null if the address is not in the topology. */
   node: NodeId | null;
   role: AddressRole;
   toldBy: NodeId[];
-  /** Until it answered a PING: ms; null when it did not. */
+  /** Time to connect and receive a reply to PING, in ms, or null if the probe failed. */
   answeredMs: number | null;
   error: string | null;
-  /** Another address of the same node that answers from here, where this one does not. */
+  /**
+   * Another address of the same node that is reachable from this host. Set only if the advertised address is
+   * not.
+   */
   instead: Address | null;
 }
 
 export interface AddressReport {
-  /** Each Sentinel, where this machine asked it, and why it did not answer. */
+  /** For each Sentinel, the address at which it was queried and the error if it did not reply. */
   sentinels: { node: NodeId; asked: Address; error: string | null }[];
   addresses: AddressStatus[];
 }
@@ -44,7 +47,9 @@ interface AdvertisedAddress extends Address {
   sentinel: NodeId;
 }
 
-/** Asks every Sentinel what it tells clients, and tries each of these addresses from this machine. */
+/**
+ * Queries every Sentinel for the addresses that it gives to clients, and probes each address from this host.
+ */
 export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressReport> {
   const replies = await Promise.all(
     ctx.topology.sentinel.nodes.map((node) => querySentinelAddresses(ctx, node)),
@@ -58,8 +63,8 @@ export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressRep
 }
 
 /**
- * The natMap of ioredis and node-redis for clients on this machine, null when they need none: every node, also one that
- * is down now.
+ * Returns the `natMap` that ioredis and node-redis clients on this host need, or null if they need none. The
+ * map covers every node, including those that are currently down.
  */
 export function getRequiredNatMap(
   topology: Topology,
@@ -139,7 +144,8 @@ async function ping(
     const access = getCredentialsForAddress(ctx.topology, address, ctx.access);
     await withConnection({ ...address, ...access, timeoutMs: QUERY_TIMEOUT_MS }, (redis) =>
       redis.call("PING").catch((error: unknown) => {
-        // That is an answer, too, where we say no password.
+        // An authentication error also proves reachability, if the address is foreign and no password was
+        // sent.
         if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
       }),
     );

@@ -6,7 +6,10 @@ type ClusterFixture = ReturnType<typeof createClusterBuilder>;
 const choose = ({ topology, snapshot }: ClusterFixture, request: NodeSelector) =>
   selectConnectionTarget(topology, snapshot, request);
 
-/** redis-slave-1 was promoted; the old master and redis-slave-2 follow it. */
+/**
+ * Creates a cluster in which `redis-slave-1` was promoted. The old master and `redis-slave-2` replicate from
+ * it.
+ */
 const createFailedOverCluster = () =>
   createClusterBuilder()
     .replica("redis-master", { lagBytes: 900 })
@@ -15,8 +18,8 @@ const createFailedOverCluster = () =>
     .replica("redis-slave-3", { lagBytes: 0, link: "down" })
     .sentinels(3);
 
-describe("whom to connect to", () => {
-  it("is the node that the Sentinels name, for the role of master", () => {
+describe("connection target selection", () => {
+  it("selects the master that the Sentinels report for the master role", () => {
     expect(choose(createFailedOverCluster(), { role: "master" })).toEqual({
       node: "redis-slave-1",
       host: "127.0.0.1",
@@ -25,7 +28,7 @@ describe("whom to connect to", () => {
     });
   });
 
-  it("is the linked replica that lags least, for the role of replica", () => {
+  it("selects the in-sync replica with the least lag for the replica role", () => {
     expect(choose(createFailedOverCluster(), { role: "replica" }).description).toBe(
       "redis-slave-2 is a replica now of redis-slave-1 (14 bytes behind), at 127.0.0.1:6381",
     );
@@ -38,11 +41,11 @@ describe("whom to connect to", () => {
       "redis-sentinel-2",
       "redis-sentinel-2 is a Sentinel and names redis-slave-1 as master, at 127.0.0.1:26380",
     ],
-  ])("is the node itself, for %s", (node, description) => {
+  ])("selects %s by name and describes its role", (node, description) => {
     expect(choose(createFailedOverCluster(), { node }).description).toBe(description);
   });
 
-  it("says that a second master is not the one", () => {
+  it("points out that a second master is not the one the Sentinels report", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { role: "master" })
@@ -50,12 +53,12 @@ describe("whom to connect to", () => {
     expect(choose(fixture, { node: "redis-slave-1" }).description).toContain("the Sentinels do not name it");
   });
 
-  it("says that a master is fenced", () => {
+  it("points out that a master is fenced", () => {
     const fixture = createClusterBuilder().master("redis-master", { fenced: true }).sentinels(3);
     expect(choose(fixture, { role: "master" }).description).toContain("refuses writes");
   });
 
-  it("is nobody when the Sentinels name no master, though the configured one is up", () => {
+  it("throws if the Sentinels report no master, even though the configured master is up", () => {
     expect(() => choose(createFailedOverCluster().reportedMaster(null), { role: "master" })).toThrow(
       /no majority/,
     );
@@ -67,7 +70,7 @@ describe("whom to connect to", () => {
     expect(() => choose(withForeignMaster, { role: "master" })).toThrow("10.0.0.9:1, which is no node");
   });
 
-  it("is nobody when the named master is down", () => {
+  it("throws if the reported master is down", () => {
     const fixture = createClusterBuilder()
       .master("redis-master", createUnreachableStatus("down", "ended by SIGKILL"))
       .sentinels(3);
@@ -76,7 +79,7 @@ describe("whom to connect to", () => {
     );
   });
 
-  it("is nobody when no replica is linked", () => {
+  it("throws if no replica is in sync", () => {
     const fixture = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { link: "sync" })
@@ -84,7 +87,7 @@ describe("whom to connect to", () => {
     expect(() => choose(fixture, { role: "replica" })).toThrow(/none is linked/);
   });
 
-  it("says when a node rejects the password", () => {
+  it("throws if the node rejects the password", () => {
     const fixture = createClusterBuilder()
       .master("redis-master", { ...createUnreachableStatus("unreachable", "NOAUTH"), authError: true })
       .sentinels(3);

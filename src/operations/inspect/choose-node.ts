@@ -8,19 +8,22 @@ import { formatNodeOrAddress, describeMissingMaster } from "../../cluster/view.t
 import { VedetteError } from "../../errors.ts";
 import type { NodeId, Topology } from "../../topology/model.ts";
 
-/** A node to connect to, and what it is at this moment, as a sentence. */
+/** A node to connect to, with a description of its current role. */
 export interface ConnectionTarget {
   node: NodeId;
   host: string;
   port: number;
-  /** `redis-slave-1 is master now, at 127.0.0.1:6380` */
+  /** For example: `redis-slave-1 is master now, at 127.0.0.1:6380`. */
   description: string;
 }
 
-/** The node that a person wants to speak with: by its name, or whichever has the role now. */
+/** Identifies the node that the user wants to connect to, by name or by its current role. */
 export type NodeSelector = { node: NodeId } | { role: "master" | "replica" };
 
-/** Throws when nobody has that role, or when the node does not answer. */
+/**
+ * Resolves a node name or role to the node to connect to.
+ * @throws {VedetteError} if no node matches or the node is unreachable
+ */
 export function selectConnectionTarget(
   topology: Topology,
   snapshot: Snapshot,
@@ -64,7 +67,10 @@ function requireCurrentMaster(snapshot: Snapshot): RedisStatus {
   );
 }
 
-/** The linked replica that lags least, by bytes and then by when it last heard from its master. */
+/**
+ * Returns the in-sync replica with the least lag, compared in bytes and then in seconds. Throws if there is
+ * none.
+ */
 function requireBestReplica(snapshot: Snapshot): RedisStatus {
   const { nodes, cluster } = snapshot;
   const unknownLag = Number.MAX_SAFE_INTEGER;

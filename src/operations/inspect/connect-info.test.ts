@@ -33,15 +33,15 @@ const createAddressStatus = (
 const createSentinelResults = (error: string | null): AddressReport["sentinels"] =>
   topology.sentinel.nodes.map(({ id, reach }) => ({ node: id, asked: reach, error }));
 
-describe("where a client stands", () => {
-  it("is what the Sentinels tell, as long as it is reached from here", () => {
+describe("client addresses", () => {
+  it("uses the advertised addresses if they are reachable from this host", () => {
     const addresses = [createAddressStatus(replica, {}), createAddressStatus(master, { role: "replica" })];
     const result = resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses });
     expect(result).toMatchObject({ master: { host: replica.host, port: replica.port }, nat: [] });
     expect(result.sentinels).toEqual(topology.sentinel.nodes.map(({ reach }) => reach));
   });
 
-  it("is translated for every node, once one is reached in another way only", () => {
+  it("maps every address if one node is reachable only through a fallback address", () => {
     const viaFallback = { answeredMs: null, error: "timed out", instead: replica.reach };
     const addresses = [
       createAddressStatus(replica, viaFallback),
@@ -53,7 +53,7 @@ describe("where a client stands", () => {
     expect(result.nat).toContainEqual({ told: { host: master.host, port: master.port }, use: master.reach });
   });
 
-  it("is whom most of them name, should they disagree", () => {
+  it("uses the master that most Sentinels report if they disagree", () => {
     const addresses = [
       createAddressStatus(master, {}),
       createAddressStatus(replica, { toldBy: ["redis-sentinel-2", "redis-sentinel-3"] }),
@@ -63,14 +63,14 @@ describe("where a client stands", () => {
     ).toBe(replica.port);
   });
 
-  it("has no master where that is a stranger, to whom no client should say a password", () => {
+  it("returns no master if it is a foreign server, so that no client sends it a password", () => {
     const addresses = [createAddressStatus({ ...master, host: "10.9.9.9" }, { node: null })];
     expect(
       resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses }).master,
     ).toBeNull();
   });
 
-  it("has no master while no Sentinel answers, and every translation that may be needed", () => {
+  it("returns no master and all possible mappings if no Sentinel replies", () => {
     const result = resolveClientAddresses(topology, {
       sentinels: createSentinelResults("refused"),
       addresses: [],

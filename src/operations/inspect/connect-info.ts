@@ -13,15 +13,21 @@ import type { Context } from "../context.ts";
 
 export interface ConnectInfo {
   cluster: ClientConnectionConfig;
-  /** How many Sentinels told their addresses; without one these are the topology's alone. */
+  /** Number of Sentinels that replied. If it is 0, the addresses come from the topology only. */
   reachableSentinels: number;
-  /** Told addresses that nobody here reaches, in no way. */
+  /**
+   * Advertised data node addresses that cannot be reached from this host, directly or through a fallback
+   * address.
+   */
   unreachable: string[];
-  /** For clients without Sentinel support; null without a proxy. */
+  /** The proxy addresses for clients without Sentinel support, or null if there is no proxy. */
   proxy: { write: Address; read: Address | null } | null;
 }
 
-/** The connection details that a client on this machine needs, as the Sentinels tell them now. */
+/**
+ * Returns the connection details for a client on this host, based on the addresses that the Sentinels
+ * currently advertise.
+ */
 export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
   const report = await probeAdvertisedAddresses(ctx);
   return {
@@ -43,6 +49,10 @@ function getProxyAddresses({ proxy }: Topology): ConnectInfo["proxy"] {
   return { write: { host, port: writePort }, read: readPort === null ? null : { host, port: readPort } };
 }
 
+/**
+ * Determines the Sentinel addresses, the master address and the NAT mappings that a client on this host must
+ * use, based on the probe results.
+ */
 export function resolveClientAddresses(topology: Topology, report: AddressReport): ClientAddresses {
   const defaults = getInitialClientAddresses(topology);
   if (report.sentinels.every(({ error }) => error !== null)) return { ...defaults, master: null };
@@ -50,7 +60,8 @@ export function resolveClientAddresses(topology: Topology, report: AddressReport
   const advertisedMaster = report.addresses
     .filter(({ role }) => role === "master")
     .toSorted((a, b) => b.toldBy.length - a.toldBy.length)[0];
-  // Nobody is sent with his password to a server that is none of ours, master or not.
+  // Never direct a client to a server outside the topology, even a master: the client would send it the
+  // password.
   const node = advertisedMaster && findNodeByAddress(topology, advertisedMaster.host, advertisedMaster.port);
   const directAddress = node &&
     advertisedMaster && { host: advertisedMaster.host, port: advertisedMaster.port };
@@ -61,7 +72,7 @@ export function resolveClientAddresses(topology: Topology, report: AddressReport
   };
 }
 
-/** `vedette connect-info --json`, as docs/json-output.md has it. */
+/** Returns the output of `vedette connect-info --json`, as specified in docs/json-output.md. */
 export function toConnectInfoJson(
   info: ConnectInfo,
   selectedClient: (typeof CLIENT_SNIPPETS)[number] | null,

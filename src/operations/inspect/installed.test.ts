@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import type { Context } from "../context.ts";
 import { detectInstalledServer } from "./installed.ts";
 
-it("calls a server as it calls itself", async () => {
+it("takes the product name from the server's version output", async () => {
   const createContextWithOutput = (text: string) =>
     ({ runtime: { resolveBinary: async () => ({ path: "/bin/echo", args: [text] }) } }) as unknown as Context;
   expect(

@@ -2,7 +2,10 @@ import type { InstalledServer } from "../../cluster/build.ts";
 import type { Context } from "../context.ts";
 import { runBinary } from "../programs.ts";
 
-/** The server with which nodes would start now: that of the image, or the one that is installed here. */
+/**
+ * Returns the product, version and build of the server that nodes would start with: the one in the image, or
+ * the one installed on this host.
+ */
 export async function detectInstalledServer({ runtime }: Context, action?: string): Promise<InstalledServer> {
   const step = "asking the server for its version";
   const binary = await runtime.resolveBinary("redis-server");

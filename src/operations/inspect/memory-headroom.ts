@@ -7,10 +7,13 @@ import { computeFreeMemory, type FreeMemory, type ExitingProcess } from "../../r
 import type { Runtime } from "../../runtimes/runtime.ts";
 import { tryReadText } from "../../runtimes/file-reads.ts";
 
-/** Above this share of maxmemory even one small key may push a user's key out. */
+/** Above this fraction of `maxmemory`, even one small key may evict a user's key. */
 const FULL_MEMORY_RATIO = 0.99;
 
-/** Why `bytes` more on this server would cost a user data (eviction) or writes (OOM), or null when they fit. */
+/**
+ * Explains why writing `bytes` more to the server would evict user keys or cause OOM errors. Returns null if
+ * the data fits.
+ */
 export function findMemoryShortage(memory: MemoryInfo, bytes: number): string | null {
   const { usedBytes, maxBytes, policy } = memory;
   if (maxBytes === null || maxBytes === 0 || usedBytes === null) return null;
@@ -23,7 +26,9 @@ export function findMemoryShortage(memory: MemoryInfo, bytes: number): string | 
   return `it may write ${formatSize(bytes)} and ${formatSize(usedBytes)} of maxmemory ${formatSize(maxBytes)} are in use: ${consequence}`;
 }
 
-/** Refuses to write `bytes` of test data on a server where that could harm what others keep there. */
+/**
+ * Throws if writing `bytes` of test data could evict the server's other keys or cause it to reject writes.
+ */
 export async function assertMemoryHeadroom(
   redis: RedisConnection,
   bytes: number,
@@ -38,7 +43,10 @@ function formatSize(bytes: number): string {
   return formatBytes(Math.round(bytes));
 }
 
-/** For processes that we start; containers have groups of their own. */
+/**
+ * Returns the memory available to the nodes. Cgroup limits are read only for local processes, because
+ * containers have their own cgroups.
+ */
 export function readFreeMemory({ runsHere }: Runtime, leaving: readonly ExitingProcess[] = []): FreeMemory {
   return computeFreeMemory((path) => (runsHere ? tryReadText(`/${path}`) : null), freemem(), leaving);
 }

@@ -3,17 +3,20 @@ import { parseInfo, getReplicationInfo, getServerInfo, type ParsedInfo } from ".
 import type { ClusterNode } from "../../topology/model.ts";
 import { QUERY_TIMEOUT_MS, type Context } from "../context.ts";
 
-/** INFO of one node, or why there is none. */
+/** The `INFO` output of one node, or the error that prevented reading it. */
 export interface NodeInfo {
   node: ClusterNode;
-  /** The role that the node says it has now, whatever its name. */
+  /** The role that the node currently reports, regardless of its name. */
   role: "master" | "replica" | "sentinel" | null;
-  /** The sections asked for; null when the node did not answer. */
+  /** The requested sections, or null if the node did not reply. */
   info: ParsedInfo | null;
   error: string | null;
 }
 
-/** `section` as INFO takes it; null gives what INFO gives by default. */
+/**
+ * Fetches the `INFO` output and the role of a node. A connection error is returned in the result.
+ * @param section the argument for `INFO`, or null for the default sections
+ */
 export async function fetchNodeInfo(
   ctx: Context,
   node: ClusterNode,
@@ -21,7 +24,7 @@ export async function fetchNodeInfo(
 ): Promise<NodeInfo> {
   const { access, clock } = ctx;
   const infoCommand: [string, ...string[]] = section === null ? ["INFO"] : ["INFO", section];
-  // The first for the role: a section alone does not say it.
+  // The plain `INFO` provides the role, which the requested section may not contain.
   const response = await queryNodeBatch(node, [["INFO"], infoCommand], {
     access,
     timeoutMs: QUERY_TIMEOUT_MS,
@@ -39,7 +42,10 @@ export async function fetchNodeInfo(
   };
 }
 
-/** As parseInfo, with the sections that have a heading and nothing below: `keyspace` of an empty node. */
+/**
+ * Parses `INFO` output like `parseInfo`, but keeps sections without fields, such as `keyspace` on an empty
+ * node.
+ */
 function parseInfoWithEmptySections(text: string): ParsedInfo {
   const info = parseInfo(text);
   for (const [, name = ""] of text.matchAll(/^# (\w+)\r?$/gm)) {
@@ -52,7 +58,10 @@ function getReportedRole(info: ParsedInfo): NodeInfo["role"] {
   return getServerInfo(info).mode === "sentinel" ? "sentinel" : getReplicationInfo(info).role;
 }
 
-/** For `--json`: values as the server writes them. */
+/**
+ * Returns the `INFO` output of the nodes in the form for `--json`. Values stay strings, exactly as the server
+ * sent them.
+ */
 export function toNodeInfoJson(cluster: string, infos: readonly NodeInfo[]) {
   return {
     schema: 1,

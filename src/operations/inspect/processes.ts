@@ -9,7 +9,7 @@ export interface ProcessRow extends NodeProcess {
   cpuMs: number | null;
 }
 
-/** The processes in the order of the topology, the steward last. */
+/** Builds the rows of `vedette ps` in topology order, with the supervisor last. */
 export function buildProcessRows(
   topology: Topology,
   processes: readonly NodeProcess[],
@@ -30,13 +30,14 @@ export function buildProcessRows(
       pid: supervisor.pid,
       startedAt: supervisor.startedAt,
       reason: null,
-      // It supervises what is meant to be up; with nothing to supervise it is not missed.
+      // The supervisor is expected to run only if at least one other process is.
       wanted: processes.some(({ wanted }) => wanted),
       gaveUp: false,
     }),
   ];
 }
 
+/** Returns the output of `vedette ps --json`. */
 export function toProcessListJson(cluster: string, rows: readonly ProcessRow[], now: number) {
   return {
     schema: 1,

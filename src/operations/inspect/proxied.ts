@@ -5,19 +5,22 @@ import type { Context } from "../context.ts";
 
 const PROXY_QUERY_TIMEOUT_MS = 1_000;
 
-/** Where a client of this machine finds the master without asking a Sentinel; null in a cluster without a proxy. */
+/**
+ * Returns the proxy address at which a client on this host reaches the master without Sentinel, or null if
+ * the cluster has no proxy.
+ */
 export function getProxyWriteAddress({
   topology: { proxy },
 }: Context): { host: string; port: number } | null {
   return proxy === null ? null : { host: getProxyHost(proxy), port: proxy.writePort };
 }
 
-/** Whether the proxy's write port leads to a node that says it is master. */
+/** Returns true if the proxy's write port routes to a node that reports the master role. */
 export async function isProxyRoutingToMaster(ctx: Context): Promise<boolean> {
   return (await identifyProxyBackend(ctx))?.role === "master";
 }
 
-/** The server that answers at the proxy's write port; null while none does. */
+/** Returns the run ID and role of the server behind the proxy's write port, or null if no server replies. */
 export async function identifyProxyBackend(
   ctx: Context,
 ): Promise<{ runId: string | null; role: "master" | "replica" | null } | null> {

@@ -12,15 +12,18 @@ import {
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { QUERY_TIMEOUT_MS, withNode, type Context } from "../context.ts";
 
-/** An event that `vedette monitor` reports, as it happens. */
+/** An event that `vedette monitor` reports in real time. */
 export type MonitorEvent = { node: NodeId } & MonitorEventDetails;
 
 type MonitorEventDetails =
   | { kind: "slow"; entry: SlowlogEntry }
-  /** More entries than the slow log holds came between two looks. */
+  /** Entries were missed because the slow log overflowed between two polls. */
   | { kind: "missed"; count: number }
   | { kind: "latency"; sample: LatencySample }
-  /** From which time on the server notes anything: µs (-1 = never) and ms (0 = never). */
+  /**
+   * The server's thresholds for the slow log (in µs; -1 disables it) and the latency monitor (in ms; 0
+   * disables it).
+   */
   | { kind: "thresholds"; slowlogMicros: number | null; latencyMs: number | null }
   | { kind: "lost"; reason: string }
   | { kind: "back"; restarted: boolean };
@@ -28,18 +31,24 @@ type MonitorEventDetails =
 const POLL_INTERVAL_MS = 1_000;
 const EXTRA_SLOWLOG_ENTRIES = 64;
 
-/** Our own questions may be slow, too, when the threshold is low: this name tells them from others'. */
+/**
+ * The client name of the monitor's own connection. With a low threshold its commands appear in the slow log
+ * too, and are filtered out by this name.
+ */
 const MONITOR_CLIENT_NAME = "vedette-monitor";
 
-/** The state that we remember of one server between two looks, and over a reconnection if it is still the same server. */
+/** The polling position for one server. It survives a reconnect unless the server has restarted. */
 interface WatchState {
   runId: string | null;
   lastId: number;
-  /** Event → its newest sample. */
+  /** The latest sample of each latency event, by event name. */
   latencies: Map<string, LatencySample>;
 }
 
-/** Watches one node until `signal` aborts. A node that dies is reported, and watched again once it is back. */
+/**
+ * Reports a node's slow commands and latency spikes until `signal` aborts. If the node goes down, reports
+ * that and resumes when it is back.
+ */
 export async function watchSlowCommands(
   ctx: Context,
   node: RedisNode,
@@ -74,8 +83,10 @@ export async function watchSlowCommands(
 }
 
 /**
- * At our first look what is noted already is old news; after a reconnection to the same server everything since
- * the last look is new; and of a server that restarted meanwhile, everything is.
+ * Sets the client name and determines where polling starts.
+ *
+ * On the first connection, existing entries are skipped. After a reconnect to the same process, polling
+ * resumes where it stopped. After a server restart, all entries are new.
  */
 async function initWatchState(redis: RedisConnection, previous: WatchState | null): Promise<WatchState> {
   await redis.call("CLIENT", "SETNAME", MONITOR_CLIENT_NAME);
@@ -102,7 +113,7 @@ async function readThresholds(redis: RedisConnection): Promise<MonitorEventDetai
 async function pollSlowlog(redis: RedisConnection, state: WatchState): Promise<MonitorEventDetails[]> {
   const [newest] = parseSlowlog(await redis.call("SLOWLOG", "GET", 1));
   if (newest === undefined || newest.id <= state.lastId) return [];
-  // More may come between the two questions, and they come first in the reply.
+  // Request extra entries: new ones may arrive between the two commands, and they come first in the reply.
   const reply = await redis.call("SLOWLOG", "GET", newest.id - state.lastId + EXTRA_SLOWLOG_ENTRIES);
   const entries = parseSlowlog(reply).filter(({ id }) => id > state.lastId);
   const missed = (entries.at(-1)?.id ?? newest.id) - state.lastId - 1;
@@ -114,7 +125,10 @@ async function pollSlowlog(redis: RedisConnection, state: WatchState): Promise<M
   ];
 }
 
-/** A sample is of one second and may grow while that second lasts. */
+/**
+ * Returns the latency samples that are new since the last poll. A sample covers one second, and is reported
+ * again if its value grows during that second.
+ */
 async function pollLatency(redis: RedisConnection, state: WatchState): Promise<LatencySample[]> {
   const samples: LatencySample[] = [];
   for (const latest of parseLatencyLatest(await redis.call("LATENCY", "LATEST"))) {
@@ -131,6 +145,10 @@ async function pollLatency(redis: RedisConnection, state: WatchState): Promise<L
   return samples;
 }
 
+/**
+ * Formats an event of `vedette monitor` as one line of JSON.
+ * @param now the timestamp for events that have none (Unix ms)
+ */
 export function formatMonitorEventJson(event: MonitorEvent, now: number): string {
   const formatLine = (time: number, fields: object) => formatJsonLine(time, event.node, event.kind, fields);
   switch (event.kind) {
@@ -154,7 +172,7 @@ export function formatMonitorEventJson(event: MonitorEvent, now: number): string
   }
 }
 
-/** One command of `vedette monitor --raw --json`. */
+/** Formats a command as one line of `vedette monitor --raw --json`. */
 export function formatMonitoredCommandJson(
   node: string,
   { time, database, client, command }: MonitoredCommand,
@@ -162,7 +180,6 @@ export function formatMonitoredCommandJson(
   return formatJsonLine(time, node, "command", { database, client, command });
 }
 
-/** One object a line. */
 function formatJsonLine(time: number, node: string, kind: string, fields: object): string {
   return JSON.stringify({ time: new Date(time).toISOString(), node, kind, ...fields });
 }

@@ -15,7 +15,7 @@ const createSnapshot = (firstLink: "up" | "down", secondLink: "up" | "down") =>
 const listFailingChecks = (snapshot: Snapshot) =>
   evaluateServingChecks(snapshot, WRITES_OK).flatMap(({ check, ok }) => (ok ? [] : [check]));
 
-it("serves as long as one replica is in sync, and a majority of the Sentinels answers", () => {
+it("passes while one replica is in sync and a majority of the Sentinels is reachable", () => {
   const serving = createSnapshot("up", "down");
   expect(listFailingChecks(serving)).toEqual([]);
   expect(listFailingChecks(createSnapshot("down", "down"))).toEqual(["replicas"]);

@@ -9,24 +9,27 @@ import { WRITE_OUTAGE_RECORD } from "../../runtimes/notes.ts";
 import { findNode, type NodeId } from "../../topology/model.ts";
 import { withExternalMasterOwner, type Context } from "../context.ts";
 
-/** Whether clients can write now. */
+/** Whether clients can currently write to the cluster. */
 export interface WriteAvailability {
-  /** Null where the master does not let us ask. */
+  /**
+   * Whether the master accepts writes, or null if that cannot be determined, for example because the probe is
+   * denied.
+   */
   ok: boolean | null;
-  /** Why not, as a clause. */
+  /** Why writes fail or their state is unknown, as a clause for use in a sentence. */
   reason: string | null;
-  /** Since when: wall clock ms; null where nobody has noted it. */
+  /** When writes started to fail (Unix ms), or null if that was not recorded. */
   since: number | null;
-  /** How long the master took to answer: ms; null where it did not. */
+  /** Duration of the write probe, in ms, or null if it failed. */
   tookMs: number | null;
 }
 
-/** For programs: times are ISO 8601, UTC. */
+/** Converts write availability to its JSON output form, with times in ISO 8601 (UTC). */
 export function toWriteAvailabilityJson({ since, ...writes }: WriteAvailability) {
   return { ...writes, since: since === null ? null : new Date(since).toISOString() };
 }
 
-/** The answer in a few words, as `NO WRITES for 14s`; why is in `reason`. */
+/** Formats write availability as a short label, such as `NO WRITES for 14s`. The label omits the reason. */
 export function formatWriteAvailability({ ok, since }: WriteAvailability, now: number): string {
   if (ok === true) return "writes OK";
   if (ok === null) return "writes unknown";
@@ -37,7 +40,7 @@ export function formatWriteAvailability({ ok, since }: WriteAvailability, now: n
 
 const WRITE_PROBE_TIMEOUT_MS = 1_000;
 
-/** The first word of a refused write (processCommand), and what it means. */
+/** Explanations of the error codes with which Redis rejects a write (server.c, processCommand). */
 const WRITE_ERROR_REASONS: Record<string, string> = {
   NOREPLICAS: "fewer replicas are in sync than min-replicas-to-write asks for",
   MISCONF: "it cannot save its data to disk",
@@ -48,8 +51,11 @@ const WRITE_ERROR_REASONS: Record<string, string> = {
 };
 
 /**
- * Asks the master itself, since nobody else knows all that it refuses writes for. Nothing written to the end of a key that does not
- * exist is refused exactly when a write would be, and changes nothing (setrangeCommand).
+ * Tests whether the master accepts writes. Only the master knows every reason for rejecting one, so it is
+ * probed directly.
+ *
+ * The probe is a `SETRANGE` with an empty value on a key that does not exist. Redis rejects it exactly when
+ * it would reject a write, and it changes nothing (setrangeCommand).
  */
 export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): Promise<WriteAvailability> {
   const { master, nodes } = snapshot;
@@ -58,7 +64,8 @@ export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): 
   const id =
     externalMaster === null ? (master?.node ?? null) : `${externalMaster.host}:${externalMaster.port}`;
   const node = externalMaster ?? (id === null ? null : findNode(ctx.topology, id));
-  // The server that answers at an address of the topology may be another node; and no password is said at one that is no node's.
+  // Skip the probe if a different node may be listening at the topology's address. Never send the password to
+  // an address outside the topology.
   const unknownReason =
     snapshot.elsewhere ?? (master !== null && node === null ? describeMissingMaster(snapshot) : null);
   if (unknownReason !== null) return createUnknownResult(unknownReason);
@@ -97,7 +104,10 @@ const createFailedResult = (reason: string, since: number | null): WriteAvailabi
   tookMs: null,
 });
 
-/** As the steward has noted it; without one nobody would have noted the end. */
+/**
+ * Returns the start of the write outage that the supervisor recorded. Returns null if no supervisor is
+ * running, because the record could then be stale.
+ */
 async function readOutageStart({ runtime }: Context, { steward }: Snapshot): Promise<number | null> {
   return steward.running ? ((await runtime.store.read(WRITE_OUTAGE_RECORD))?.since ?? null) : null;
 }
@@ -109,7 +119,10 @@ async function findNodeDownTime({ runtime }: Context, id: NodeId): Promise<numbe
   return last?.kind === "node-down" ? last.time : null;
 }
 
-/** The checks that count for clients: that they can write, that a failover would succeed, and that it would have somebody to promote. */
+/**
+ * Evaluates the health checks that matter to clients: writes are accepted, the Sentinels have a quorum, and a
+ * replica is available for promotion.
+ */
 export function evaluateServingChecks(snapshot: Snapshot, writes: WriteAvailability): HealthCheck[] {
   const { quorum, nodes, sentinels } = snapshot;
   const replicas = nodes.filter(({ node }) => node !== snapshot.master?.node);

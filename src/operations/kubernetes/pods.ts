@@ -9,13 +9,16 @@ import { assertImpactsConfirmed, type Proposal, type ConfirmationPrompt, type Op
 import { STARTUP_TIMEOUT, type KubectlContext } from "./up.ts";
 
 interface PodRestartRequest {
-  /** Null: all of them. */
+  /** The node to restart, or null for all nodes. */
   node: NodeId | null;
-  /** How long the cluster may take to be well again: ms. */
+  /** How long to wait for the cluster to become healthy again, in ms. */
   waitMs: number | null;
 }
 
-/** The verb in the steward's pod says whether it may be done now, and what to ask; Kubernetes does it, so that pods are made anew, too. */
+/**
+ * Restarts nodes by replacing their pods. A dry run in the supervisor's pod checks the preconditions and
+ * provides the confirmation prompt; Kubernetes then recreates the pods.
+ */
 export const restartPodsOperation: Operation<
   PodRestartRequest,
   RestartPlan,
@@ -36,7 +39,7 @@ export const restartPodsOperation: Operation<
       "--wait",
       waitMs === null ? STARTUP_TIMEOUT : `${waitMs}ms`,
     );
-    // It also fails where a master is named and the quorum is lost.
+    // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
     const { out, complaint: stderr } = await tryRunInSupervisorPod(
       topology,
       action,
@@ -56,7 +59,7 @@ async function proposeRestart(topology: Topology, node: NodeId | null): Promise<
     out,
     complaint: stderr,
   } = await tryRunInSupervisorPod(topology, `restarting ${topology.name}`, ...argv);
-  // A refusal is whole as it comes, with what to type.
+  // Pass the error on unchanged: it already includes the suggested command.
   if (code !== 0) throw new (code === 2 ? UsageError : VedetteError)(stderr.replace(/^vedette: /m, ""));
   const { way, order, handsOver, asMaster, costs, question } = JSON.parse(out) as RestartPlan & {
     question: ConfirmationPrompt | null;
@@ -64,7 +67,7 @@ async function proposeRestart(topology: Topology, node: NodeId | null): Promise<
   return { plan: { way, order, handsOver, costs, ...(asMaster && { asMaster }) }, question };
 }
 
-/** Ends all pods; their disks stay. */
+/** Stops all pods and keeps their volumes. */
 export const stopPodsOperation: Operation<
   null,
   object,
@@ -79,6 +82,10 @@ export const stopPodsOperation: Operation<
   },
 };
 
+/**
+ * Deletes all Kubernetes objects of the cluster, including its secrets and the volumes with its data and
+ * backups.
+ */
 export const deleteObjectsOperation: Operation<
   null,
   object,

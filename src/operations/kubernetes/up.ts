@@ -19,18 +19,19 @@ import {
 } from "../plans/preflight-report.ts";
 import { createImpactPrompt, type Operation } from "../verb.ts";
 
-/** All that a verb has where nothing but kubectl reaches the cluster. */
+/** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
 export type KubectlContext = Pick<Context, "topology" | "report">;
 
-/** Of the first start, images included. */
+/** How long to wait for the cluster to become healthy. Allows for a first start, including image pulls. */
 export const STARTUP_TIMEOUT = "10m";
-/** Sentinels look at replicas every ten seconds. */
+/** How long to wait for the Sentinels to catch up after a change. They poll replicas every ten seconds. */
 const SETTLE_TIMEOUT = "2m";
 
 /**
- * Has Kubernetes run what the topology says. Returns whether all is well in the end.
+ * Applies the topology to Kubernetes and returns whether the cluster is healthy afterward.
  *
- * @param isWayBack of an upgrade, which stays the way back: typed again it must not lead forward
+ * @param isRollback true when rolling back an upgrade; the rollback target is then left unchanged, so that
+ *   repeating the command does not upgrade again
  */
 export async function startOnKubernetes(
   { topology, report }: KubectlContext,
@@ -42,18 +43,23 @@ export async function startOnKubernetes(
   await prepareImageUpgrade({ topology, report }, images, isRollback);
   if (pods > topology.redis.nodes.length) {
     await moveMasterToRetainedNode(topology, report);
-    // Before the others are replaced, as they are for each change: the master's might hand over to one of these.
+    // Remove surplus pods before the rolling update that every change causes. Otherwise the master could
+    // switch over to a pod that is about to be removed.
     report("ends the pods that are too many");
     await removeSurplusPods(topology, pods);
   }
   await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
   report("waits until all nodes take part");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", STARTUP_TIMEOUT);
-  await succeedsInSupervisorPod(topology, "reset", "--yes"); // of nodes that the topology had before
+  // makes the Sentinels forget nodes that were removed from the topology
+  await succeedsInSupervisorPod(topology, "reset", "--yes");
   return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);
 }
 
-/** A node that somebody has stopped stays so whatever replaces its pod, and Kubernetes would wait for it. */
+/**
+ * Starts the nodes that a user has stopped. Such a node stays stopped when its pod is replaced, and the
+ * rollout would wait for it.
+ */
 async function startStoppedNodes(topology: Topology, report: (line: string) => void): Promise<void> {
   const output = await runInSupervisorPod(topology, "looking for stopped nodes", "ps", "--json");
   const { processes } = JSON.parse(output) as { processes: { node: NodeId; wanted: boolean }[] };
@@ -64,8 +70,12 @@ async function startStoppedNodes(topology: Topology, report: (line: string) => v
 }
 
 /**
- * Before pods get another image. Kubernetes replaces them from the last to the first, so with the first as master no replica is older than
- * its master on the way to a newer one. On the way back one that cannot read the master's data ends it, while the master still serves.
+ * Prepares an image change: checks compatibility, makes the first node the master, and records the rollback
+ * image.
+ *
+ * Kubernetes replaces pods from last to first. With the first pod as master, no replica runs an older version
+ * than its master during an upgrade. During a rollback, a replica that cannot load the master's data halts
+ * the rollout while the master is still serving.
  */
 async function prepareImageUpgrade(
   { topology, report }: KubectlContext,
@@ -108,14 +118,18 @@ function checkImageChange(
     source: describeImage(now),
     clients: [],
     targets: [describeImage(to)],
-    // Private images and tags such as `latest` name no release. The report shows their compatibility as unknown.
+    // Private images and tags such as `latest` do not identify a release. The report shows their
+    // compatibility as unknown.
     accepted: ["rdb-version"],
   });
   assertPreflightPassed(`upgrading ${name}`, report);
   return report;
 }
 
-/** Pods that are too many end together, so that a master among them might hand over to one that leaves as well. */
+/**
+ * Moves the master role to a node that remains after scaling down. Surplus pods stop at the same time, so a
+ * master among them could switch over to another pod that is being removed.
+ */
 async function moveMasterToRetainedNode(topology: Topology, report: (line: string) => void): Promise<void> {
   const { nodes } = topology.redis;
   const action = "moving the master to a node that stays";
@@ -129,7 +143,9 @@ async function moveMasterToRetainedNode(topology: Topology, report: (line: strin
 }
 
 interface PodUpgradeRequest {
-  /** An image or a version; null for the one that the topology has, or that of before. */
+  /**
+   * The target image or version. Null means the image in the topology or, for a rollback, the previous image.
+   */
   to: string | null;
   rollback: boolean;
 }
@@ -141,7 +157,10 @@ interface PodUpgrade {
 
 const PODS_NOT_READY_RISK = "not all pods are ready, so that the master may not be the last";
 
-/** Has the topology file name the image, and is `up` from then on. */
+/**
+ * Upgrades the pods: writes the new image to the configuration file, and then deploys it as `vedette up`
+ * does.
+ */
 export const upgradePodsOperation: Operation<
   PodUpgradeRequest,
   PodUpgrade & { costs: string[] },
@@ -151,7 +170,7 @@ export const upgradePodsOperation: Operation<
   propose: async ({ topology }, request) => {
     const images = await requireRunningImages(topology);
     const [from, to] = [images.now, resolveTargetImage(topology, request, images)];
-    prepareServerChange(topology, to); // refuses what is no image's name
+    prepareServerChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
     const changeRisks = [
       "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",

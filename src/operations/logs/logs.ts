@@ -6,13 +6,13 @@ import type { Context } from "../context.ts";
 import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 
-/** The steward has a log like a node's. */
+/** The name under which the supervisor's log is listed among the node logs. */
 const SUPERVISOR_LOG_NAME: NodeId = "steward";
 
-/** How often logs are looked at while they are followed: ms. */
+/** How often followed logs are checked for new lines. */
 const POLL_INTERVAL_MS = 250;
 
-/** Everything that has a log: all nodes, what watches them, and the steward. */
+/** Lists everything that has a log: all nodes, the auxiliary services and the supervisor. */
 export function listLogNames(topology: Topology): NodeId[] {
   return [
     ...[...listAllNodes(topology), ...listAuxServices(topology)].map(({ id }) => id),
@@ -20,7 +20,10 @@ export function listLogNames(topology: Topology): NodeId[] {
   ];
 }
 
-/** The names asked for, all of them when none was, or a refusal that lists those there are. */
+/**
+ * Returns the requested log names, or all of them if none was requested.
+ * @throws {VedetteError} for an unknown name; the error lists the valid names
+ */
 export function selectLogs(topology: Topology, requested: readonly NodeId[]): NodeId[] {
   const names = listLogNames(topology);
   const unknown = requested.find((name) => !names.includes(name));
@@ -32,17 +35,18 @@ export function selectLogs(topology: Topology, requested: readonly NodeId[]): No
   return requested.length === 0 ? names : [...new Set(requested)];
 }
 
+/** Creates a reader for each of the named logs. */
 export function openLogs(ctx: Context, names: readonly NodeId[]): LogReader[] {
   return names.map((name) => new LogReader(name, () => ctx.runtime.listLogFiles(name)));
 }
 
-/** The last `count` lines of all these logs together, merged by time. */
+/** Merges the logs by time and returns the last `count` lines. */
 export async function tailMergedLogs(readers: readonly LogReader[], count: number): Promise<LogLine[]> {
   const merged = mergeLogsByTime(await Promise.all(readers.map((reader) => reader.tail(count))));
   return count > 0 ? merged.slice(-count) : [];
 }
 
-/** Hands on what is written from now on, merged by time within each look, until `signal` aborts. */
+/** Delivers new log lines until `signal` aborts. The lines of each poll are merged by time. */
 export async function followLogs(
   ctx: Context,
   readers: readonly LogReader[],
@@ -57,14 +61,18 @@ export async function followLogs(
 }
 
 const QUARTER_HOUR_MS = 15 * 60_000;
-/** No two places on earth have clocks further apart: ms. */
+/** The largest difference between any two time zones. */
 const MAX_TIME_ZONE_DIFF_MS = 26 * 3_600_000;
-/** Between a line and the file's last write: ms. The start script's lines have whole seconds only. */
+/**
+ * Allowed difference between the timestamp of the last line and the file's modification time. The start
+ * script logs whole seconds only.
+ */
 const MTIME_TOLERANCE_MS = 2_000;
 
 /**
- * The lines of these nodes' logs, rotated ones too, that match; each node's in its own order. Files last written
- * before `since` (wall clock ms) are left out.
+ * Returns the lines that match a pattern in the logs of the given nodes, including rotated files. Lines are
+ * grouped by node, in log order.
+ * @param since skips files last modified before this time (Unix ms)
  */
 export async function searchLogs(
   ctx: Context,
@@ -74,7 +82,7 @@ export async function searchLogs(
 ): Promise<LogLine[]> {
   const lines: LogLine[] = [];
   for (const node of nodes) {
-    // One file at a time: a log may have 10 MB, and there may be dozens.
+    // Read one file at a time: there may be dozens, of up to 10 MB each.
     for (const file of await ctx.runtime.listLogFiles(node)) {
       const matches = await searchLogFile(node, file, pattern, since);
       for (const line of matches) lines.push(line);
@@ -91,10 +99,10 @@ async function searchLogFile(node: NodeId, file: string, pattern: RegExp, since:
     if (modifiedAt < since) return [];
     text = await readFile(file, "utf8");
   } catch (error) {
-    if (getErrorCode(error) === "ENOENT") return []; // rotated away since it was listed
+    if (getErrorCode(error) === "ENOENT") return []; // the file was rotated after it was listed
     throw new VedetteError(`reading ${file}`, { cause: error });
   }
-  // A line that is still being written is for the next look.
+  // Drop an incomplete last line, which is still being written.
   const lines = text.slice(0, text.lastIndexOf("\n") + 1).split("\n");
   const last = parseLogLine(
     node,
@@ -105,17 +113,19 @@ async function searchLogFile(node: NodeId, file: string, pattern: RegExp, since:
   return (
     lines
       .filter((line) => pattern.test(line))
-      // A part of a string keeps the whole in memory, here 10 MB a file: a copy does not.
+      // Copy the line. A substring would keep the entire file (up to 10 MB) in memory.
       .map((line) => parseLogLine(node, Buffer.from(line).toString(), null))
       .map((line) => (line.time === null ? line : { ...line, time: line.time + shift }))
   );
 }
 
 /**
- * The shift to add to the times of a log whose process has another time zone than we (cron, systemd, `TZ=`): ms.
+ * Returns the correction, in ms, to add to the timestamps of a log whose process uses a different time zone
+ * (cron, systemd, `TZ=`).
  *
- * Redis writes its own local time without saying which. Its last line was written when the file was, so a difference
- * that is a time zone's is one; any other says nothing (a copied file).
+ * Redis logs local time without a zone. The last line was written at the file's modification time, so the
+ * difference between the two reveals the zone. A difference that is not a valid zone offset, as with a copied
+ * file, gives 0.
  */
 export function inferTimeZoneShiftMs(lastLineAt: number | null, modifiedAt: number): number {
   if (lastLineAt === null) return 0;
@@ -124,7 +134,7 @@ export function inferTimeZoneShiftMs(lastLineAt: number | null, modifiedAt: numb
   return isZoneOffset && Math.abs(shift) <= MAX_TIME_ZONE_DIFF_MS ? shift : 0;
 }
 
-/** One object a line, for log shippers. */
+/** Formats a log line as one line of JSON, for log shippers. */
 export function formatLogLineJson({ node, time, pid, role, level, message }: LogLine): string {
   const timestamp = time === null ? null : new Date(time).toISOString();
   return JSON.stringify({ time: timestamp, node, pid, role, level, message });

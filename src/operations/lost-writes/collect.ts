@@ -37,22 +37,24 @@ import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 const LOST_WRITES_TASK = "lost-writes";
-/** Of more keys nobody is told what the successor had: they count as written to. */
+/** Maximum number of keys whose state on the new master is recorded. Any further keys count as modified. */
 const MAX_TRACKED_KEYS = 100_000;
-/** Longer keys than this are told from others by their beginning: bytes. */
+/** Longer keys are identified by a prefix of this length. */
 const MAX_KEY_BYTES = 4 * 1024;
 
-/** The directory of a node's append-only files, below its data directory. */
+/** Returns the directory of a node's append-only files, relative to its data directory. */
 export function getAofDir({ directives }: RedisNode): string {
   return dirname(getStartupDataPath(directives));
 }
 
 /**
- * Keeps what nodes that were master have written and their successors never got, from the append-only files that were set aside
- * before they followed, or from what was read from their memory. Only of those that have followed since; afterwards their files are
- * released.
+ * Stores the writes that former masters accepted and their successors never received.
  *
- * @param by who does it, for the history
+ * The writes come from the append-only files that were preserved before the node became a replica, or from
+ * its saved replication backlog. Only nodes that have since rejoined as replicas are processed; their
+ * preserved files are then released.
+ *
+ * @param by the actor to record in the history
  */
 export async function collectLostWrites(ctx: Context, by: string): Promise<void> {
   const snapshot = await observeCluster(ctx);
@@ -69,7 +71,7 @@ export async function collectLostWrites(ctx: Context, by: string): Promise<void>
   await pruneLostWrites(ctx);
 }
 
-/** Whether files of a node are set aside that `collectLostWrites` has not come to yet. */
+/** Returns true if a node has preserved files that `collectLostWrites` has not processed yet. */
 export async function hasUncollectedWrites({ runtime }: Context, node: NodeId): Promise<boolean> {
   return (await runtime.data.list(node, getPinnedFilesDir(LOST_WRITES_TASK))).length > 0;
 }
@@ -90,7 +92,7 @@ async function storeLostWrites(
   const unrecoverable = tail.files.length === 0 && position === null ? divergence.gone : 0;
   const entry: lostWritesSchema = {
     schema: 1,
-    // Of the failover: whoever was cut short is followed by one that takes the same place.
+    // The ID derives from the failover, so a retry after an interruption overwrites the same entry.
     id: `${new Date(divergence.at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}-${node.id}`,
     at: ctx.clock.now(),
     epoch: divergence.epoch,
@@ -113,7 +115,7 @@ async function storeLostWrites(
     try {
       saved = await copyLostCommands(ctx, snapshot, entry, divergence, position, increments);
     } finally {
-      // Half a copy is of no use, and on a full disk it would keep the nodes from writing.
+      // Delete a partial copy: it is useless, and on a full disk it would block the nodes' writes.
       if (saved === null) await deleteLostWritesEntry(ctx.runtime.store, entry);
     }
     if (saved === null) return null;
@@ -123,7 +125,10 @@ async function storeLostWrites(
   return entry;
 }
 
-/** The node's last writes as master, and where in them its successor's history ends. */
+/**
+ * Returns the files with a node's last writes as master, and the position of the first write that its
+ * successor did not receive.
+ */
 async function locateUnreplicatedWrites(
   ctx: Context,
   tail: UnreplicatedTail,
@@ -137,7 +142,10 @@ async function locateUnreplicatedWrites(
   return { increments: layout.increments, place: await locateDivergence(tail.divergence, layout) };
 }
 
-/** The held files in the order in which Redis reads them; none where one of them is missing. */
+/**
+ * Returns the preserved append-only files in the order in which Redis loads them. The list of incremental
+ * files is empty if any of them is missing.
+ */
 async function readAofLayout(
   { runtime }: Context,
   { node, files: preservedFiles, prefix }: UnreplicatedTail,
@@ -157,7 +165,10 @@ async function readAofLayout(
   return { baseBytes: getFileSize(files?.base ?? null) ?? 0, increments: isComplete ? increments : [] };
 }
 
-/** Null when there is nothing behind that place, or nothing but what a drill has written. */
+/**
+ * Copies the commands after the divergence point to the store, and records the state of their keys on the new
+ * master. Returns null if there are no such commands, or only drill writes.
+ */
 async function copyLostCommands(
   ctx: Context,
   snapshot: Snapshot,
@@ -218,7 +229,8 @@ async function copyLostCommands(
   if (commandCount === 0) return null;
   if (successor !== undefined) {
     const states = await readSuccessorKeyStates(ctx, snapshot, divergence, successor, [...keys], table);
-    for (const key of uncertainKeys) states[key] = null; // done twice, an INCR would count twice
+    // may already be replicated; replaying an INCR would apply it twice
+    for (const key of uncertainKeys) states[key] = null;
     await saveKeyDigests(runtime.store, entry, states);
   }
   return {
@@ -231,7 +243,10 @@ async function copyLostCommands(
   };
 }
 
-/** The states of the keys on the successor; null where it was written to since the failover, or might have been. */
+/**
+ * Returns the state of each key on the new master, or null for a key that was or may have been modified since
+ * the failover.
+ */
 async function readSuccessorKeyStates(
   ctx: Context,
   snapshot: Snapshot,
@@ -240,7 +255,8 @@ async function readSuccessorKeyStates(
   keys: readonly string[],
   table: CommandTable,
 ): Promise<KeyDigests> {
-  const source = successor.id === to ? await selectBacklogSource(ctx, snapshot) : null; // the history of `to` is over: another one followed
+  // after a further failover, the replication stream of `to` is no longer available
+  const source = successor.id === to ? await selectBacklogSource(ctx, snapshot) : null;
   const states = await withNode(
     ctx,
     successor,
@@ -259,7 +275,7 @@ async function readSuccessorKeyStates(
   }
 }
 
-/** Deletes what is older than the topology keeps, and the oldest of what is more. */
+/** Deletes entries older than the retention period, and the oldest entries that exceed the size limit. */
 async function pruneLostWrites({ topology, runtime: { store }, clock }: Context): Promise<void> {
   const { maxBytes, keepMs } = topology.lostWrites;
   let bytes = 0;

@@ -8,10 +8,10 @@ const encodeCommand = (...args: string[]) =>
   `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join("")}`;
 const encodeSet = (key: string) => encodeCommand("SET", key, "v");
 
-/** Of a length that no command has. */
+/** Size of the base file. No command has this length. */
 const BASE_BYTES = 1_001;
 
-/** In pieces, as they come from a disk. */
+/** Creates an incremental file that is read in small chunks, as from a disk. */
 function createIncrement(text: string): AofIncrement {
   async function* read() {
     for (let offset = 0; offset < text.length; offset += 7) yield Buffer.from(text.slice(offset, offset + 7));
@@ -50,7 +50,7 @@ function createDivergence(
   };
 }
 
-/** The writes that the old master has beyond the place that was found. */
+/** Returns the content of the old master's files after the divergence point, or null if it is not found. */
 async function findLostText(divergence: DivergencePoint, ...files: string[]): Promise<string | null> {
   const position = await locateDivergence(divergence, {
     baseBytes: BASE_BYTES,
@@ -67,19 +67,19 @@ const createCheckpoint = (text: string, commands: number, rewritten = BASE_BYTES
   observedAt: 0,
 });
 
-describe("where an old master's writes leave those of its successor", () => {
+describe("locating the divergence point", () => {
   const incr = encodeCommand("INCR", "same");
 
-  it("is so many commands behind a place that was seen, also where all are alike", async () => {
+  it("counts commands from a checkpoint, even if all commands are identical", async () => {
     const before = incr.repeat(5);
     const divergence = createDivergence(createCheckpoint(before, 3), getFingerprints(incr, incr, incr));
     expect(await findLostText(divergence, before + incr.repeat(3) + incr.repeat(2))).toBe(incr.repeat(2));
-    // It began without a file, and does not count its base.
+    // A server that started without files excludes its base file from the size.
     const fresh = createDivergence(createCheckpoint(before, 3, 0), getFingerprints(incr, incr, incr));
     expect(await findLostText(fresh, before + incr.repeat(5))).toBe(incr.repeat(2));
   });
 
-  it("may be that very place, its end, or in the next file", async () => {
+  it("finds a point at the checkpoint, at the end of the file, or in the next file", async () => {
     const before = encodeSet("a");
     expect(
       await findLostText(createDivergence(createCheckpoint(before, 0), []), before + encodeSet("b")),
@@ -96,16 +96,16 @@ describe("where an old master's writes leave those of its successor", () => {
         encodeCommand("SELECT", "0") + encodeSet("c") + encodeSet("d"),
       ),
     ).toBe(encodeSet("d"));
-    // Killed before all was written that its replicas had got.
+    // The master was killed before it wrote everything that its replicas had received.
     expect(await findLostText(next, before + encodeSet("b"))).toBe("");
   });
 
-  it("is found by the last commands of both where the files were written anew since", async () => {
+  it("matches the last shared commands if the files were rewritten since the checkpoint", async () => {
     const ending = getFingerprints(encodeSet("x"), encodeSet("y"), encodeSet("z"));
     const text =
       encodeSet("z") + encodeSet("x") + encodeSet("y") + encodeSet("z") + encodeSet("lost") + encodeSet("z");
     expect(await findLostText(createDivergence(null, ending), text)).toBe(encodeSet("lost") + encodeSet("z"));
-    // A place that is wrong, too.
+    // The same fallback applies if the checkpoint is wrong.
     expect(await findLostText(createDivergence(createCheckpoint(encodeSet("z"), 1), ending), text)).toBe(
       encodeSet("lost") + encodeSet("z"),
     );
@@ -113,7 +113,7 @@ describe("where an old master's writes leave those of its successor", () => {
     expect(await findLostText(createDivergence(null, []), encodeSet("other"))).toBeNull();
   });
 
-  describe("is weighed where nobody has the common writes any more,", () => {
+  describe("estimation from byte counts when the shared commands are unavailable", () => {
     const pingBytes = encodeCommand("PING").length;
     const [before, common, unreplicated] = [
       encodeSet("a"),
@@ -138,13 +138,13 @@ describe("where an old master's writes leave those of its successor", () => {
         increments: files.map(createIncrement),
       });
 
-    it("to the byte when the stream had nothing but writes", async () => {
+    it("finds the exact position if the stream contained only writes", async () => {
       const bounds = createBounds(common.length, createSecondObservation(common, 0));
       expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
       expect(await locate(bounds)).toMatchObject({ doubtful: 0 });
     });
 
-    it("and begins too early rather than too late: nobody knows where in between it was", async () => {
+    it("errs on the early side if the position of other stream traffic is unknown", async () => {
       const bounds = createBounds(common.length + pingBytes, createSecondObservation(common, pingBytes));
       expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
       const select = encodeCommand("SELECT", "0");
@@ -154,13 +154,13 @@ describe("where an old master's writes leave those of its successor", () => {
       );
       expect(await findLostText(createDivergence(null, [], late), ...files)).toBe(encodeSet("c") + files[1]);
       expect(await locate(late)).toMatchObject({ doubtful: 1 });
-      // Nobody has looked at it again.
+      // There is no second observation.
       const unbounded = createBounds(common.length, null);
       expect(await findLostText(createDivergence(null, [], unbounded), ...files)).toBe(common + files[1]);
       expect(await locate(unbounded)).toMatchObject({ doubtful: 2 });
     });
 
-    it("but not in files that were written anew since", async () => {
+    it("returns null if the files were rewritten since the observation", async () => {
       expect(await locate({ ...createBounds(1, null), bytes: BASE_BYTES - 1 })).toBeNull();
     });
   });

@@ -2,31 +2,35 @@ import type { CheckpointRange, DivergencePoint } from "../../runtimes/lost-write
 import { AofScanner, type ScannedCommand } from "../backup/archive/aof-format.ts";
 import { isDataCommand, fingerprintCommand, FINGERPRINT_ARG_BYTES } from "./parting.ts";
 
-/** An increment of an old master's append-only files. */
+/** An incremental append-only file of a former master. */
 export interface AofIncrement {
   bytes: number;
   read(): Promise<AsyncIterable<Buffer>>;
 }
 
-/** An old master's append-only files, in the order in which Redis reads them. */
+/** The append-only files of a former master, in the order in which Redis loads them. */
 export interface AofLayout {
-  /** Of the file before the first increment: bytes. */
+  /** Size of the base file, which precedes the incremental files. */
   baseBytes: number;
   increments: AofIncrement[];
 }
 
-/** Where the first command lies that the successor never got. */
+/** The position in the append-only files of the first command that the new master never received. */
 export interface DivergencePosition {
-  /** Among the increments. */
+  /** Index in the list of incremental files. */
   file: number;
   at: number;
-  /** The database that it is for. */
+  /** The database that is selected at this position. */
   db: number;
-  /** So many commands from there on the successor may have got all the same. */
+  /** Number of commands after this position that the new master may have received after all. */
   doubtful?: number;
 }
 
-/** Finds the place where the histories part in the old master's files; null when nothing tells it. */
+/**
+ * Finds the divergence point in a former master's append-only files. Tries counting commands from a
+ * checkpoint, then matching the last shared commands, then estimating from byte counts. Returns null if all
+ * three fail.
+ */
 export async function locateDivergence(
   { place, ending: fingerprints, around }: DivergencePoint,
   layout: AofLayout,
@@ -40,9 +44,12 @@ export async function locateDivergence(
 }
 
 /**
- * By its weight: commands take as many bytes in the replication stream as in the files. The stream also has what Sentinels tell each
- * other, and between two looks that is what the files lack; where it lies among the commands nobody knows, so that the place
- * may be a little too early.
+ * Estimates the divergence point from byte counts: a command has the same size in the replication stream as
+ * in the append-only files.
+ *
+ * The stream also carries Sentinel hello messages. Their total size between two observations is the amount by
+ * which the stream grew more than the files. Their positions among the commands are unknown, so the estimate
+ * may be slightly too early.
  */
 async function locateByByteCount(
   { bytes, rewritten, stream, after }: CheckpointRange,
@@ -76,12 +83,16 @@ async function locateByByteCount(
   return { ...(position ?? getEndPosition(increments)), doubtful: uncertainCommands };
 }
 
-/** A place that a look has seen; null when the files are others than they were then. */
+/**
+ * Converts an observed total AOF size to a file index and byte offset. Returns null if the files no longer
+ * match the observation.
+ */
 function toFilePosition(
   { bytes, rewritten }: { bytes: number; rewritten: number },
   { baseBytes: baseSize, increments }: AofLayout,
 ): { file: number; at: number } | null {
-  // A server that began without any file does not count its first base, until it writes another one or starts again.
+  // A server that started without any files excludes its first base file from the size, until it rewrites the
+  // AOF or restarts.
   let cumulativeBytes = rewritten === 0 ? 0 : baseSize;
   const file = increments.findIndex((increment) => {
     cumulativeBytes += increment.bytes;
@@ -91,7 +102,10 @@ function toFilePosition(
   return { file, at: bytes - (cumulativeBytes - (increments[file]?.bytes ?? 0)) };
 }
 
-/** So many commands after a place that was seen. Null when the files are others than they were then. */
+/**
+ * Finds the divergence point by skipping a known number of commands after a checkpoint. Returns null if the
+ * files no longer match the checkpoint.
+ */
 async function locateByCommandCount(
   { commands, ...checkpoint }: NonNullable<DivergencePoint["place"]>,
   fingerprints: readonly string[],
@@ -109,16 +123,16 @@ async function locateByCommandCount(
       remaining -= 1;
       if (remaining === 0 && fingerprintCommand(command) === fingerprints.at(-1))
         position = { file, at: command.end, db };
-      else if (remaining === 0) remaining = -1; // another command than the last one that both have
+      else if (remaining === 0) remaining = -1; // mismatch: this is not the last shared command
     }
   });
-  // A process that was killed may have left less than its replicas had got.
+  // A killed process may have written fewer commands to disk than its replicas received.
   return position ?? (remaining >= 0 ? getEndPosition(increments) : null);
 }
 
 /**
- * Behind the command that ends the longest row of those with which the common history ends. Of several as long the last: where
- * all commands are alike, nothing tells them apart.
+ * Finds the divergence point as the end of the longest run of commands that matches the last shared commands.
+ * On a tie it picks the last run, because identical commands cannot be distinguished.
  */
 async function locateByFingerprints(
   fingerprints: readonly string[],
@@ -145,7 +159,7 @@ function getEndPosition(increments: readonly AofIncrement[]): DivergencePosition
   return { file: increments.length - 1, at: increments.at(-1)?.bytes ?? 0, db: 0 };
 }
 
-/** Tells of each command, and of the database that it is for. */
+/** Calls back for each command in the incremental files, with its file index and database. */
 async function scanIncrements(
   increments: readonly AofIncrement[],
   firstFile: number,

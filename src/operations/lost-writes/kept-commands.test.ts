@@ -10,10 +10,10 @@ import { readStoredCommands, filterCompleteCommands } from "./kept-commands.ts";
 const COMPLETE_COMMANDS = `#TS:7\r\n${String(encodeRespCommand(["SET", "a", "a value"]))}${String(encodeRespCommand(["INCR", "b"]))}`;
 
 it.each([
-  ["nothing", ""],
-  ["a command that is half", "*3\r\n$3\r\nSET\r\n$1\r\nc\r\n$9\r\nhal"],
-  ["damage, and a command behind it", `garbage\r\n${String(encodeRespCommand(["DEL", "a"]))}`],
-])("hands on the whole commands before %s, however they are cut into chunks", async (_, suffix) => {
+  ["the end of the input", ""],
+  ["a truncated command", "*3\r\n$3\r\nSET\r\n$1\r\nc\r\n$9\r\nhal"],
+  ["damaged data followed by a command", `garbage\r\n${String(encodeRespCommand(["DEL", "a"]))}`],
+])("yields the complete commands before %s, for every chunk size", async (_, suffix) => {
   const input = Buffer.from(COMPLETE_COMMANDS + suffix);
   for (let size = 1; size <= input.length; size++) {
     const count = Math.ceil(input.length / size);
@@ -27,7 +27,7 @@ it.each([
   }
 });
 
-it("reads no further than damage: all that follows would be held in memory", async () => {
+it("stops reading at damaged data, so that the rest is not buffered in memory", async () => {
   async function* chunks() {
     yield Buffer.from(`${COMPLETE_COMMANDS}garbage\r\n`);
     throw new Error("read beyond the damage");
@@ -35,7 +35,7 @@ it("reads no further than damage: all that follows would be held in memory", asy
   expect(await text(filterCompleteCommands(chunks(), new AofScanner()))).toBe(COMPLETE_COMMANDS);
 });
 
-it("fails at an inline command, after it has returned the commands before it", async () => {
+it("throws at an inline command after yielding the preceding commands", async () => {
   const [store, entry] = [createMemoryStore(), { id: "20260101-000000-a", commands: 1 }];
   await getLostCommandsBlob(store, entry).write(
     Readable.from([encodeRespCommand(["DEL", "a"]), Buffer.from("CONFIG SET port 1\r\n")]),
@@ -45,7 +45,7 @@ it("fails at an inline command, after it has returned the commands before it", a
   await expect(commands.next()).rejects.toThrow("damaged after byte 20");
 });
 
-it("says so when somebody has deleted the writes since they were listed", async () => {
+it("throws if the writes were deleted after they were listed", async () => {
   const commands = readStoredCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
   await expect(commands.next()).rejects.toMatchObject({
     message: expect.stringContaining("not kept any more"),

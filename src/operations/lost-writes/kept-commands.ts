@@ -12,15 +12,19 @@ import { isDataCommand } from "./parting.ts";
 import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
-/** A write that is kept. */
+/** A lost write command as read from the store. */
 export interface StoredCommand {
   db: number;
-  /** Each no longer than was asked for. */
+  /** The command name and arguments, each truncated to the length that the caller requested. */
   words: Buffer[];
-  /** Wall clock ms, of the second; null where the node did not write down its time. */
+  /**
+   * Time of the write (Unix ms, with a precision of one second), or null if the node did not record
+   * timestamps.
+   */
   time: number | null;
 }
 
+/** Throws if the commands of a lost-writes entry are no longer in the store. */
 export async function assertLostWritesStored(
   store: ClusterStore,
   { id }: Pick<lostWritesSchema, "id">,
@@ -31,7 +35,11 @@ export async function assertLostWritesStored(
   });
 }
 
-/** Without what drills have written. @param keep of each word: bytes */
+/**
+ * Reads the commands of a lost-writes entry, omitting those written by drills.
+ * @param maxArgBytes the length to which each argument is truncated, in bytes
+ * @throws {VedetteError} if the file is missing or damaged
+ */
 export async function* readStoredCommands(
   store: ClusterStore,
   entry: Pick<lostWritesSchema, "id" | "commands">,
@@ -62,7 +70,10 @@ export async function* readStoredCommands(
   }
 }
 
-/** Has `scan` read `chunks`, and hands them on but for a last command that is half (its process was killed) and for what is damaged. */
+/**
+ * Feeds `chunks` to `scan` and yields only the bytes of complete commands. Drops a truncated last command,
+ * which a killed process leaves, and stops at the first damaged data.
+ */
 export async function* filterCompleteCommands(
   chunks: AsyncIterable<Buffer>,
   scan: AofScanner,
@@ -79,16 +90,22 @@ export async function* filterCompleteCommands(
   }
 }
 
-/** Commands that are run together: one write, or a transaction. */
+/** Commands that must be replayed together: a single write or a transaction. */
 export interface ReplayUnit {
   commands: StoredCommand[];
   keys: string[];
-  /** The names of its commands that `--apply` must not run. One such command excludes the whole unit. */
+  /**
+   * The names of the commands in the unit that `--apply` must not run. One such command excludes the entire
+   * unit.
+   */
   unsupported: string[];
   bytes: number;
 }
 
-/** A transaction without an end was never done, either (aof.c, loadSingleAppendOnlyFile). */
+/**
+ * Groups commands into single writes and transactions. Drops a transaction without `EXEC`, as Redis does when
+ * it loads an AOF (aof.c, loadSingleAppendOnlyFile).
+ */
 export async function* groupIntoReplayUnits(
   commands: AsyncIterable<StoredCommand>,
   table: CommandTable,
@@ -121,7 +138,10 @@ export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
   );
 }
 
-/** Keeps no more than `units` of the writes of `entry`, from when they have ended. */
+/**
+ * Replaces the stored commands of `entry` with `units`, once the iterable is exhausted. Deletes the entry if
+ * no commands remain.
+ */
 export async function replaceStoredCommands(
   store: ClusterStore,
   entry: lostWritesSchema,
@@ -140,13 +160,13 @@ export async function replaceStoredCommands(
   await (remaining.commands === 0 ? deleteLostWritesEntry(store, entry) : saveLostWrites(store, remaining));
 }
 
-/** One failover, and its writes as far as they are shown. */
+/** The lost-writes entry of one failover, with the commands selected for display. */
 export interface LostWritesListing {
   entry: lostWritesSchema;
   commands: { time: number | null; db: number; command: string; keys: string[]; argv: string[] }[];
 }
 
-/** `vedette lost-writes --json`. */
+/** Returns the output of `vedette lost-writes --json`. */
 export function toLostWritesJson(
   cluster: string,
   listings: readonly LostWritesListing[],

@@ -8,15 +8,16 @@ import type { Context } from "../context.ts";
 import { isDataCommand, scanBacklog, fetchReplicationInfo, type BacklogSource } from "./parting.ts";
 import { findAffectedKeys } from "./written-keys.ts";
 
-/** Reading a value for its digest holds a server up: bytes. */
+/** Larger values get no digest, because reading them would block the server. */
 const MAX_DIGEST_VALUE_BYTES = 64 * 1024;
 const BATCH_SIZE = 200;
 const QUERY_TIMEOUT_MS = 30_000;
 const ABSENT = "absent";
 
 /**
- * Returns a digest of the state that `sampleCommand` does not cover: the key's expiry time, the expiry times of hash fields, and the
- * consumer groups of a stream. It omits idle times, which change without a write.
+ * A Lua script that returns a digest of the state that `buildKeyDigestCommand` does not cover: the key's
+ * expiry time, the expiry times of hash fields, and the consumer groups of a stream. It omits idle times,
+ * which change without a write.
  */
 const METADATA_DIGEST_SCRIPT = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
@@ -38,7 +39,7 @@ table.sort(parts)
 return redis.sha1hex(table.concat(parts))
 `;
 
-/** The size check and both digests of `statesOf` in one script. */
+/** A Lua script that combines the size check and both digests of `fetchKeyStates`. */
 const KEY_STATE_SCRIPT = `
 local size = redis.call('MEMORY', 'USAGE', KEYS[1])
 if not size then return {{'none'}} end
@@ -51,19 +52,26 @@ export function buildKeyStateCommand(key: Buffer): [string, ...RedisArgument[]] 
   return ["EVAL", KEY_STATE_SCRIPT, 1, key];
 }
 
-/** Parses the reply of `buildStateCommand` into a state as `statesOf` returns it. An error reply is unknown (null). */
+/**
+ * Parses the reply to `buildKeyStateCommand` into a key state in the format of `fetchKeyStates`. Returns null
+ * (unknown) for an error reply.
+ */
 export function parseKeyStateReply(reply: unknown): string | null {
   return Array.isArray(reply) ? parseKeyState(reply[0], reply[1]) : null;
 }
 
-/** Whether two results of `statesOf` prove that a key is unchanged. An unknown state is not equal to any state, including itself. */
+/**
+ * Returns true if two results of `fetchKeyStates` show that a key is unchanged. An unknown state is not equal
+ * to any state, including itself.
+ */
 export function isKeyUnchanged(before: string | null | undefined, now: string | null | undefined): boolean {
   return typeof before === "string" && before === now;
 }
 
 /**
- * Returns the state of each key: a digest of its value and TTLs that is the same on every server, `absent`, or null if the state is
- * unknown (a large value, a type without a digest, an error). The connection is left in another database.
+ * Returns the state of each key: a digest of its value and TTLs that is the same on every server, `absent`,
+ * or null if the state is unknown (a large value, a type without a digest, or an error). Changes the
+ * connection's selected database.
  */
 export async function fetchKeyStates(
   redis: RedisConnection,
@@ -101,16 +109,19 @@ function parseKeyState(valueReply: unknown, metadataReply: unknown): string | nu
   return `${value.type} ${value.digest} ${metadataReply}`;
 }
 
+/** Splits a key ID of the form `DB:KEY` into the database number and the key bytes. */
 export function parseKeyId(id: string): { db: number; key: Buffer } {
   const colon = id.indexOf(":");
   return { db: Number(id.slice(0, colon)), key: Buffer.from(id.slice(colon + 1), "latin1") };
 }
 
 /**
- * Returns the keys that were written to since the failover, or null if a command such as `FLUSHALL` may have changed any key.
+ * Returns the keys that were modified since the failover, or null if a command such as `FLUSHALL` may have
+ * changed any key.
  *
- * @param reader who has that history in its backlog
- * @throws when it does not reach back so far
+ * @param source the node whose replication backlog is read
+ * @param offset the replication offset of the divergence point
+ * @throws if the backlog does not reach back to that offset
  */
 export async function findKeysWrittenSince(
   ctx: Context,

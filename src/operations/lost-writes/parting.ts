@@ -20,19 +20,23 @@ import {
 } from "./trail.ts";
 import { queryInfo } from "../../redis/client.ts";
 
-/** Commands of the replication stream that no append-only file has, or has elsewhere. */
+/** Commands in the replication stream that append-only files omit or contain at different positions. */
 const NON_DATA_COMMANDS = new Set(["ping", "replconf", "select", "publish", "spublish"]);
-/** So many of the last common commands tell the place where the histories part. */
+/** Number of trailing shared commands whose fingerprints identify the divergence point. */
 const FINGERPRINT_COUNT = 200;
-/** Of each word of a command so much tells it from others: bytes. */
+/** Number of leading bytes of each argument that go into a command's fingerprint. */
 export const FINGERPRINT_ARG_BYTES = 256;
 const BACKLOG_READ_TIMEOUT_MS = 5_000;
 
+/**
+ * Returns true unless the command is replication traffic that changes no data, such as `PING`, `SELECT` or
+ * `PUBLISH`.
+ */
 export function isDataCommand({ words }: Pick<ScannedCommand, "words">): boolean {
   return words.length > 0 && !NON_DATA_COMMANDS.has(getCommandName({ words }));
 }
 
-/** Tells a command from others without saying what is in it. */
+/** Returns a short hash that identifies a command without revealing its content. */
 export function fingerprintCommand({ words }: Pick<ScannedCommand, "words">): string {
   const hash = createHash("sha256");
   for (const arg of words) hash.update(`${arg.length}:`).update(arg.subarray(0, FINGERPRINT_ARG_BYTES));
@@ -44,11 +48,14 @@ export type MasterChange = Pick<DivergencePoint, "from" | "to" | "epoch" | "offs
 export type MasterChangeOutcome = "lossless" | "undecided" | "may-have-lost";
 
 /**
- * Writes down where the history of a new master leaves that of the old one: what the old one has beyond that is lost unless it
- * is set aside before it follows. The successor's backlog tells it, for as long as it reaches back so far; where the successor may not
- * be asked, a replica that follows it by then. False when another call may find out more.
+ * Records the point at which the new master's replication history diverges from the old master's. The old
+ * master's writes after that point are lost unless they are preserved before it becomes a replica.
+ *
+ * The point is identified from the new master's backlog, as long as the backlog reaches back far enough. If
+ * the new master must not be read, the backlog of one of its replicas is used.
  *
  * @param classify the backlog is read only if this returns `may-have-lost`
+ * @returns false if a later call may locate the point more precisely
  */
 export async function recordDivergence(
   ctx: Context,
@@ -61,7 +68,7 @@ export async function recordDivergence(
   const info = await fetchReplicationInfo(ctx, master.node);
   const { replId, replId2 } = getReplicationInfo(info);
   const offset = getReplicationNumber(info, "second_repl_offset") - 1;
-  // Another one was master in between, and nobody was told where it left the old one.
+  // Another node was master in between, and its divergence from the old master was not recorded.
   if (replId === null || replId2 !== checkpointLog.replId || offset < 0) return true;
   const baseFields = {
     epoch,
@@ -97,7 +104,10 @@ export async function recordDivergence(
 type SharedEnding = Pick<DivergencePoint, "place" | "ending" | "db">;
 const UNKNOWN_ENDING: SharedEnding = { place: null, ending: [], db: null };
 
-/** The last commands that both have, and how many of them came after the last mark that both have passed. */
+/**
+ * Reads the fingerprints of the last commands that both masters have, and counts the shared commands after
+ * the last checkpoint that both have reached.
+ */
 async function readSharedEnding(
   ctx: Context,
   snapshot: Snapshot,
@@ -122,7 +132,7 @@ async function readSharedEnding(
     },
   });
   await scanBacklog(scan, ctx, source, { replId, from, until: offset + 1 });
-  if (lastCheckpoint === null && scan.parseError !== null) return UNKNOWN_ENDING; // the backlog begins within a command
+  if (lastCheckpoint === null && scan.parseError !== null) return UNKNOWN_ENDING; // the backlog starts in the middle of a command
   return {
     place: lastCheckpoint && toAofPosition(lastCheckpoint, checkpoints, commandCount),
     ending: fingerprints,
@@ -130,7 +140,10 @@ async function readSharedEnding(
   };
 }
 
-/** Null when the files were written anew since the mark: it tells no place in them any more. */
+/**
+ * Converts a checkpoint to a position in the append-only files. Returns null if the files have been rewritten
+ * since the checkpoint.
+ */
 function toAofPosition(
   { appended, at }: OffsetCheckpoint,
   checkpoints: readonly OffsetCheckpoint[],
@@ -141,15 +154,21 @@ function toAofPosition(
   return { ...appended, commands, observedAt: at };
 }
 
-/** A node that has the history of the master, and the first byte of it that it still has. */
+/**
+ * A node whose backlog holds the master's replication stream, and the offset of the first byte in that
+ * backlog.
+ */
 export interface BacklogSource {
   node: NodeId;
   firstOffset: number;
 }
 
 /**
- * Of those who have the history of the master the one that has most of it; null when nobody may be asked. A master counts whoever
- * reads it among its replicas, and might take a write for which `min-replicas-to-write` asks for a real one.
+ * Selects the node whose backlog reaches furthest back in the master's replication stream, or returns null if
+ * no node can be read safely.
+ *
+ * A master with `min-replicas-to-write` is never selected: it would count the reading connection as a
+ * replica, and might accept a write that requires a real one.
  */
 export async function selectBacklogSource(
   ctx: Context,
@@ -169,7 +188,11 @@ export async function selectBacklogSource(
   return (await Promise.all(sources)).toSorted((a, b) => a.firstOffset - b.firstOffset)[0] ?? null;
 }
 
-/** @throws when the node's backlog does not reach back so far: asked for more, it would begin to copy all its data */
+/**
+ * Feeds a range of a node's replication backlog to an AOF scanner.
+ * @throws {VedetteError} if the backlog does not reach back far enough; requesting that range would start a
+ *   full resync
+ */
 export async function scanBacklog(
   scan: AofScanner,
   ctx: Context,
@@ -184,10 +207,11 @@ export async function scanBacklog(
 }
 
 /**
- * Reads a part of a node's replication backlog.
+ * Reads a range of a node's replication backlog.
  *
- * Sentinel remembers every replica address in a master's `INFO` until `SENTINEL RESET` (sentinel.c, sentinelRefreshInstanceInfo). The
- * reader therefore announces the address of another data node, which Sentinel already monitors.
+ * Sentinel remembers every replica address in a master's `INFO` until `SENTINEL RESET` (sentinel.c,
+ * sentinelRefreshInstanceInfo). The reader therefore announces the address of another data node, which
+ * Sentinel already monitors.
  */
 export function readBacklog(
   { topology, access }: Context,
@@ -199,11 +223,12 @@ export function readBacklog(
   return readReplicationBacklog(options, range, topology.redis.nodes.find((node) => node.id !== id) ?? null);
 }
 
+/** Fetches `INFO replication` from a node. */
 export async function fetchReplicationInfo(ctx: Context, id: NodeId): Promise<ParsedInfo> {
   return withNode(ctx, id, (redis) => queryInfo(redis, "replication"));
 }
 
-/** A figure of `INFO replication`; -1 where there is none. */
+/** Returns a numeric field of `INFO replication`, or -1 if it is missing. */
 export function getReplicationNumber(info: ParsedInfo, field: string): number {
   return Number(info.get("replication")?.get(field) ?? -1);
 }

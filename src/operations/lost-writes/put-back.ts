@@ -27,7 +27,10 @@ import {
   type ReplayUnit,
 } from "./kept-commands.ts";
 
-/** The server does them without a break: commands, and bytes of their words. */
+/**
+ * Limits on one replay batch, which blocks the server while it runs: the number of writes or transactions,
+ * and the total size of their arguments.
+ */
 const MAX_BATCH_UNITS = 5_000;
 const MAX_BATCH_BYTES = 64 * 1024 * 1024;
 /** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
@@ -37,11 +40,11 @@ const REPLAY_TIMEOUT_MS = 120_000;
 const REPLAY_ACTION = "putting lost writes back";
 
 export interface ReplayResult {
-  /** Writes that were, or would be, put back. */
+  /** Number of writes that were replayed, or would be in a preview. */
   back: number;
-  /** Those that stay where they are. */
+  /** Number of writes that were skipped and remain in the store. */
   left: number;
-  /** The keys because of which, as `DB:KEY` with each byte as a character. */
+  /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
   changed: string[];
   /** The names of commands that are never applied, such as FLUSHALL. */
   unsupported: string[];
@@ -53,7 +56,7 @@ interface ReplayPlan {
   found: EntryReplayResult[];
 }
 
-/** Of what the failovers `entries` have dropped. */
+/** Replays the lost writes of the given entries on the current master. */
 export const replayLostWritesOperation: Operation<
   { entries: readonly lostWritesSchema[] },
   ReplayPlan,
@@ -82,11 +85,15 @@ export const replayLostWritesOperation: Operation<
   }),
 };
 
+/** Returns the total number of replayed writes across all entries. */
 export function countReplayedWrites(results: readonly EntryReplayResult[]): number {
   return results.reduce((sum, [, { back }]) => sum + back, 0);
 }
 
-/** One after the other: a later failover's writes come after an earlier one's. */
+/**
+ * Processes the entries sequentially, so that the writes of a later failover are applied after those of an
+ * earlier one.
+ */
 async function processInOrder(
   entries: readonly lostWritesSchema[],
   work: (entry: lostWritesSchema) => Promise<ReplayResult>,
@@ -96,7 +103,7 @@ async function processInOrder(
   return results;
 }
 
-/** Deletes what is kept of the failovers `entries`. */
+/** Permanently deletes the stored lost writes of the given entries. */
 export const deleteLostWritesOperation: Operation<
   { entries: readonly Pick<lostWritesSchema, "id" | "commands">[] },
   { count: number },
@@ -114,7 +121,7 @@ export const deleteLostWritesOperation: Operation<
   },
 };
 
-/** A preview of what `putBack` would do now. */
+/** Returns what `replayEntry` would do, without writing anything. */
 async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
   return withNode(ctx, master, async (redis) => {
     const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
@@ -130,8 +137,11 @@ async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSche
 }
 
 /**
- * Does the kept writes whose keys nobody has written to since the failover, in their order. The others stay kept. Should it end
- * half way, the next time finds the keys changed that it has done.
+ * Replays, in order, the stored writes whose keys have not been modified since the failover. The other writes
+ * remain stored.
+ *
+ * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
+ * them.
  */
 async function replayEntry(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
   const { store } = ctx.runtime;
@@ -148,9 +158,12 @@ async function replayEntry(ctx: Context, master: NodeId, entry: lostWritesSchema
 
 interface ReplayHandlers {
   isChanged: (key: string) => boolean;
-  /** Returns those that could not be done after all. */
+  /** Applies a batch, and returns the units that had to be skipped after all. */
   applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly ReplayUnit[]>;
-  /** Reads those that stay to their end: the others are done meanwhile. */
+  /**
+   * Consumes the skipped units. It must read the iterable to the end, because the iteration also applies the
+   * other units.
+   */
   consumeSkipped: (units: AsyncIterable<ReplayUnit>) => Promise<void>;
 }
 
@@ -199,7 +212,10 @@ async function replayOrSkipUnits(
   };
 }
 
-/** Writes only to keys that are as they were when the lost writes were set aside, or as it has left them itself. */
+/**
+ * Replays writes only on keys that are unchanged since the lost writes were collected, or that only this
+ * writer has changed.
+ */
 class GuardedReplayWriter {
   private readonly states: Map<string, string | null>;
   private readonly changed: Set<string>;
@@ -216,7 +232,10 @@ class GuardedReplayWriter {
     return !this.states.has(key) || this.changed.has(key);
   }
 
-  /** As `write`, for a batch that is followed by another one. Uses several transactions to limit how long each blocks the server. */
+  /**
+   * Writes a batch that is followed by another one, and records the new key states. Uses several transactions
+   * to limit how long each blocks the server.
+   */
   async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<readonly ReplayUnit[]> {
     // A denied or renamed EVAL would abort the transaction.
     const [reply] = await this.redis.callPipelined([["EVAL", "return 1", 0]], REPLAY_TIMEOUT_MS);
@@ -228,10 +247,12 @@ class GuardedReplayWriter {
   }
 
   /**
-   * All at once, or none of them. Returns those of whose keys one was changed in the meantime.
+   * Applies the units in one transaction. Skips and returns the units with a key that was modified in the
+   * meantime.
    *
-   * @param recorded the keys whose new state is read inside the transaction; the state of the other written keys becomes unknown.
-   *   A read after `EXEC` could include a client's write, and a later batch would then overwrite that write.
+   * @param keysToRecord the keys whose new state is read inside the transaction; the state of the other
+   *   written keys becomes unknown. A read after `EXEC` could include a client's write, and a later batch
+   *   would then overwrite that write.
    */
   async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<readonly ReplayUnit[]> {
     const { redis } = this;

@@ -5,7 +5,7 @@ import { updateDivergencePoints } from "../../runtimes/lost-writes.ts";
 import type { Context } from "../context.ts";
 import { findUnreplicatedTails } from "./remains.ts";
 
-it("finds what a node left that was promoted again before anybody had seen it follow", async () => {
+it("finds the tail of a node that was promoted again before it was observed as a replica", async () => {
   const { topology, snapshot } = buildDefaultCluster();
   const store = createMemoryStore();
   let now = 10;
@@ -33,10 +33,7 @@ it("finds what a node left that was promoted again before anybody had seen it fo
     runtime: { data: { list }, store },
     clock: { now: () => now },
   } as unknown as Context;
-  expect(
-    await findUnreplicatedTails(ctx, snapshot),
-    "somebody may still tell where the histories part",
-  ).toEqual([]);
+  expect(await findUnreplicatedTails(ctx, snapshot), "the divergence point may still be located").toEqual([]);
   now = 20_000;
   const tails = await findUnreplicatedTails(ctx, snapshot);
   expect(tails).toMatchObject([

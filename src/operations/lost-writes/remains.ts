@@ -10,23 +10,28 @@ import { getPinnedFilesDir, type DataFile } from "../../runtimes/node-data.ts";
 import type { RedisNode } from "../../topology/model.ts";
 import type { Context } from "../context.ts";
 
-/** The remains of a node's last writes as master. */
+/** The preserved data of a former master, which may contain writes that were never replicated. */
 export interface UnreplicatedTail {
   node: RedisNode;
   divergence: DivergencePoint;
-  /** Its append-only files as they were, under their own names; `held` are the names of all that is to be released with them. */
+  /**
+   * The node's preserved append-only files, under their original names. `UnreplicatedTail.preservedNames`
+   * lists the stored names of all files to release afterward.
+   */
   files: readonly DataFile[];
   preservedNames: readonly string[];
-  /** `EPOCH.` before the names of `files`, as they are held. */
+  /** The `EPOCH.` prefix under which the files are stored. */
   prefix: string;
-  /** False: it went on where it was, in the history of its successor, and had nothing of its own. */
+  /** False if the node rejoined with a partial resync, which means that it had no unreplicated writes. */
   didFullResync: boolean;
 }
 
 /**
- * Whether an old master has copied the data of another one since; null while nobody can tell. One that can go on where it was keeps
- * the name of its history as the second one (replicationCacheMasterUsingMyself), one that copies forgets it
- * (replicationAttachToNewMaster).
+ * Returns whether a former master has done a full resync since the failover, or null if that is not known
+ * yet.
+ *
+ * After a partial resync, a node keeps its old replication ID as its secondary ID
+ * (replicationCacheMasterUsingMyself). A full resync clears the secondary ID (replicationAttachToNewMaster).
  */
 export function hasFullyResynced(
   divergence: DivergencePoint,
@@ -37,7 +42,10 @@ export function hasFullyResynced(
   return divergence.replId === null ? /^0+$/.test(status.replId2) : status.replId2 !== divergence.replId;
 }
 
-/** Of all nodes that can be asked and have come so far that nothing more is added to it. */
+/**
+ * Finds the unreplicated tails that are ready to be collected: the node is up and has rejoined, so its
+ * preserved data is final.
+ */
 export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): Promise<UnreplicatedTail[]> {
   const divergences = await readDivergencePoints(ctx.runtime.store);
   const tails: UnreplicatedTail[] = [];
@@ -50,7 +58,7 @@ export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): P
     );
     const epochsByDivergence = new Map<DivergencePoint, number[]>();
     for (const epoch of filesByEpoch.keys()) {
-      // The one that was held while its failover was under way has the epoch before it.
+      // Files that were preserved while the failover was still in progress carry the previous epoch.
       const matching = nodeDivergences.findLast((each) => each.from === node.id && each.epoch <= epoch + 1);
       const divergence = matching ?? createUnknownDivergence(ctx, snapshot, node);
       epochsByDivergence.set(divergence, [...(epochsByDivergence.get(divergence) ?? []), epoch]);
@@ -66,11 +74,12 @@ export async function findUnreplicatedTails(ctx: Context, snapshot: Snapshot): P
       if (nodeDivergences.includes(divergence) && isDivergenceSearchPending(divergence, ctx.clock.now()))
         continue;
       const isLast = divergence === nodeDivergences.at(-1) || !nodeDivergences.includes(divergence);
-      // A node that was promoted again has followed in between, though nobody may have looked then.
+      // A node that was promoted again must have been a replica in between, even if no observation shows it.
       const didFullResync =
         hasFullyResynced(divergence, isLast ? status : undefined) ?? (isLast ? null : true);
       if (didFullResync === null) continue;
-      // A node that was ended before it followed was held twice: with the same files. The manifest is set aside last.
+      // A node that was stopped before it rejoined has the same files preserved twice. The manifest is
+      // preserved last, so it marks a complete set.
       const isComplete = (epoch: number) =>
         filesByEpoch.get(epoch)?.some(({ name }) => name.endsWith(".manifest"));
       const first = epochs.toSorted((a, b) => a - b).find(isComplete);
@@ -113,7 +122,7 @@ function groupFilesByEpoch(files: readonly DataFile[]): Map<number, (DataFile & 
   return groups;
 }
 
-/** Nobody was there to note where the histories parted. */
+/** Creates a placeholder for a failover whose divergence point was not recorded. */
 function createUnknownDivergence(
   { clock }: Context,
   { epoch, master }: Snapshot,

@@ -7,14 +7,17 @@ import type { RedisNode } from "../../topology/model.ts";
 import { withNode, type Context } from "../context.ts";
 import { getReplicationNumber, readBacklog, fetchReplicationInfo } from "./parting.ts";
 
-/** The node takes no writes meanwhile, and whoever reads there reads what is old: ms. */
+/**
+ * Timeout for each phase of saving the backlog. It is short because the node rejects writes and serves stale
+ * reads in the meantime.
+ */
 const BACKLOG_SAVE_TIMEOUT_MS = 2_000;
 
 /**
- * Sets aside what a master without an append-only file has taken and its successor never got: its backlog has it until it follows.
- * It must take no more writes when this is called.
+ * Saves the writes that a former master without AOF accepted and its successor never received. They stay in
+ * its replication backlog until it becomes a replica. The node must already be rejecting writes.
  *
- * @throws when nobody can tell where the histories part, or the backlog does not reach back so far
+ * @throws {VedetteError} if the divergence point is unknown or the backlog does not reach back to it
  */
 export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Promise<void> {
   const { clock, runtime } = ctx;
@@ -43,7 +46,8 @@ export async function saveUnreplicatedBacklog(ctx: Context, node: RedisNode): Pr
     range,
     divergence.db ?? (await findFirstUsedDatabase(ctx, node)),
   );
-  await getSavedStreamBlob(runtime.store, divergence).write(commands, { synced: false }); // its clients wait
+  // skip fsync: the node's clients are waiting
+  await getSavedStreamBlob(runtime.store, divergence).write(commands, { synced: false });
 }
 
 async function* readBacklogWithinLimits(
@@ -63,7 +67,10 @@ async function* readBacklogWithinLimits(
   }
 }
 
-/** A history names a database when another one is written to: where there is one alone, that was long ago. */
+/**
+ * Returns the first database that has keys. The replication stream contains `SELECT` only when the database
+ * changes, so with a single database the backlog may no longer contain one.
+ */
 async function findFirstUsedDatabase(ctx: Context, node: RedisNode): Promise<number> {
   const text = String(await withNode(ctx, node, (redis) => redis.call("INFO", "keyspace")));
   return Number(/^db(\d+):/m.exec(text)?.[1] ?? 0);

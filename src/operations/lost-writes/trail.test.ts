@@ -16,18 +16,18 @@ const createSnapshot = (masterOffset: number, replicaOffset: number, link: "up" 
 
 const getOffsets = (log: CheckpointLog | null) => log?.checkpoints.map(({ offset }) => offset);
 
-it("keeps one mark that every replica has passed, and all that came later", () => {
+it("keeps the last checkpoint that every replica has reached, and all later ones", () => {
   let log = appendCheckpoint(null, createSnapshot(10, 10));
   log = appendCheckpoint(log, createSnapshot(20, 15));
   log = appendCheckpoint(log, createSnapshot(30, 25));
   expect(getOffsets(log)).toEqual([20, 30]);
-  // A replica that has no link may be promoted with what it had then.
+  // A disconnected replica may be promoted with the offset it had when its link broke.
   for (const offset of [40, 50]) log = appendCheckpoint(log, createSnapshot(offset, offset, "down"));
   expect(getOffsets(log)).toEqual([20, 30, 40, 50]);
   expect(getOffsets(appendCheckpoint(log, createSnapshot(60, 60)))).toEqual([60]);
 });
 
-it("begins anew with another master, and not while there is none", () => {
+it("starts a new log for a new master, and keeps the log while there is no master", () => {
   const log = appendCheckpoint(null, createSnapshot(10, 10));
   const withoutMaster = createClusterBuilder()
     .down("a")
@@ -39,7 +39,7 @@ it("begins anew with another master, and not while there is none", () => {
   expect(appendCheckpoint(log, afterFailover)).toMatchObject({ master: "b", checkpoints: [{ offset: 12 }] });
 });
 
-it("does not grow for ever while a replica is away", () => {
+it("limits the number of checkpoints while a replica is disconnected", () => {
   let log = appendCheckpoint(null, createSnapshot(1, 1));
   for (let offset = 2; offset < 2_000; offset++)
     log = appendCheckpoint(log, createSnapshot(offset, 1, "down"));
@@ -48,7 +48,7 @@ it("does not grow for ever while a replica is away", () => {
   expect(getOffsets(log)?.at(-1)).toBe(1_999);
 });
 
-it("tells how many changes a master surely made after a place in its stream", () => {
+it("returns a lower bound on the changes after a replication offset", () => {
   const createCheckpoint = (offset: number, changes: number, savedAt = 1): OffsetCheckpoint => ({
     at: offset,
     offset,
@@ -61,17 +61,20 @@ it("tells how many changes a master surely made after a place in its stream", ()
     createCheckpoint(30, 9),
     createCheckpoint(40, 12),
   ];
-  expect(countChangesAfter(checkpoints, 15), "those between 15 and 20 may have come before").toBe(5);
+  expect(
+    countChangesAfter(checkpoints, 15),
+    "changes before the checkpoint at 20 may precede offset 15",
+  ).toBe(5);
   expect(countChangesAfter(checkpoints, 35)).toBe(0);
   expect(countChangesAfter(checkpoints, 50)).toBe(0);
   expect(
     countChangesAfter([...checkpoints, createCheckpoint(50, 2, 2)], 15),
-    "it has saved, and counts anew",
+    "a save resets the change counter",
   ).toBe(0);
   expect(countChangesAfter([], 15)).toBe(0);
 });
 
-it("has the common end of two histories read from a mark, or from where a backlog begins that reaches back to none", () => {
+it("reads the backlog from a checkpoint, or from its start if it contains no checkpoint", () => {
   const checkpoints = [10, 20, 30].map((offset): OffsetCheckpoint => ({
     at: 0,
     offset,

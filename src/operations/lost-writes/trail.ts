@@ -2,29 +2,41 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { CheckpointRange } from "../../runtimes/lost-writes.ts";
 import type { NodeId } from "../../topology/model.ts";
 
-/** How far a master was at one moment: the same place in its replication stream and in its append-only files. */
+/** A master's position at one moment, in both its replication stream and its append-only files. */
 export interface OffsetCheckpoint {
-  /** Wall clock ms. */
+  /** Time of the observation (Unix ms). */
   at: number;
-  /** The last byte of the stream. */
+  /** The replication offset: the last byte of the stream. */
   offset: number;
-  /** Of all its append-only files, and of them when they were last written anew; null without any. */
+  /**
+   * The total size of the append-only files, currently and after the last rewrite, in bytes. Null without
+   * AOF.
+   */
   appended: { bytes: number; rewritten: number } | null;
-  /** Changes of keys since it saved last: its stream also has what the Sentinels tell each other. */
+  /**
+   * The number of key changes since the last save. The offset cannot provide this, because the stream also
+   * carries Sentinel hello messages.
+   */
   changed: { changes: number; savedAt: number } | null;
 }
 
-/** Marks of one master, oldest first: among them is one that every replica has passed. */
+/** The offset checkpoints of one master, oldest first. They include one that every replica has reached. */
 export interface CheckpointLog {
   master: NodeId;
   replId: string;
   checkpoints: OffsetCheckpoint[];
 }
 
-/** Replicas may be away for hours; then older marks lie further and further apart. */
+/**
+ * Limit on the checkpoints kept while a replica is disconnected, which can last hours. Beyond it, older
+ * checkpoints are thinned out.
+ */
 const MAX_CHECKPOINTS = 400;
 
-/** The trail with what a look adds: a new one when another node is master, or the same with another history. */
+/**
+ * Returns the checkpoint log extended by a snapshot. Starts a new log if the master or its replication ID has
+ * changed.
+ */
 export function appendCheckpoint(
   log: CheckpointLog | null,
   { master, nodes, observedAt }: Snapshot,
@@ -37,7 +49,8 @@ export function appendCheckpoint(
   const isSameHistory = log !== null && log.master === status.node && log.replId === status.replId;
   const checkpoints = [...(isSameHistory ? log.checkpoints : []), checkpoint];
   const replicas = nodes.filter(({ node }) => node !== status.node);
-  // A replica that has no link now may be promoted with what it had when that broke.
+  // Keep all checkpoints while a replica is disconnected: it may be promoted with the offset it had when its
+  // link broke.
   const areAllLinked = replicas.every(({ link, offset }) => link === "up" && offset !== null);
   const minReplicaOffset = areAllLinked
     ? Math.min(status.offset, ...replicas.map(({ offset }) => offset ?? 0))
@@ -53,12 +66,16 @@ export function appendCheckpoint(
   };
 }
 
-/** No more than this is read to find the last commands that two histories have in common: bytes. */
+/** Limit on the amount of backlog read to find the last commands that two replication histories share. */
 const MAX_ENDING_SCAN_BYTES = 4 * 1024 * 1024;
 
 /**
- * The part to read of a backlog that begins at `first` to know the last commands until `offset`, and the last mark in it. Without one it is
- * read from its beginning: a node that has copied all data since has the stream from then on, and that begins with a whole command.
+ * Selects where to start reading a backlog to get the last commands up to `offset`, and returns the last
+ * checkpoint in that range.
+ *
+ * Without a checkpoint, reading starts at the beginning of the backlog. On a node that has since done a full
+ * resync, that is a command boundary.
+ * @param firstOffset the offset of the first byte in the backlog
  */
 export function selectBacklogRange(
   checkpoints: readonly OffsetCheckpoint[],
@@ -74,7 +91,10 @@ export function selectBacklogRange(
   return { lastCheckpoint, from: start === null ? firstOffset : start.offset + 1 };
 }
 
-/** The looks before and after a place in the stream, for when nobody has what came right before it; null where the files tell nothing. */
+/**
+ * Returns the checkpoints before and after a replication offset, as a fallback for when no backlog holds the
+ * preceding commands. Returns null if the master has no AOF or has rewritten it since.
+ */
 export function findSurroundingCheckpoints(
   checkpoints: readonly OffsetCheckpoint[],
   offset: number,
@@ -92,7 +112,10 @@ export function findSurroundingCheckpoints(
   };
 }
 
-/** How many changes it surely made after this place in its stream; those since it was last seen are not among them. */
+/**
+ * Returns a lower bound on the number of key changes on the master after a replication offset. Changes since
+ * the last checkpoint are not included.
+ */
 export function countChangesAfter(checkpoints: readonly OffsetCheckpoint[], offset: number): number {
   const first = checkpoints.find((checkpoint) => checkpoint.offset > offset)?.changed;
   const last = checkpoints.at(-1)?.changed;

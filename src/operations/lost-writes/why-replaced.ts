@@ -5,14 +5,23 @@ import type { RedisNode, Topology } from "../../topology/model.ts";
 import { formatSeconds, formatDuration } from "../../topology/units.ts";
 import { withNode, type Context } from "../context.ts";
 
-/** Nobody waits for it, and a node may be busy with the data that it copies: ms. */
+/**
+ * Timeout for queries while lost writes are collected. It is long because collection runs in the background
+ * and the node may be busy with a full resync.
+ */
 export const LOST_WRITES_QUERY_TIMEOUT_MS = 10_000;
-/** A command or latency event that holds a server up for less than this is no reason to replace it: ms. */
+/**
+ * A command or latency event that blocks the server for less than this is not considered the cause of a
+ * failover.
+ */
 const MIN_STALL_MS = 500;
 
 type ReplacementDiagnosis = Pick<lostWritesSchema, "cause" | "advice">;
 
-/** Why a master was replaced, as it tells itself now that it follows, and what would have kept its last writes. */
+/**
+ * Determines why a master was replaced, from its uptime, slow log and latency events after it has rejoined.
+ * Also returns advice on the settings that would have protected its last writes.
+ */
 export async function diagnoseMasterReplacement(
   ctx: Context,
   node: RedisNode,
@@ -29,12 +38,12 @@ export async function diagnoseMasterReplacement(
   const startedAt = ctx.clock.now() - (getServerInfo(server).uptimeSeconds ?? 0) * 1000;
   const advice = buildAdvice(ctx.topology);
   if (startedAt > since) return { cause: "its process ended", advice: advice.crash };
-  // The server keeps whole seconds.
+  // Allow one second of tolerance: slow log timestamps are in whole seconds.
   const [longest] = parseSlowlog(slowlog)
     .filter(({ time, durationMicros }) => time >= since - 1000 && durationMicros / 1000 >= MIN_STALL_MS)
     .toSorted((a, b) => b.durationMicros - a.durationMicros);
   if (longest !== undefined) {
-    // Without its arguments: this stands in the history, and in what is sent to others.
+    // Omit the arguments, because this text goes into the history and into notifications.
     const name = longest.command[0]?.toUpperCase() ?? "command";
     return {
       cause: `${name} held it up for ${formatSeconds(longest.durationMicros / 1000)}`,

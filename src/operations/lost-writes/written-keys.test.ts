@@ -17,7 +17,7 @@ it.each([
   ["COPY a b REPLACE db 1", ["0:a", "0:b", "1:b"]],
   ["COPY a b DB 1 DB 2", ["0:a", "0:b", "1:b", "2:b"]],
   ["MOVE a 3", ["0:a", "3:a"]],
-])("%s may be applied, and affects %j", (line, keys) => {
+])("allows replaying %s and reports the keys %j", (line, keys) => {
   expect(findReplayKeys(table, parse(line))).toEqual(keys);
   expect(findAffectedKeys(table, parse(line))).toEqual(keys);
 });
@@ -35,7 +35,7 @@ it.each([
   "MOD.MERGE a b",
   "XGROUP UNKNOWN a",
   "UNKNOWN a",
-])("%s is never applied", (line) => expect(findReplayKeys(table, parse(line))).toBeNull());
+])("never allows replaying %s", (line) => expect(findReplayKeys(table, parse(line))).toBeNull());
 
 it.each([
   ["FLUSHALL", null],
@@ -43,11 +43,11 @@ it.each([
   ["SORT a STORE b", ["0:a", "0:STORE", "0:b"]],
   ["MULTI", []],
   ["FUNCTION LOAD code", []],
-])("%s on the new master affects %j (null is every key)", (line, keys) => {
+])("reports that %s on the new master affects %j (null means every key)", (line, keys) => {
   expect(findAffectedKeys(table, parse(line))).toEqual(keys);
 });
 
-it("a renamed command is checked as the original command", () => {
+it("checks a renamed command as the original command", () => {
   const renamed = createCommandTable(
     "rename-command COPY cp\nrename-command SET put\nrename-command EVAL set",
   );

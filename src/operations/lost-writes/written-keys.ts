@@ -1,9 +1,13 @@
 import { findCommand, findCommandKeys, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
 import type { ScannedCommand } from "../backup/archive/aof-format.ts";
 
-/** All keys that drills, tests and benchmarks write begin with this, one in each command: what is lost of them was lost on purpose. */
+/**
+ * The prefix of all keys that drills, tests and benchmarks write, one key per command. Losing these writes is
+ * intentional, so they are not reported as lost.
+ */
 export const DRILL_KEY_PREFIX = "vedette:";
 
+/** Returns true if the command writes a key of a drill, test or benchmark. */
 export function isDrillWrite({ words: [, key] }: Pick<ScannedCommand, "words">): boolean {
   return key?.toString("latin1", 0, DRILL_KEY_PREFIX.length) === DRILL_KEY_PREFIX;
 }
@@ -14,7 +18,8 @@ interface DatabaseCommand {
 }
 
 /**
- * Returns the IDs (`keyId`) of all keys that a command reads or writes, or null if `--apply` must not run the command.
+ * Returns the IDs (see `formatKeyId`) of all keys that a command reads or writes, or null if `--apply` must
+ * not run the command.
  *
  * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
  */
@@ -36,7 +41,10 @@ export function findAffectedKeys(table: CommandTable, { db, words }: DatabaseCom
   return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, words)];
 }
 
-/** Key specifications do not describe databases: `MOVE key db` and `COPY source destination DB db` write to another one. */
+/**
+ * Returns the keys that `MOVE key db` and `COPY source destination DB db` write in another database. Key
+ * specifications do not describe databases.
+ */
 function findKeysInOtherDatabases(name: string, argv: readonly Buffer[]): string[] {
   const [, first, second] = argv;
   if (first === undefined || second === undefined) return [];
@@ -46,7 +54,9 @@ function findKeysInOtherDatabases(name: string, argv: readonly Buffer[]): string
   return databases.map((db) => formatKeyId(Number(db), second));
 }
 
-/** A key with its database, as text that keeps each byte. */
+/**
+ * Returns the ID of a key in the form `DB:KEY`. The key is decoded as Latin-1, which preserves every byte.
+ */
 export function formatKeyId(db: number, key: Buffer): string {
   return `${db}:${key.toString("latin1")}`;
 }

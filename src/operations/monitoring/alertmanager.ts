@@ -4,22 +4,24 @@ import { ALERTMANAGER_USER } from "../../render/alertmanager.ts";
 import { readBoundedText } from "../../runtimes/text-within.ts";
 import type { AlertChannelKind } from "../../topology/monitoring.ts";
 
-/** How long it may take to answer: ms. */
 const REQUEST_TIMEOUT_MS = 5_000;
-/** At its port somebody else may listen: bytes. */
+/** Limits the response size, because another program may be listening on Alertmanager's port. */
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 
-/** Alertmanager's attempts on all ways of one kind since it was started. */
+/** Alertmanager's delivery counters for all channels of one kind, since it started. */
 export interface NotificationCounters {
   made: number;
   failed: number;
-  /** Messages that it has given up. */
+  /** Number of notifications that Alertmanager has stopped retrying. */
   givenUp: number;
 }
 
 export type NotificationCountersByKind = Partial<Record<AlertChannelKind, NotificationCounters>>;
 
-/** Questions to the Alertmanager of a cluster. Throws VedetteError when it does not answer, or not as it should. */
+/**
+ * A client for the cluster's Alertmanager. Its methods throw `VedetteError` if Alertmanager is unreachable or
+ * returns an error.
+ */
 export class AlertmanagerApi {
   constructor(
     readonly url: string,
@@ -30,7 +32,7 @@ export class AlertmanagerApi {
     return parseNotificationCounters(await this.request("/metrics"));
   }
 
-  /** Whether it was told of an alert with this label. */
+  /** Returns true if Alertmanager has received an alert with this label value. */
   async hasAlert(label: string, value: string): Promise<boolean> {
     return (
       (await this.request(`/api/v2/alerts?filter=${encodeURIComponent(`${label}="${value}"`)}`)).trim() !==
@@ -64,7 +66,10 @@ const COUNTER_BY_METRIC: Record<string, keyof NotificationCounters> = {
   notifications_failed_total: "givenUp",
 };
 
-/** Newer ones count by reason and receiver, too. */
+/**
+ * Parses the notification counters from Alertmanager's `/metrics` output. Sums the series of each kind,
+ * because newer versions also label them by reason and receiver.
+ */
 export function parseNotificationCounters(metrics: string): NotificationCountersByKind {
   const countersByKind: NotificationCountersByKind = {};
   for (const [, name = "", kind = "", value] of metrics.matchAll(

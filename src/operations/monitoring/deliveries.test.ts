@@ -16,7 +16,7 @@ const createCounters = (attempted: number, failed: number, abandoned: number): N
 });
 const reason = "no such host";
 
-describe("a kind of ways to people", () => {
+describe("failing notification channel kinds", () => {
   const findFailing = (
     before: NotificationCounters,
     current: NotificationCounters,
@@ -32,17 +32,17 @@ describe("a kind of ways to people", () => {
   ];
   const none = createCounters(0, 0, 0);
 
-  it("is closed once a message was given up, and not while it is still tried", () => {
+  it("reports a kind once a notification is abandoned, but not during retries", () => {
     expect(findFailing(none, createCounters(3, 3, 0))).toEqual([]);
     expect(findFailing(none, createCounters(9, 9, 1))).toEqual(["webhook"]);
   });
 
-  it("stays so until one gets through, and while nothing is sent", () => {
+  it("keeps reporting a kind until a notification is delivered", () => {
     expect(findFailing(createCounters(9, 9, 1), createCounters(9, 9, 1), ["webhook"])).toEqual(["webhook"]);
     expect(findFailing(createCounters(9, 9, 1), createCounters(11, 10, 1), ["webhook"])).toEqual([]);
   });
 
-  it("is closed also when only one of two fails, and when Alertmanager was started anew", () => {
+  it("reports a kind if only one of two channels fails, and after an Alertmanager restart", () => {
     expect(findFailing(none, createCounters(9, 8, 1), [], [createWebhook(0), createWebhook(1)])).toEqual([
       "webhook",
     ]);
@@ -50,7 +50,7 @@ describe("a kind of ways to people", () => {
   });
 });
 
-describe("a message to everybody", () => {
+describe("delivery of a notification to all channels", () => {
   const getStates = (
     current: NotificationCounters,
     failures: [string, boolean][],
@@ -65,7 +65,7 @@ describe("a message to everybody", () => {
       failureReason === null ? state : `${state}: ${failureReason}`,
     );
 
-  it("is open until it was handed over or given up, on each way", () => {
+  it("leaves each channel pending until the notification is delivered or abandoned", () => {
     expect(getStates(createCounters(5, 1, 1), [])).toEqual(["open", "open"]);
     expect(getStates(createCounters(7, 1, 1), [])).toEqual(["delivered", "delivered"]);
     expect(getStates(createCounters(7, 2, 1), [["webhook[1]", false]])).toEqual([
@@ -79,11 +79,11 @@ describe("a message to everybody", () => {
     expect(getStates(createCounters(9, 5, 2), [["webhook[1]", true]])).toEqual(["open", `failed: ${reason}`]);
   });
 
-  it("is there when a later attempt got through", () => {
+  it("reports delivery if a retry succeeds", () => {
     expect(getStates(createCounters(8, 2, 1), [["webhook[1]", false]])).toEqual(["delivered", "delivered"]);
   });
 
-  it("is judged by each kind for itself", () => {
+  it("evaluates each kind of channel separately", () => {
     const deliveries = computeChannelDeliveries(
       [createWebhook(0), mail],
       {},
@@ -94,7 +94,7 @@ describe("a message to everybody", () => {
   });
 });
 
-it("Alertmanager's figures are those of old and new ones, over all reasons", () => {
+it("parses the counters of old and new Alertmanager versions, summed over all reasons", () => {
   const metrics = [
     "# HELP alertmanager_notifications_total x",
     'alertmanager_notifications_total{integration="webhook"} 3',

@@ -4,7 +4,10 @@ import type { NotificationCounters, NotificationCountersByKind } from "./alertma
 
 const ZERO_COUNTERS: NotificationCounters = { made: 0, failed: 0, givenUp: 0 };
 
-/** The attempts made on ways of a kind between two looks. Alertmanager counts anew when it is started. */
+/**
+ * Returns the notifications delivered and abandoned on one kind of channel between two samples. Accounts for
+ * the counter reset when Alertmanager restarts.
+ */
 function diffCounters(
   before: NotificationCountersByKind,
   current: NotificationCountersByKind,
@@ -20,10 +23,11 @@ function diffCounters(
 }
 
 /**
- * The kinds of ways on which messages are given up. Only a message that was handed over shows that a way is open again: with none
- * since the last look, nothing has changed.
+ * Returns the kinds of notification channel on which Alertmanager is abandoning notifications. Only a
+ * successful delivery clears the failure; without any notification since the last sample, the state is
+ * unchanged.
  *
- * @param closed the same at the last look
+ * @param previouslyFailing the result for the previous sample
  */
 export function findFailingChannelKinds(
   previouslyFailing: ReadonlySet<AlertChannelKind>,
@@ -41,13 +45,16 @@ export function findFailingChannelKinds(
   );
 }
 
-/** The outcome of one message to everybody, on one way. */
+/** The delivery state, on one channel, of a notification that is sent to all channels. */
 export type ChannelDelivery = AlertChannel & {
   state: "delivered" | "failed" | "open";
   reason: string | null;
 };
 
-/** Alertmanager counts by kind what it hands over, and its log has by way what it does not. */
+/**
+ * Determines the delivery state of a notification on each channel. Combines Alertmanager's counters, which
+ * report successes per kind of channel, with its log, which reports failures per channel.
+ */
 export function computeChannelDeliveries(
   channels: readonly AlertChannel[],
   before: NotificationCountersByKind,
@@ -69,6 +76,7 @@ export function computeChannelDeliveries(
   });
 }
 
+/** Returns the results of a test alert in the form for `--json`. */
 export function toDeliveriesJson(cluster: string, deliveries: readonly ChannelDelivery[]) {
   return {
     schema: 1,

@@ -9,14 +9,14 @@ import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { NodeId, RedisNode } from "../../topology/model.ts";
 import { fetchNodeCounters, computeNodeRates, type NodeCounters, type NodeRates } from "./rates.ts";
 
-/** One line of a graph. */
+/** One time series of a graph. */
 export interface GraphSeries {
   name: string;
-  /** Wall clock ms, and the value then; NaN where there was none. */
+  /** Pairs of timestamp (Unix ms) and value. The value is NaN where data is missing. */
   points: [number, number][];
 }
 
-/** A panel of the dashboards with its figures. */
+/** A dashboard panel with its data. */
 export interface MetricGraph extends Pick<PanelDefinition, "title" | "description" | "unit" | "max"> {
   series: GraphSeries[];
 }
@@ -29,6 +29,10 @@ function requirePanel(title: string): PanelDefinition {
   return panel;
 }
 
+/**
+ * Creates a graph from its series, with the description, unit and maximum of the dashboard panel that has
+ * this title.
+ */
 export function createMetricGraph(title: string, seriesList: GraphSeries[]): MetricGraph {
   const { description, unit, max } = requirePanel(title);
   return { title, description, unit, series: seriesList, ...(max !== undefined && { max }) };
@@ -36,7 +40,10 @@ export function createMetricGraph(title: string, seriesList: GraphSeries[]): Met
 
 const STEP_MS = 30_000;
 
-/** The last hour as Prometheus knows it, asked as the dashboards do. Throws when it does not answer. */
+/**
+ * Fetches the graphs of the last hour from Prometheus, using the dashboard's queries. Throws if Prometheus is
+ * unreachable.
+ */
 export async function fetchPrometheusGraphs(ctx: Context): Promise<MetricGraph[]> {
   const api = await requirePrometheus(ctx);
   const { name: cluster, monitoring } = ctx.topology;
@@ -57,7 +64,10 @@ export async function fetchPrometheusGraphs(ctx: Context): Promise<MetricGraph[]
   );
 }
 
-/** The line of one node is several series where another label has changed, as when the master moves. */
+/**
+ * Merges series with the same name. Prometheus splits a node's data into several series when another label
+ * changes, for example after a failover.
+ */
 function mergeSeriesByName(seriesList: readonly GraphSeries[]): GraphSeries[] {
   const byName = new Map<string, GraphSeries>();
   for (const series of seriesList) {
@@ -71,7 +81,7 @@ function mergeSeriesByName(seriesList: readonly GraphSeries[]): GraphSeries[] {
   return [...byName.values()];
 }
 
-/** A legend as Grafana writes it: `{{instance}} evicted`. */
+/** Substitutes label values for the placeholders in a Grafana legend template. */
 function renderLegend(legend: string, labels: Record<string, string>): string {
   return legend.replaceAll(/\{\{(\w+)\}\}/g, (_, label: string) => labels[label] ?? "");
 }
@@ -79,18 +89,24 @@ function renderLegend(legend: string, labels: Record<string, string>): string {
 const SAMPLE_INTERVAL_MS = 15_000;
 
 interface ClusterSample {
-  /** Wall clock ms. */
+  /** Time of the sample (Unix ms). */
   at: number;
   nodes: { status: ReturnType<typeof pickGraphFields>; rates: NodeRates | null }[];
 }
 
-/** By the last part of a line's name; "": the node's name says it. */
+/**
+ * Extracts a node's values for one graph. Each key is the suffix of a series name; an empty key means that
+ * the series is named after the node alone.
+ */
 type ValueExtractor = (
   node: ClusterSample["nodes"][number],
   isMaster: boolean,
 ) => Record<string, number | null>;
 
-/** The values that are looked at first, by the titles of the dashboard's own panels; who is master is drawn by the history. */
+/**
+ * The most important graphs, keyed by the title of their dashboard panel. The master timeline is drawn
+ * separately, from the history.
+ */
 const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
   "Connected clients": ({ status }) => ({ "": status.clients }),
   "Commands of clients, per node": ({ rates }) => ({ "": rates?.commands ?? null }),
@@ -109,23 +125,29 @@ const EXTRACTORS_BY_TITLE: Record<string, ValueExtractor> = {
 
 export const GRAPH_TITLES = Object.keys(EXTRACTORS_BY_TITLE);
 
-/** The figures of the last hour where no Prometheus keeps them: some numbers a node, each time somebody adds a look. */
+/**
+ * Keeps the last hour of metrics in memory, for clusters without Prometheus. Stores a few numbers per node
+ * for each snapshot.
+ */
 export class InMemoryMetrics {
   private samples: ClusterSample[] = [];
   private previousCounters = new Map<NodeId, { at: number; counters: NodeCounters | null }>();
 
-  /** @param look one of a few seconds ago does as well */
+  /** @param getSnapshot returns a snapshot, which may be a few seconds old */
   constructor(
     private readonly ctx: Context,
     private readonly getSnapshot: () => Promise<Snapshot>,
   ) {}
 
-  /** Looks now and then until `signal` aborts, whether somebody watches or not: who comes wants to see what was. */
+  /**
+   * Samples the cluster periodically until `signal` aborts. It runs even without viewers, so that a user who
+   * opens the graphs sees past data.
+   */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.getSnapshot().then(
         (snapshot) => this.add(snapshot),
-        () => {}, // a hole in the lines says it, and the next look may succeed
+        () => {}, // a failure shows as a gap in the graphs, and the next sample may succeed
       );
       await this.ctx.clock.sleep(SAMPLE_INTERVAL_MS, signal);
     }
@@ -134,7 +156,7 @@ export class InMemoryMetrics {
   async add({ nodes, observedAt }: Snapshot): Promise<void> {
     const measureNode = async (node: RedisNode) => [node.id, await this.measureNodeRates(node)] as const;
     const rates = new Map(await Promise.all(this.ctx.topology.redis.nodes.map(measureNode)));
-    // A clock that was set back leaves moments behind that seem to be yet to come.
+    // Also drop samples with future timestamps, which remain after the clock is set back.
     const retained = this.samples.filter(({ at }) => at > observedAt - HOUR_MS && at < observedAt);
     this.samples = [
       ...retained,
@@ -154,7 +176,7 @@ export class InMemoryMetrics {
     );
   }
 
-  /** Since the look before; null unless it has answered both times. */
+  /** Returns a node's rates since the previous sample, or null unless the node replied both times. */
   private async measureNodeRates(node: RedisNode): Promise<NodeRates | null> {
     const counters = await fetchNodeCounters(this.ctx, node);
     const at = this.ctx.clock.monotonic();
@@ -181,7 +203,10 @@ export class InMemoryMetrics {
   }
 }
 
-/** Of a look, what is drawn: all of it would take megabytes by the end of the hour. */
+/**
+ * Picks the fields of a node's status that are graphed. Keeping complete statuses for an hour would take
+ * megabytes.
+ */
 function pickGraphFields({ node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes }: RedisStatus) {
   return { node, role, clients, memoryBytes, maxMemoryBytes, keys, lagBytes };
 }

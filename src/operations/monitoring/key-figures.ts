@@ -5,19 +5,19 @@ import type { Context } from "../context.ts";
 import { requirePrometheus, type PrometheusApi, type PrometheusSample } from "./prometheus.ts";
 import { listAuxServices } from "../../topology/companions.ts";
 
-/** The figures that one looks at first. Null: not known. */
+/** The most important metrics of a cluster. A null value is unknown. */
 export interface KeyMetrics {
   source: "prometheus" | "nodes";
-  /** The span over which rates are taken: seconds. */
+  /** The time window over which rates are computed. */
   overSeconds: number;
   whole: {
     commandsPerSecond: number | null;
-    /** 0 to 1; null also while nothing is looked up. */
+    /** The keyspace hit ratio, from 0 to 1. Also null if there were no lookups. */
     hitRatio: number | null;
     masters: number;
-    /** Replicas that the master lists. */
+    /** Number of replicas connected to the master. */
     replicas: number | null;
-    /** Whether a failover could be agreed on. */
+    /** Whether enough Sentinels are reachable to authorize a failover. */
     quorum: boolean;
   };
   nodes: NodeKeyMetrics[];
@@ -26,24 +26,30 @@ export interface KeyMetrics {
 export interface NodeKeyMetrics {
   node: string;
   role: "master" | "replica" | null;
-  /** Without what came over the replication link; of the nodes alone that cannot be told, and it is left in. */
+  /**
+   * Commands per second. Replicated commands are excluded if the source is Prometheus; direct measurements on
+   * the nodes cannot separate them.
+   */
   commandsPerSecond: number | null;
   hitRatio: number | null;
   inBytesPerSecond: number | null;
   outBytesPerSecond: number | null;
   memoryBytes: number | null;
-  /** 0: no limit. */
+  /** The `maxmemory` setting; 0 means no limit. */
   maxMemoryBytes: number | null;
   lagBytes: number | null;
   clients: number | null;
 }
 
-/** From Prometheus when it answers and has figures of this cluster, else straight from the nodes. */
+/**
+ * Collects the key metrics from Prometheus if it is reachable and has data for this cluster, and otherwise
+ * directly from the nodes.
+ */
 export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
   if (listAuxServices(ctx.topology).some(({ kind }) => kind === "prometheus")) {
     try {
       const metrics = await queryPrometheusMetrics(ctx, await requirePrometheus(ctx));
-      // Between its first two scrapes it knows who is who, and no rate.
+      // Before its second scrape, Prometheus knows the roles but has no rates.
       if (metrics.whole.commandsPerSecond !== null) return metrics;
       ctx.report("Prometheus has no rates of this cluster yet: these figures are from the nodes");
     } catch (error) {
@@ -54,7 +60,8 @@ export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
 }
 
 async function queryPrometheusMetrics({ topology }: Context, api: PrometheusApi): Promise<KeyMetrics> {
-  // As the recording rules take it: with slow scrapes a minute would hold a single sample.
+  // Use the same window as the recording rules. With a long scrape interval, one minute would contain a
+  // single sample.
   const rateWindowMs = topology.monitoring === null ? 60_000 : getRuleWindowMs(topology.monitoring, 60);
   const rateWindow = formatPromDuration(rateWindowMs);
   const clusterMatcher = `cluster=${JSON.stringify(topology.name)}`;
@@ -147,7 +154,8 @@ function buildMetricsFromNodes({ snapshot, seconds, rates }: RateMeasurement): K
     source: "nodes",
     overSeconds: seconds,
     whole: {
-      // Of a replica one cannot tell what its clients sent from what its master did: the master's alone are certain.
+      // Count only the master's commands: on a replica, client commands cannot be separated from replicated
+      // ones.
       commandsPerSecond: master?.commandsPerSecond ?? null,
       hitRatio: computeHitRatio(sum("hits"), sum("misses")),
       masters: nodes.filter((each) => each.role === "master").length,

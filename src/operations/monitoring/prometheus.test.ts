@@ -8,14 +8,14 @@ import { PrometheusApi } from "./prometheus.ts";
 let server: Server | null = null;
 afterEach(() => server?.close());
 
-/** A Prometheus, or what has its port, with one answer to everything. */
+/** Starts an HTTP server that returns the same response to every request, and returns a client for it. */
 async function startFakePrometheus(status: number, body: string): Promise<PrometheusApi> {
   server = createServer((_, response) => response.writeHead(status).end(body)).listen(0, "127.0.0.1");
   await once(server, "listening");
   return new PrometheusApi(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
 }
 
-it("gives the value of each series, infinities too", async () => {
+it("returns the value of each series, including infinite values", async () => {
   const result = [
     { metric: { instance: "a" }, value: [12.5, "0.5"] },
     { metric: { instance: "b" }, value: [12.5, "+Inf"] },
@@ -30,7 +30,7 @@ it("gives the value of each series, infinities too", async () => {
   ]);
 });
 
-it("gives the values over a span, with holes where there were none", async () => {
+it("returns NaN for the steps of a range query that have no value", async () => {
   const result = [
     {
       metric: { instance: "a" },
@@ -59,16 +59,16 @@ it("gives the values over a span, with holes where there were none", async () =>
 });
 
 it.each<[string, number, string, string]>([
-  ["is another program", 200, "<html>", "the server that answers there is not Prometheus"],
+  ["is not Prometheus", 200, "<html>", "the server that answers there is not Prometheus"],
   [
-    "speaks of something else",
+    "returns unexpected data",
     200,
     '{"status":"success","data":{}}',
     "the server that answers there is not Prometheus",
   ],
   ["is starting", 503, "Service Unavailable", "it is still starting"],
-  ["refuses the question", 400, '{"status":"error","error":"parse error","data":null}', "parse error"],
-])("says what is wrong when what answers %s", async (_, status, body, expectedMessage) => {
+  ["rejects the query", 400, '{"status":"error","error":"parse error","data":null}', "parse error"],
+])("throws a descriptive error if the server %s", async (_, status, body, expectedMessage) => {
   const api = await startFakePrometheus(status, body);
   const error = await api.query("x").catch((cause: unknown) => cause);
   expect(error).toBeInstanceOf(VedetteError);

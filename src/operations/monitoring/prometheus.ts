@@ -8,14 +8,13 @@ import { listAuxServices, getMonitoringUrl } from "../../topology/companions.ts"
 import type { Context } from "../context.ts";
 import { tryParseJson } from "../../runtimes/file-reads.ts";
 
-/** How long Prometheus may take to answer: ms. */
 const REQUEST_TIMEOUT_MS = 5_000;
-/** At its port somebody else may listen: bytes. */
+/** Limits the response size, because another program may be listening on the Prometheus port. */
 const MAX_RESPONSE_BYTES = 32 * 1024 * 1024;
 
 export interface PrometheusSample {
   labels: Record<string, string>;
-  /** NaN and infinities come as they are. */
+  /** The sample value, which may be NaN or infinite. */
   value: number;
 }
 
@@ -24,7 +23,7 @@ export interface ActiveAlert {
   state: "pending" | "firing";
   labels: Record<string, string>;
   annotations: Record<string, string>;
-  /** Wall clock ms since when its condition holds. */
+  /** When the alert's condition became true (Unix ms). */
   activeAt: number;
 }
 
@@ -50,11 +49,17 @@ const alertsSchema = z.object({
   ),
 });
 
-/** Questions to a Prometheus. Throws VedetteError when it does not answer, or not as it should. */
+/**
+ * A client for the Prometheus HTTP API. Its methods throw `VedetteError` if Prometheus is unreachable or
+ * returns an invalid response.
+ */
 export class PrometheusApi {
   constructor(readonly url: string) {}
 
-  /** The value of each series of an expression, at a moment (s) or now. */
+  /**
+   * Runs an instant query and returns the value of each series.
+   * @param time the evaluation time in Unix seconds; defaults to the current time
+   */
   async query(expr: string, time?: number): Promise<PrometheusSample[]> {
     const timeParam = time === undefined ? "" : `&time=${time}`;
     const { result } = await this.request(
@@ -64,7 +69,10 @@ export class PrometheusApi {
     return result.map(({ metric, value: [, text] }) => ({ labels: metric, value: parseSampleValue(text) }));
   }
 
-  /** The values of each series of an expression over a span: wall clock ms and value, NaN where it has none for a while. */
+  /**
+   * Runs a range query. Each series has one point per step: a timestamp (Unix ms) and a value, which is NaN
+   * where data is missing.
+   */
   async queryRange(
     expr: string,
     { fromMs, toMs, stepMs }: { fromMs: number; toMs: number; stepMs: number },
@@ -99,9 +107,9 @@ export class PrometheusApi {
     const action = `asking Prometheus at ${this.url}`;
     let page: { status: number; body: string };
     try {
-      // Not by fetch: the console asks all the time, and that would take it 6 MB.
+      // Avoid `fetch`: the console polls continuously, and `fetch` would add 6 MB to its memory use.
       const request = get(`${this.url}${path}`, { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
-      request.on("error", () => {}); // one that comes after the answer has begun ends the reading
+      request.on("error", () => {}); // an error after the response has started also fails the body read
       const [response] = (await once(request, "response")) as [IncomingMessage];
       page = { status: response.statusCode ?? 0, body: await readBoundedText(response, MAX_RESPONSE_BYTES) };
     } catch (cause) {
@@ -131,14 +139,19 @@ function parseSampleValue(text: string): number {
   return text === "-Inf" ? -Infinity : Number(text);
 }
 
-/** The Prometheus of this cluster, or a refusal that says how to have one. */
+/**
+ * Returns a client for the cluster's Prometheus.
+ * @throws {VedetteError} if Prometheus is disabled or not running; the error explains how to start it
+ */
 export async function requirePrometheus(ctx: Context): Promise<PrometheusApi> {
   return new PrometheusApi(await requireMonitoringServiceUrl(ctx, "prometheus"));
 }
 
 /**
- * Where a companion answers. What does so while ours does not run is somebody else's, and knows nothing of this cluster, or of
- * another one of the same name.
+ * Returns the URL of the cluster's Prometheus or Alertmanager.
+ *
+ * @throws {VedetteError} if the service is disabled or not running. Any server on its port is then a foreign
+ *   one, with no data on this cluster or with data on another cluster of the same name.
  */
 export async function requireMonitoringServiceUrl(
   { topology, runtime }: Context,
@@ -161,7 +174,7 @@ export async function requireMonitoringServiceUrl(
   });
 }
 
-/** The alerts of this cluster, the gravest first and then the oldest. */
+/** Fetches the active alerts of this cluster, sorted by severity and then oldest first. */
 export async function fetchClusterAlerts(ctx: Context): Promise<ActiveAlert[]> {
   const alerts = await (await requirePrometheus(ctx)).fetchAlerts();
   return alerts
@@ -174,6 +187,7 @@ function getSeverityRank({ labels }: ActiveAlert): number {
   return index === -1 ? ALERT_SEVERITIES.length : index;
 }
 
+/** Returns the active alerts in the form for `--json`. */
 export function toAlertsJson(cluster: string, alerts: readonly ActiveAlert[], now: number) {
   return {
     schema: 1,

@@ -5,7 +5,7 @@ import { QUERY_TIMEOUT_MS, type Context } from "../context.ts";
 import { observeCluster } from "../look.ts";
 import { parseInfo } from "../../redis/info.ts";
 
-/** Counters of a node, as rates per second. */
+/** The per-second rates of a node's counters. */
 export type NodeRates = Record<keyof typeof COUNTER_FIELDS, number>;
 
 export interface RateMeasurement {
@@ -24,18 +24,21 @@ const COUNTER_FIELDS = {
   expired: "expired_keys",
 } as const;
 
-/** Between the two looks from which rates are made: ms. */
+/** Time between the two samples from which rates are computed. */
 const SAMPLE_INTERVAL_MS = 1_000;
 
 export type NodeCounters = Record<keyof NodeRates, number>;
 
-/** Looks at every node's counters twice, a second apart. A node that does not answer both times has no rates. */
+/**
+ * Measures the rates of every node by sampling its counters twice, one second apart. A node that does not
+ * reply both times has no rates.
+ */
 export async function measureRates(ctx: Context): Promise<RateMeasurement> {
   const { nodes } = ctx.topology.redis;
   const sampleAllNodes = () => Promise.all(nodes.map((node) => fetchNodeCounters(ctx, node)));
   const first = await sampleAllNodes();
   const startedAt = ctx.clock.monotonic();
-  await ctx.clock.sleep(SAMPLE_INTERVAL_MS); // allow-sleep: the second is what is measured over
+  await ctx.clock.sleep(SAMPLE_INTERVAL_MS); // allow-sleep: rates are measured over this interval
   const second = await sampleAllNodes();
   const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
   const snapshot = await observeCluster(ctx);
@@ -47,7 +50,10 @@ export async function measureRates(ctx: Context): Promise<RateMeasurement> {
   return { snapshot, seconds, rates };
 }
 
-/** Null for one that is dead or loading: the snapshot says so. */
+/**
+ * Fetches a node's counters from `INFO stats`. Returns null if the node is down or loading, which the
+ * snapshot reports.
+ */
 export async function fetchNodeCounters(ctx: Context, node: RedisNode): Promise<NodeCounters | null> {
   const response = await queryNodeBatch(node, [["INFO", "stats"]], { ...ctx, timeoutMs: QUERY_TIMEOUT_MS });
   if ("error" in response) return null;
@@ -56,7 +62,10 @@ export async function fetchNodeCounters(ctx: Context, node: RedisNode): Promise<
   return Object.fromEntries(entries) as NodeCounters;
 }
 
-/** A restart in between sets counters back: then what it has counted since is what is known. */
+/**
+ * Computes per-second rates from two samples. If a restart reset a counter in between, uses the count since
+ * the restart.
+ */
 export function computeNodeRates(before: NodeCounters, after: NodeCounters, seconds: number): NodeRates {
   const names = Object.keys(COUNTER_FIELDS) as (keyof NodeRates)[];
   const computeRate = (name: keyof NodeRates) =>

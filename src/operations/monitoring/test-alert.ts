@@ -13,15 +13,19 @@ import { AlertmanagerApi } from "./alertmanager.ts";
 import { requirePrometheus, requireMonitoringServiceUrl, type PrometheusApi } from "./prometheus.ts";
 import { computeChannelDeliveries, type ChannelDelivery } from "./deliveries.ts";
 
-/** Beside what Prometheus needs to ask the steward and to work its rules out: ms. Alertmanager gives up after 10 s. */
+/**
+ * Time allowed for delivery, in addition to the time Prometheus needs to scrape the supervisor and evaluate
+ * its rules. Alertmanager abandons a notification after 10 s.
+ */
 const DELIVERY_ALLOWANCE_MS = 20_000;
 const ALERTMANAGER_ID = "redis-alertmanager";
 
 /**
- * Has an alert fire as all others do, from the steward's figures to each person who gets alerts, and tells what became of it on
- * each way. Throws, naming the place, when it does not get as far as Alertmanager.
+ * Fires a test alert along the path of a real alert, from the supervisor's metrics to every recipient, and
+ * returns the result for each channel.
  *
- * @param passwordOf gives Alertmanager's, once it is known to run
+ * @param getPassword returns Alertmanager's password; called only after Alertmanager is known to be running
+ * @throws {VedetteError} if the alert does not reach Alertmanager; the error names the step that failed
  */
 export async function sendTestAlert(
   ctx: Context,
@@ -63,7 +67,7 @@ export async function sendTestAlert(
   const checkDeliveries = async () => {
     const current = await alertmanager.fetchCounters();
     hasArrived ||= await alertmanager.hasAlert("id", id);
-    if (!hasArrived) before = current; // what was handed over until now was something else
+    if (!hasArrived) before = current; // deliveries before the test alert arrived belong to other alerts
     for (const [channelId, failure] of findNotificationFailures(await log.readNewLines(), TEST_RECEIVER))
       failures.set(channelId, failure);
     deliveries = computeChannelDeliveries(channels, before, current, failures);

@@ -7,7 +7,7 @@ const GB = 1_000_000_000;
 const size = { memoryBytes: 2 * GB, rdbBytes: GB, databases: 16 };
 const createDiskSpace = (disk: string, freeBytes: number) => ({ disk, freeBytes, bytes: 0, aside: [] });
 
-it("a data set fits into maxmemory, the machine's memory and the disks, or why not", () => {
+it("reports a data set that exceeds maxmemory, the host's memory or a disk", () => {
   const withMaxMemory = (maxmemory: string) => ({ directives: { maxmemory: [maxmemory] } });
   const { nodes } = createClusterBuilder()
     .master("m", {}, withMaxMemory("3gb"))
@@ -33,7 +33,7 @@ it("a data set fits into maxmemory, the machine's memory and the disks, or why n
   ).toEqual([]);
 });
 
-it("keys in a database that a node does not have are refused: its server would end of them", () => {
+it("reports keys in a database that a node does not have, which would make it exit", () => {
   const { nodes } = createClusterBuilder()
     .master("m", {}, { directives: { databases: ["32"] } })
     .replica("a")

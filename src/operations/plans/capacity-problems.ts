@@ -5,28 +5,40 @@ import type { DataDiskUsage } from "../../runtimes/node-data.ts";
 import { getMaxMemory, type NodeId, type RedisNode } from "../../topology/model.ts";
 import { getDatabaseCount } from "./load-settings.ts";
 
-/** A server that has loaded it, its copies while it saves and its replicas' buffers. */
+/**
+ * Memory needed per node, as a multiple of the loaded data size. The margin covers copy-on-write during saves
+ * and the replica output buffers.
+ */
 const MEMORY_FACTOR = 1.1;
-/** The new files, and what Redis makes of them at its first rewrite; the old ones stay. */
+/**
+ * Disk space needed per node, as a multiple of the RDB size: the new files plus the output of the first
+ * rewrite. The old files are kept.
+ */
 const DISK_FACTOR = 2;
 
-/** The capacity that a data set takes of the server that loads it. */
+/** The resources that a data set requires on the server that loads it. */
 export interface DataSetSize {
-  /** Of a server that has loaded it. */
+  /** Memory used by a server that has loaded the data set. */
   memoryBytes: number;
   rdbBytes: number;
-  /** As many as there are up to the last one that has a key. */
+  /** Number of databases needed: the highest index that has a key, plus one. */
   databases: number;
 }
 
 export interface HostCapacity {
-  /** Free by the time it is loaded, for all nodes together. */
+  /** The memory available to all nodes together at the time the data is loaded. */
   memory: FreeMemory;
-  /** None where the cluster never ran: there may be no place to measure yet. */
+  /**
+   * The disk space of each node. Empty if the cluster has never run, because the data directories may not
+   * exist yet.
+   */
   diskSpace: ReadonlyMap<NodeId, DataDiskUsage>;
 }
 
-/** Why a data set would not fit: into the databases, `maxmemory`, the machine's memory, or the disks. One sentence each. */
+/**
+ * Checks a data set against the number of databases, `maxmemory`, the host's memory and the disks. Returns
+ * one message for each limit that it exceeds.
+ */
 export function findCapacityProblems(
   nodes: readonly RedisNode[],
   host: HostCapacity,
@@ -39,12 +51,15 @@ export function findCapacityProblems(
   ];
 }
 
-/** Returns the subset of `capacityProblems` that configured limits cause: `databases` and `maxmemory`. */
+/** Returns the subset of `findCapacityProblems` that configured limits cause: `databases` and `maxmemory`. */
 export function findConfigLimitProblems(nodes: readonly RedisNode[], size: DataSetSize): string[] {
   return [...checkDatabaseCount(nodes, size), ...checkMaxMemory(nodes, size)];
 }
 
-/** A server ends at the first key of a database that it does not have. */
+/**
+ * Reports the nodes that have too few databases. A server exits when it loads a key for a database that it
+ * does not have.
+ */
 function checkDatabaseCount(nodes: readonly RedisNode[], { databases }: DataSetSize): string[] {
   const affected = nodes.filter((node) => getDatabaseCount(node) < databases);
   const [first] = affected;
@@ -68,7 +83,10 @@ function checkMaxMemory(nodes: readonly RedisNode[], { memoryBytes }: DataSetSiz
   ];
 }
 
-/** All nodes of a topology share one machine. */
+/**
+ * Checks that the host has enough memory for all nodes together, since all nodes of a topology share one
+ * host.
+ */
 function checkHostMemory(
   { length }: readonly RedisNode[],
   host: HostCapacity,

@@ -3,13 +3,13 @@ import type { ConfLine } from "../../topology/conf-lines.ts";
 import type { RedisNode } from "../../topology/model.ts";
 
 /**
- * An RDB as the files from which a node really reads it.
+ * Returns the files to install so that a node loads the given RDB at startup.
  *
- * With an append-only file switched on, Redis reads nothing else: a dump.rdb is ignored, and with neither it starts empty,
- * as a master that then empties its replicas. Since Redis 7 that file begins with a base, which is an RDB, named in a
- * manifest; before, it is one file, which may begin with an RDB.
+ * With AOF enabled, Redis loads only the AOF and ignores `dump.rdb`. Without an AOF it would start empty and,
+ * as master, wipe its replicas. Since Redis 7, the AOF starts with a base file in RDB format that is listed
+ * in a manifest. In earlier versions it is a single file, which may start with an RDB preamble.
  *
- * @param version of the server, such as `7.0.15`; null is taken for a new one
+ * @param version the server version, such as `7.0.15`; null is treated as Redis 7 or later
  */
 export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb: string): FileToInstall[] {
   const { file, dir } = getDataLocation(node.directives);
@@ -22,13 +22,16 @@ export function planRdbInstallFiles(node: RedisNode, version: string | null, rdb
   ];
 }
 
-/** The data that a node with these settings reads at its start, as a path below its data directory: its RDB, or the stem of its append-only files. */
+/**
+ * Returns the path, relative to the data directory, of the data that a node with these settings loads at
+ * startup: the RDB file, or the common prefix of the append-only files.
+ */
 export function getStartupDataPath(settings: readonly ConfLine[]): string {
   const { file, dir } = getDataLocation(settings);
   return dir === null ? file : `${dir}/${file}`;
 }
 
-/** `dir`: null for an RDB. */
+/** Returns the name of the data file and the AOF directory. `dir` is null if AOF is disabled. */
 function getDataLocation(settings: readonly ConfLine[]): { file: string; dir: string | null } {
   const getSetting = (name: string, fallback: string) =>
     settings.findLast((each) => each.name === name)?.args[0] ?? fallback;

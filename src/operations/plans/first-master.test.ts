@@ -27,7 +27,10 @@ function createSentinelRecord(n: number, overrides: Partial<SentinelRecord> = {}
 
 const NO_STATE = { known: false, master: null };
 
-/** As after an ordinary life without a failover; `nodes` and `sentinels` are merged over it in their order. */
+/**
+ * Creates the records of a cluster that has never failed over. `nodes` and `sentinels` override them by
+ * position.
+ */
 function createRecords(
   nodes: Partial<RedisRecord>[] = [],
   sentinels: Partial<SentinelRecord>[] = [],
@@ -46,7 +49,7 @@ const createEmptyRecords = (): NodeRecords =>
     [NO_STATE, NO_STATE, NO_STATE],
   );
 
-/** After a failover to redis-slave-1 at epoch 1, which everybody has heard of. */
+/** The node records after a failover to `redis-slave-1` at epoch 1, which all nodes have seen. */
 const afterFailover: Partial<RedisRecord>[] = [
   { follows: SLAVE_1 ?? null, epoch: 1 },
   { follows: null, epoch: 1 },
@@ -59,8 +62,8 @@ function getRefusalReason(input: NodeRecords): string | null {
   return isInitialMasterRefusal(result) ? result.reason : null;
 }
 
-describe("the first master", () => {
-  it("of a new cluster is the topology's first node", () => {
+describe("initial master", () => {
+  it("chooses the first node of the topology for a new cluster", () => {
     expect(chooseInitialMaster(topology, createEmptyRecords(), null)).toEqual({
       master: MASTER,
       epoch: 0,
@@ -68,7 +71,7 @@ describe("the first master", () => {
     });
   });
 
-  it("that is forced is itself where the Sentinels name a server that is no node, under an epoch that nobody has seen", () => {
+  it("chooses the forced node at a new epoch if the Sentinels record a foreign master", () => {
     const createRecordsWithMaster = (master: { host: string; port: number } | undefined) =>
       createRecords(
         [],
@@ -90,13 +93,13 @@ describe("the first master", () => {
     });
   });
 
-  it("is not assumed where a node has data that nobody knows of", () => {
+  it("refuses to choose if a node has data but no record", () => {
     const input = createEmptyRecords();
     input.redis[2] = { ...input.redis[2]!, hasData: true };
     expect(getRefusalReason(input)).toMatch(/do not agree on a master/);
   });
 
-  it("is what the Sentinels' files say at their highest epoch", () => {
+  it("chooses the master in the Sentinel files with the highest epoch", () => {
     const input = createRecords(afterFailover, [
       { epoch: 0 },
       { master: SLAVE_1 ?? null, epoch: 1 },
@@ -105,7 +108,7 @@ describe("the first master", () => {
     expect(chooseInitialMaster(topology, input, null)).toEqual({ master: SLAVE_1, epoch: 1 });
   });
 
-  it("is what one Sentinel says that is left, if that node says so too", () => {
+  it("trusts a single surviving Sentinel only if the node records confirm it", () => {
     const survivor = { master: SLAVE_1 ?? null, epoch: 1 };
     expect(
       chooseInitialMaster(topology, createRecords(afterFailover, [NO_STATE, survivor, NO_STATE]), null),
@@ -113,14 +116,15 @@ describe("the first master", () => {
       master: SLAVE_1,
       epoch: 1,
     });
-    // A Sentinel that was cut off before the failover: the nodes know more.
+    // The Sentinel was partitioned before the failover, so the nodes have newer information.
     expect(
       chooseInitialMaster(topology, createRecords(afterFailover, [NO_STATE, {}, NO_STATE]), null),
     ).toEqual({
       master: SLAVE_1,
       epoch: 1,
     });
-    // So was the node that it names: dead before the failover, it still takes itself for the master.
+    // The Sentinel's master is outdated too: it went down before the failover and still considers itself
+    // master.
     const bothOutdated = createRecords(
       [{ follows: null, epoch: 0 }, ...afterFailover.slice(1)],
       [NO_STATE, {}, NO_STATE],
@@ -134,15 +138,15 @@ describe("the first master", () => {
   });
 });
 
-describe("without any Sentinel's state", () => {
+describe("initial master when all Sentinels have lost their state", () => {
   const lost = [NO_STATE, NO_STATE, NO_STATE];
 
-  it("a majority of the nodes decides, at the highest epoch of any record", () => {
+  it("follows the majority of the nodes, at the highest epoch of any record", () => {
     const input = createRecords([...afterFailover.slice(0, 3), { follows: SLAVE_1 ?? null, epoch: 2 }], lost);
     expect(chooseInitialMaster(topology, input, null)).toEqual({ master: SLAVE_1, epoch: 2 });
   });
 
-  it("half of the nodes does not", () => {
+  it("refuses if only half of the nodes agree", () => {
     const input = createRecords(
       [...afterFailover.slice(0, 2), { follows: MASTER ?? null }, { known: false, follows: null }],
       lost,
@@ -150,14 +154,14 @@ describe("without any Sentinel's state", () => {
     expect(getRefusalReason(input)).toMatch(/do not agree/);
   });
 
-  it("a node that followed somebody itself is not chosen", () => {
+  it("refuses a node that was a replica according to its own record", () => {
     const input = createRecords([{ follows: SLAVE_2 ?? null }, {}, {}, {}], lost);
     expect(getRefusalReason(input)).toBe(
       "most nodes followed redis-master, but by its own record it is no master",
     );
   });
 
-  it("an empty node is not chosen while another has data", () => {
+  it("refuses an empty node if another node has data", () => {
     expect(getRefusalReason(createRecords([{ hasData: false }], lost))).toMatch(
       /its data directory is empty while others hold data/,
     );
@@ -165,8 +169,8 @@ describe("without any Sentinel's state", () => {
     expect(getRefusalReason(createRecords(all, lost))).toBeNull();
   });
 
-  it("a node that was promoted later than the chosen one speaks against it, though it is alone", () => {
-    // Everything ended before the other replicas had heard of the failover.
+  it("refuses if a single node was promoted at a later epoch", () => {
+    // The cluster stopped before the other replicas learned of the failover.
     const input = createRecords(
       [{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { follows: null, epoch: 2 }],
       lost,
@@ -174,7 +178,7 @@ describe("without any Sentinel's state", () => {
     expect(getRefusalReason(input)).toMatch(/redis-slave-3 has lived through a later failover/);
   });
 
-  it("the steward's note speaks against it unless it is older", () => {
+  it("refuses if the supervisor recorded a different master, unless that record is older", () => {
     const createPositions = (epoch: number) => ({ at: 1, epoch, master: "redis-slave-3", nodes: {} });
     expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(1)))).toMatch(
       /last note says that redis-slave-3 was master/,
@@ -182,7 +186,7 @@ describe("without any Sentinel's state", () => {
     expect(getRefusalReason(createRecords(afterFailover, lost, createPositions(0)))).toBeNull();
   });
 
-  it("a refusal names every record", () => {
+  it("lists every record as evidence in a refusal", () => {
     const positions = {
       at: 1,
       epoch: 1,
@@ -214,19 +218,19 @@ describe("without any Sentinel's state", () => {
   });
 });
 
-describe("a forced master", () => {
-  it("is what new Sentinels name when none is left, above every epoch on record", () => {
+describe("forced initial master", () => {
+  it("chooses the forced node at the highest recorded epoch if no Sentinel has state", () => {
     const input = createRecords([...afterFailover.slice(0, 3), { epoch: 4 }], [NO_STATE, NO_STATE, NO_STATE]);
     expect(chooseInitialMaster(topology, input, "redis-slave-3")).toEqual({ master: SLAVE_3, epoch: 4 });
   });
 
-  it("does not make new Sentinels contradict one that is left: it will be asked to move the master", () => {
+  it("keeps the master of a surviving Sentinel, which is later asked to fail over", () => {
     const input = createRecords(afterFailover, [NO_STATE, { master: SLAVE_1 ?? null, epoch: 1 }, NO_STATE]);
     expect(chooseInitialMaster(topology, input, "redis-slave-3")).toEqual({ master: SLAVE_1, epoch: 1 });
   });
 });
 
-describe("with a damaged start record", () => {
+describe("initial master with a damaged start record", () => {
   const damaged = [{}, { epoch: null }];
 
   it("uses the master that a majority of the Sentinels recorded", () => {

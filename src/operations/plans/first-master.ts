@@ -10,18 +10,19 @@ import {
 } from "../../topology/model.ts";
 import { formatNodeOrAddress } from "../../cluster/view.ts";
 
-/** Why no master can be chosen without a person, with every node's record as evidence. */
+/** The reason why an operator must choose the master, with the record of every node as evidence. */
 export interface InitialMasterRefusal {
   reason: string;
   evidence: string[];
 }
 
 /**
- * The master that configurations made now must name.
+ * Chooses the master to write into newly generated configurations.
  *
- * A new cluster starts from the topology's first node. In a cluster that has lived, the Sentinels' own records
- * decide; if too few of them are left, the nodes' records do, and only if they leave one answer. `force` is the
- * user's explicit choice.
+ * A new cluster starts with the first node of the topology. For an existing cluster, the Sentinels' persisted
+ * state decides. If too few Sentinels still have state, the nodes' records decide, but only if they are
+ * unambiguous.
+ * @param force the node that the user explicitly chose, or null
  */
 export function chooseInitialMaster(
   topology: Topology,
@@ -36,9 +37,11 @@ export function chooseInitialMaster(
 }
 
 /**
- * Sentinels that are left keep their say: new ones that contradict them would only leave no majority. They are asked to fail
- * over to the chosen node then. Only a master that is none of ours has no say: our nodes would copy it, and lose the very data
- * that is to be kept.
+ * Chooses the initial master when the user forces a node.
+ *
+ * If surviving Sentinels record a master, that master is kept, because new Sentinels that contradict them
+ * would only prevent a majority. A failover to the forced node is requested afterward. The exception is a
+ * master outside the topology: the nodes would resync from it and lose the data that the user wants to keep.
  */
 function chooseForcedMaster(
   topology: Topology,
@@ -55,20 +58,24 @@ function chooseForcedMaster(
   return { master: getNodeAddress(topology, force), epoch: recordedMaster === null ? epoch : epoch + 1 };
 }
 
+/** Returns true if no initial master could be chosen. */
 export function isInitialMasterRefusal(
   result: InitialMaster | InitialMasterRefusal,
 ): result is InitialMasterRefusal {
   return "reason" in result;
 }
 
-/** Nothing was ever prepared and no data is there. */
+/** Returns true if no Sentinel or node has any persisted state or data. */
 function isNewCluster(records: NodeRecords): boolean {
   return (
     !records.sentinels.some((each) => each.known) && !records.redis.some((each) => each.known || each.hasData)
   );
 }
 
-/** The master that the Sentinels' files name at their highest epoch, if enough of them are left or the nodes confirm it. */
+/**
+ * Returns the master in the Sentinels' files at their highest epoch, if a majority of the Sentinels still has
+ * state or the nodes' records confirm it. Otherwise returns null.
+ */
 function chooseFromSentinelState(
   topology: Topology,
   records: NodeRecords,
@@ -82,7 +89,7 @@ function chooseFromSentinelState(
   return isConfirmedByNode ? { master: last.master, epoch: last.epoch } : null;
 }
 
-/** The master at the highest epoch in the files of the Sentinels that are left, and how many those are. */
+/** Returns the master at the highest epoch in the surviving Sentinel files, and the number of those files. */
 function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentinelCount: number }) | null {
   const known = records.sentinels.filter((each) => each.known && each.master !== null);
   const highest = Math.max(-1, ...known.map((each) => each.epoch));
@@ -91,8 +98,8 @@ function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentin
 }
 
 /**
- * A majority of the nodes must agree, the chosen one included, and neither the steward's last note nor a node
- * that has lived through a later epoch may speak against it.
+ * Chooses the master from the nodes' records. A majority of the nodes, including the chosen one, must agree.
+ * Neither the supervisor's last state record nor a node with a later epoch may contradict them.
  */
 function chooseFromNodeRecords(
   topology: Topology,
@@ -149,7 +156,10 @@ function getRecordedMaster(topology: Topology, record: RedisRecord): NodeId | nu
   return findNodeByAddress(topology, record.follows.host, record.follows.port)?.id ?? null;
 }
 
-/** No record may be ahead of the Sentinels that are seeded now: safe start refuses Sentinels that know less. */
+/**
+ * Returns the highest config epoch in any record. Newly configured Sentinels must start at this epoch or
+ * later, because a starting node does not trust Sentinels with an epoch below its own.
+ */
 export function findHighestEpoch(records: NodeRecords): number {
   return Math.max(
     0,

@@ -22,13 +22,13 @@ maxmemory 1gb
 rename-command KEYS ""
 requirepass secret`;
 
-it("what decides whether data loads is taken from a configuration, and nothing else", () => {
+it("selects only the settings that affect loading", () => {
   expect(selectLoadSettings(parseRedisConf(CONF)).map(formatConfLine)).toEqual(
     CONF.split("\n").filter((line) => !/^(?:port|maxmemory|rename|requirepass)/.test(line)),
   );
 });
 
-it("a trial for all nodes has the modules that each of them loads", () => {
+it("keeps only the modules that every node loads", () => {
   const createNode = (...lines: string[]) => ({
     directives: parseRedisConf(lines.join("\n")).map((line) => ({
       ...line,
@@ -48,7 +48,7 @@ it("a trial for all nodes has the modules that each of them loads", () => {
   ]);
 });
 
-it("an append-only file has commands under their new names, but for those that only read", () => {
+it("keeps command renames for loading an AOF, except for commands that the loader sends", () => {
   const conf = parseRedisConf(
     'rename-command FLUSHALL wipe\nrename-command KEYS ""\nrename-command info i\nhz 10',
   );
@@ -57,7 +57,7 @@ it("an append-only file has commands under their new names, but for those that o
   ]);
 });
 
-it("databases are counted up to the last one that has a key", () => {
+it("counts databases up to the highest one that has a key", () => {
   const [plain] = createClusterBuilder().master("m").sentinels(1).topology.redis.nodes;
   expect([
     getDatabaseCount(plain),

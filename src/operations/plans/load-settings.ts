@@ -2,8 +2,9 @@ import type { ConfLine } from "../../topology/conf-lines.ts";
 import type { RedisNode } from "../../topology/model.ts";
 
 /**
- * The settings that decide whether a server can load data, and how much memory it then takes: all that Redis reads
- * of its own settings on the way (rdb.c: rdbLoadRio, rdbLoadObject). Whoever loads data to prove something has these.
+ * The settings that determine whether a server can load data and how much memory the data takes: those that
+ * Redis reads while loading (rdb.c: rdbLoadRio, rdbLoadObject). A server that loads data for verification
+ * must use them.
  */
 const LOAD_SETTING_NAMES = new Set([
   "databases",
@@ -13,20 +14,27 @@ const LOAD_SETTING_NAMES = new Set([
   "sanitize-dump-payload",
 ]);
 
-/** How far values stay packed: hash-max-listpack-entries, and zset-max-ziplist-value as it was called before. */
+/**
+ * Matches the size limits of compact encodings, such as `hash-max-listpack-entries`, and legacy names such as
+ * `zset-max-ziplist-value`.
+ */
 const ENCODING_SETTING_PATTERN = /^(?:hash|list|set|zset)-max-|^stream-node-max-/;
 
-/** The number of databases that Redis has without a word in its configuration. */
+/** The Redis default for the `databases` setting. */
 const DEFAULT_DATABASE_COUNT = 16;
 
+/** Returns the configuration lines that affect how a server loads data. */
 export function selectLoadSettings(lines: readonly ConfLine[]): ConfLine[] {
-  // A setting with a dot belongs to a module: `search.timeout`.
+  // A setting with a dot in its name belongs to a module, such as `search.timeout`.
   const affectsLoading = ({ name }: ConfLine) =>
     LOAD_SETTING_NAMES.has(name) || ENCODING_SETTING_PATTERN.test(name) || name.includes(".");
   return lines.filter(affectsLoading).map(({ name, args }) => ({ name, args }));
 }
 
-/** The settings with which a server must load data for every one of the nodes to load it: those of the first, with the modules that all have. */
+/**
+ * Returns the load settings for verifying that every node can load a data set: those of the first node,
+ * limited to the modules that all nodes load.
+ */
 export function selectSharedLoadSettings(nodes: readonly Pick<RedisNode, "directives">[]): ConfLine[] {
   const [first = [], ...others] = nodes.map(({ directives }) => selectLoadSettings(directives));
   const loadsModule = (settings: readonly ConfLine[], { args: [path] }: ConfLine) =>
@@ -35,13 +43,15 @@ export function selectSharedLoadSettings(nodes: readonly Pick<RedisNode, "direct
     (line) => line.name !== "loadmodule" || others.every((settings) => loadsModule(settings, line)),
   );
   const hasAllModules = shared.length === first.length;
-  // Settings of a module that is left out would be those of nobody.
+  // If a module is omitted, omit the module settings too, since the server would not recognize them.
   return hasAllModules ? shared : shared.filter(({ name }) => !name.includes("."));
 }
 
 /**
- * The new names of commands, which stand in an append-only file as clients have sent them. Not of those in `sent`, which
- * whoever loads it sends himself: they read, and are never written there.
+ * Returns the `rename-command` lines needed to load an append-only file, which contains commands under the
+ * names that clients sent.
+ * @param loaderCommands the commands that the loader sends itself; they keep their names, since they never
+ *   appear in an AOF
  */
 export function selectAofCommandRenames(
   lines: readonly ConfLine[],
@@ -54,12 +64,16 @@ export function selectAofCommandRenames(
     .map(({ name, args }) => ({ name, args }));
 }
 
+/** Returns the number of databases that a node is configured with. */
 export function getDatabaseCount({ directives }: Pick<RedisNode, "directives">): number {
   const setting = selectLoadSettings(directives).findLast(({ name }) => name === "databases");
   return setting === undefined ? DEFAULT_DATABASE_COUNT : Number(setting.args[0]);
 }
 
-/** How many databases a server must have for these keys: `{ db0: 3, db20: 1 }` → 21. */
+/**
+ * Returns the number of databases that a server needs for these key counts. For example,
+ * `{ db0: 3, db20: 1 }` needs 21.
+ */
 export function getRequiredDatabaseCount(keys: Readonly<Record<string, number>>): number {
   const used = Object.keys(keys).filter((db) => (keys[db] ?? 0) > 0);
   return Math.max(0, ...used.map((db) => Number(db.slice(2)) + 1));

@@ -5,25 +5,33 @@ import type { PreflightReport } from "./preflight-report.ts";
 
 export interface AdoptPlan {
   server: string;
-  /** The size of the old server's data: keys of all databases, bytes of memory. Null where it is not asked. */
+  /**
+   * The number of keys in all databases of the external server; `bytes` is its memory usage. Both are null if
+   * the server was not queried.
+   */
   keys: number | null;
   bytes: number | null;
-  /** Of a step back: the old server is left alone (true), or becomes master again (false). */
+  /**
+   * Set only for a rollback: true if the cluster detaches from the external server, false if that server
+   * becomes master again.
+   */
   leaves?: boolean;
-  /** Only at the start of an adoption. */
+  /** Set only when an adoption starts. */
   preflight?: PreflightReport;
   steps: Step[];
 }
 
-/** Nothing copies for so long without moving: ms. */
+/** How long a sync may make no progress before the wait fails. */
 const SYNC_STALL_TIMEOUT_MS = 120_000;
 const STOP_TIMEOUT_MS = 5_000;
 
 /**
- * Has all Sentinels name another master, and all nodes copy it. The Sentinels are started anew with it, and above every epoch that anybody
- * knows: one that was told by `SENTINEL MONITOR` begins at epoch 0, and no node believes that.
+ * Plans the steps that make all Sentinels monitor a different master and all nodes replicate from it.
  *
- * @param to a server that is none of ours, or the node that goes on alone
+ * The Sentinels are restarted with the new master and an epoch above all known epochs. `SENTINEL MONITOR`
+ * would start at epoch 0, which no node trusts.
+ *
+ * @param to an external server, or the managed node that becomes master without it
  */
 export function planMasterReassignment(topology: Topology, to: Address | NodeId, epoch: number): Step[] {
   const { redis, sentinel } = topology;
@@ -33,7 +41,7 @@ export function planMasterReassignment(topology: Topology, to: Address | NodeId,
   const replicas = redis.nodes.filter((node) => node !== managedMaster);
   const sentinels = sentinel.nodes.map(({ id }) => id);
   return [
-    // Those that name the old one would send the nodes back to it.
+    // Stop the Sentinels first: while they monitor the old master, they would point the nodes back to it.
     ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", deadlineMs: STOP_TIMEOUT_MS })),
     ...(managedMaster === null ? [] : [{ do: "follow", node: managedMaster.id, master: null } as const]),
     ...replicas.map(({ id }): Step => ({ do: "follow", node: id, master: address })),

@@ -12,8 +12,8 @@ function listStopSteps(steps: Step[]): string[] {
   return steps.flatMap((step) => (step.do === "stop" ? [`${step.do} ${step.node}`] : []));
 }
 
-describe("down", () => {
-  it("keeps the steward from bringing anything back, then stops Sentinels, the master, and its replicas", () => {
+describe("shutdown plan", () => {
+  it("stops the supervisor first, then the Sentinels, the master and the replicas", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const steps = planDown(topology, snapshot, [], false);
     expect(steps.slice(0, 2)).toMatchObject([{ do: "want", up: false }, { do: "stop-steward" }]);
@@ -29,7 +29,7 @@ describe("down", () => {
     ]);
   });
 
-  it("sees that each node that answers has its data on disk, unless it is killed anyway", () => {
+  it("persists the data of each reachable node before stopping it, unless the stop is forced", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const [first, ...others] = snapshot.nodes;
     const hung = { ...snapshot, nodes: [{ ...first, state: "unreachable" } as RedisStatus, ...others] };
@@ -43,7 +43,7 @@ describe("down", () => {
     expect(listPersistSteps(true)).toEqual([]);
   });
 
-  it("stops what watches it before it, so that nobody is told of a failure", () => {
+  it("stops monitoring before the nodes, so that no alert fires", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const pids = snapshot.nodes.map(({ pid }) => pid);
     const monitored = {
@@ -59,7 +59,7 @@ describe("down", () => {
     ]);
   });
 
-  it("stops the node that is master now first, whatever its name", () => {
+  it("stops the current master before the replicas, regardless of its name", () => {
     const { topology, snapshot } = createClusterBuilder()
       .replica("redis-master")
       .replica("redis-slave-1")
@@ -72,7 +72,7 @@ describe("down", () => {
     ]);
   });
 
-  it("passes over what has no process, and takes what the topology has dropped", () => {
+  it("skips nodes without a process and includes nodes removed from the topology", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .down("redis-slave-1")
@@ -85,14 +85,14 @@ describe("down", () => {
     ]);
   });
 
-  it("kills all when it is forced to", () => {
+  it("kills every process when forced", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const killed = planDown(topology, snapshot, [], true);
     expect(killed.filter((step) => step.do === "stop").every((step) => step.mode === "kill")).toBe(true);
   });
 });
 
-describe("what `down` says of the data", () => {
+describe("description of the data retained after a shutdown", () => {
   const describeResult = (force: boolean, appendOnly: boolean, save: string[]) => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master", {}, { appendOnly, directives: { save } })
@@ -101,21 +101,27 @@ describe("what `down` says of the data", () => {
   };
 
   it.each([
-    ["graceful", false, false, [""], "all data is kept"],
-    ["killed, with an append-only file", true, true, [""], "all data is kept"],
+    ["keeps all data after a graceful stop", false, false, [""], "all data is kept"],
+    ["keeps all data after a kill with AOF", true, true, [""], "all data is kept"],
     [
-      "killed, with save points",
+      "keeps the last save after a kill with save points",
       true,
       false,
       ["3600", "1"],
       "kept is what the last save has, and later writes are gone",
     ],
-    ["killed, with neither", true, false, [""], "nothing was on disk, and all keys are gone"],
+    [
+      "loses all data after a kill without persistence",
+      true,
+      false,
+      [""],
+      "nothing was on disk, and all keys are gone",
+    ],
   ])("%s", (_, force, appendOnly, save, expected) => {
     expect(describeResult(force, appendOnly, save)).toBe(expected);
   });
 
-  it("is no loss where nothing ran", () => {
+  it("reports no loss if no node was running", () => {
     const { topology, snapshot } = createClusterBuilder().down("redis-master").sentinels(1);
     expect(describeRetainedData(topology, planDown(topology, snapshot, [], true))).toBe("all data is kept");
   });

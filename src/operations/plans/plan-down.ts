@@ -8,20 +8,22 @@ import type { NodeRecords } from "../../runtimes/records.ts";
 import type { StopMode } from "../../runtimes/node-host.ts";
 import { createRefusalError } from "../../errors.ts";
 
-/** A node may take this long to save and end before it is killed: ms. */
+/** How long a node may take to save and exit before it is killed. */
 export const NODE_STOP_TIMEOUT_MS = 60_000;
 
+/** Creates the step that stops a process, with the default timeout. */
 export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step {
   return { do: "stop", node, mode, deadlineMs: NODE_STOP_TIMEOUT_MS };
 }
 
 /**
- * The steps from a running cluster to none, with all data kept.
+ * Plans the steps that stop a running cluster and keep its data.
  *
- * Sentinels go first: while they watch, the end of the master would look like a failure and they would fail over
- * in the middle of its save. Then the master, while its replicas are still there: Redis waits at SHUTDOWN until
- * they have everything (shutdown-timeout), so they hold the same data. `droppedNodes` are nodes that run although the
- * topology has dropped them.
+ * The Sentinels stop first; otherwise they would treat the master's shutdown as a failure and fail over
+ * during its save. The master stops next, while its replicas still run: on `SHUTDOWN`, Redis waits for them
+ * to catch up (`shutdown-timeout`), so all nodes end with the same data.
+ *
+ * @param droppedNodes nodes that are still running but have been removed from the topology
  */
 export function planDown(
   topology: Topology,
@@ -42,7 +44,7 @@ export function planDown(
   return [
     { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
     { do: "stop-steward", deadlineMs: 10_000 },
-    // First, so that nobody is told of a failure.
+    // Stop the auxiliary services first, so that monitoring raises no alerts.
     ...snapshot.companions.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
@@ -51,20 +53,24 @@ export function planDown(
 }
 
 /**
- * The steps that a node takes before it is told to end, so that it loses nothing and is not down for longer than it must. A node that cannot
- * be asked does nothing: `assertKept` has made sure that nothing depends on it.
+ * Plans the step that persists a node's data before it is stopped, so that it loses nothing and its downtime
+ * is short. Returns no step for an unreachable node: the caller has already verified that it does not hold
+ * the only copy of any data.
  */
 export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
   const isUp = nodes.some(({ node, state }) => node === id && state === "up");
   return isUp ? [{ do: "keep-data", node: id }] : [];
 }
 
-/** The steps that make a running companion take what the topology has changed of it. */
+/** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
 export function planAuxServiceUpdate({ id, how }: AuxServiceChange): Step[] {
   return how === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
 }
 
-/** The steps that restart a companion of the cluster. Whoever is connected through the proxy stays where he is until the next one leads there. */
+/**
+ * Plans the restart of an auxiliary service. The proxy is drained first, so that its clients stay connected
+ * until the new proxy is ready.
+ */
 export function planAuxServiceRestart(node: NodeId): Step[] {
   return [
     ...(node === PROXY_ID ? [{ do: "retire-proxy" } as const] : []),
@@ -73,12 +79,12 @@ export function planAuxServiceRestart(node: NodeId): Step[] {
   ];
 }
 
-/** The data left on disk of all that was in memory, as the end of a sentence. */
+/** Describes which data remains on disk after the stop steps, as a clause for a message. */
 export function describeRetainedData(topology: Topology, steps: readonly Step[]): string {
   const killed = topology.redis.nodes.filter(({ id }) =>
     steps.some((step) => step.do === "stop" && step.node === id && step.mode === "kill"),
   );
-  // Data written to the append-only file stays with the kernel when the process is killed.
+  // Data written to the append-only file survives a killed process, in the kernel's page cache.
   if (killed.length === 0 || killed.some(({ appendOnly }) => appendOnly)) return "all data is kept";
   return killed.every(isPersistenceDisabled)
     ? "nothing was on disk, and all keys are gone"
@@ -86,10 +92,10 @@ export function describeRetainedData(topology: Topology, steps: readonly Step[])
 }
 
 /**
- * Refuses to stop a cluster of which nothing would come back: somebody has deleted the files of every node while they run. An
- * append-only file that is unlinked goes on being written, and no server complains.
+ * Refuses to stop a cluster whose data exists only in memory, because the files of every node were deleted
+ * while it ran. Redis keeps writing to an unlinked append-only file without reporting an error.
  *
- * @throws VedetteError with the way to have files again
+ * @throws {VedetteError} with instructions for recreating the files
  */
 export function assertDataFilesExist(
   { name, redis }: Topology,

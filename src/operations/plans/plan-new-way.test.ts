@@ -30,18 +30,18 @@ function createInputs(overrides: Partial<AccessMigrationInputs> = {}): AccessMig
   };
 }
 
-it("has nodes whose ports move up by one take them from the last one on", () => {
+it("migrates nodes from last to first when all ports increase by one", () => {
   const topology = parseYaml("redis: { port: 6380 }");
   expect(findOnlineMigrationBlocker(topology, createInputs())).toBeNull();
   const order = planAccessMigration(topology, createInputs(), null).flatMap((step) =>
     step.do === "go-over" ? step.together : [],
   );
   expect(order).toEqual([["redis-slave-3"], ["redis-slave-2"], ["redis-slave-1"], ["redis-master"]]);
-  // Only the first of the old ports is nobody's.
+  // Only the first of the old ports becomes unused.
   expect(planLegacyAccess(topology, createInputs())).toMatchObject({
     doors: [{ node: "redis-master", host: "127.0.0.1", port: 6379 }],
   });
-  // Nor do those go that an earlier change has left open, but for what is a node's by now.
+  // Forwarders from an earlier migration are kept, unless a node now uses their port.
   const createForwarder = (port: number) => ({ node: "redis-master", host: "127.0.0.1", port, plain: false });
   const before = { since: 1, doors: [createForwarder(7001), createForwarder(6381)], users: createUsers() };
   expect(planLegacyAccess(topology, createInputs({ previousLegacyAccess: before }))).toMatchObject({
@@ -61,11 +61,11 @@ it.each<[string, string, Partial<AccessMigrationInputs>]>([
     "redis-slave-4 is down",
     { snapshot: buildDefaultCluster().down("redis-slave-4").snapshot },
   ],
-])("with %s says that it %s", (yaml, reason, overrides) => {
+])("refuses an online migration to %s with the reason: %s", (yaml, reason, overrides) => {
   expect(findOnlineMigrationBlocker(parseYaml(yaml), createInputs(overrides))).toContain(reason);
 });
 
-it("keeps those in who come without a name, or with a password of before, as far as Redis can", () => {
+it("keeps anonymous access and old passwords valid where Redis allows it", () => {
   const acl = parseYaml("security: { auth: acl }");
   const app = ["app", "on", "#new", "~*"];
   const getLegacyUsers = (topology: Topology, overrides: Partial<AccessMigrationInputs>) => {
@@ -95,7 +95,7 @@ it("keeps those in who come without a name, or with a password of before, as far
   );
 });
 
-it("needs a port of its own for each way where TLS is switched on, and says so", () => {
+it("requires new ports when TLS is enabled, and suggests them", () => {
   const samePorts = parseYaml("security: { tls: on, auth: acl }");
   expect(planLegacyAccess(samePorts, createInputs())).toMatchObject({
     hintPrefix: expect.stringContaining("redis.port"),
@@ -109,7 +109,7 @@ it("needs a port of its own for each way where TLS is switched on, and says so",
   expect(planLegacyAccess(newPorts, createInputs({ hasSupervisor: false }))).toHaveProperty("reason");
 });
 
-it("has each door go on speaking what its clients do, however often TLS is switched", () => {
+it("keeps the client protocol of each forwarder across repeated TLS changes", () => {
   const secured = parseYaml("security: { tls: on }");
   const { tls } = secured.security;
   expect(planLegacyAccess(parseYaml(""), createInputs({ tls }))).toMatchObject({
@@ -127,7 +127,7 @@ it("has each door go on speaking what its clients do, however often TLS is switc
     { ...forwarder, plain: false },
   ]);
 
-  // Clients may have been given the ports of now.
+  // Clients may already be using the current ports.
   const tlsOnSamePorts = parseYaml(`${newPorts}security: { tls: on, auth: off }`);
   expect(
     planLegacyAccess(
@@ -170,7 +170,7 @@ it("refuses legacy access that combines one side's users with the other side's l
   expect(planLegacyAccess(certificatesOnly, createInputs({ users: acl }))).toMatchObject({
     reason: expect.stringContaining("neither a password nor a client certificate"),
   });
-  // In these cases the state before or the state after is already as open.
+  // In these cases, the old or the new settings are already equally permissive.
   expect(planLegacyAccess(certificatesOnly, createInputs())).toHaveProperty("doors");
   expect(planLegacyAccess(parseYaml(ports), createInputs({ tls, users: acl }))).toHaveProperty("doors");
 });

@@ -17,30 +17,35 @@ import { ACL_USERS } from "../../topology/users.ts";
 import type { Step } from "../steps.ts";
 import { NODE_STOP_TIMEOUT_MS } from "./plan-down.ts";
 
-/** The state of a cluster that runs at other addresses, or lets others in otherwise, before it does as the topology says. */
+/**
+ * The state of a running cluster whose addresses or access settings differ from the topology, before it is
+ * migrated.
+ */
 export interface AccessMigrationInputs {
-  /** The topology with every node where it is now. */
+  /** The topology with each node at its current address. */
   running: Topology;
-  /** As it was seen there. */
+  /** The snapshot taken at the current addresses. */
   snapshot: Snapshot;
-  /** The TLS that its nodes speak now; null for plain text. */
+  /** The TLS settings that the nodes currently use, or null for plaintext. */
   tls: TlsSettings | null;
-  /** Its users now, as a configuration has them: at data nodes, and at Sentinels. */
+  /** The current ACL users of the data nodes and Sentinels, in configuration file form. */
   users: LegacyAccess["users"];
-  /** The same as the topology has them. */
+  /** The ACL users that the topology defines, in configuration file form. */
   desiredUsers: LegacyAccess["users"];
-  /** Nobody leads on from an old address without a steward. */
+  /** Whether the cluster has a supervisor, which is required to forward old ports. */
   hasSupervisor: boolean;
-  /** The way that clients could still come since the change before this one. */
+  /** The legacy access that is still open from the previous migration, if any. */
   previousLegacyAccess: LegacyAccess | null;
-  /** Wall clock ms. */
+  /** The current time (Unix ms). */
   now: number;
 }
 
-/** Users of Vedette's own. */
+/** The ACL users that Vedette itself uses. */
 const INTERNAL_USERS: ReadonlySet<string> = new Set(ACL_USERS.filter((user) => user !== "application"));
 
-/** Why nodes cannot take it while they run, as the end of a sentence; null when they can. */
+/**
+ * Returns why the nodes cannot be migrated while they run, as a clause for a message, or null if they can.
+ */
 export function findOnlineMigrationBlocker(
   topology: Topology,
   { running, snapshot }: AccessMigrationInputs,
@@ -50,7 +55,7 @@ export function findOnlineMigrationBlocker(
   return computePortMoveOrder(topology, running) === null ? "nodes take one another's places" : null;
 }
 
-/** Why the running cluster is not one in which nodes can be changed. */
+/** Returns why the current state of the cluster does not allow changing nodes, or null if it does. */
 function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string | null {
   if (snapshot.pause !== null) return "failover is paused, which its Sentinels would forget";
   if (snapshot.guest) return `${snapshot.guest.host}:${snapshot.guest.port} is being adopted`;
@@ -59,14 +64,20 @@ function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string 
   return snapshot.master?.node == null ? "its master is no node of this cluster" : null;
 }
 
-/** Of nodes that run; one that was stopped starts in the new way. */
+/**
+ * Returns the first reason why the cluster is not settled, or null. Ignores nodes that were stopped on
+ * purpose, since they will start with the new settings.
+ */
 export function findUnsettledReason(running: Topology, snapshot: Snapshot): string | null {
   const members = [...snapshot.nodes, ...snapshot.sentinels];
   const stopped = members.filter(({ pid, wanted }) => pid === null && !wanted).map(({ node }) => node);
   return listConvergenceIssues(running, snapshot).find((line) => !doesMentionNode(line, stopped)) ?? null;
 }
 
-/** Data nodes in an order in which each finds its port free; null where they change places in a circle. */
+/**
+ * Orders the data nodes so that each node's new port is free when its turn comes. Returns null if the port
+ * changes form a cycle.
+ */
 function computePortMoveOrder({ redis }: Topology, running: Topology): NodeId[] | null {
   const getCurrentPort = (id: NodeId) => findNode(running, id)?.port;
   let remaining = [...redis.nodes];
@@ -82,15 +93,18 @@ function computePortMoveOrder({ redis }: Topology, running: Topology): NodeId[] 
   return order;
 }
 
-/** Why there cannot be both ways, and the beginning of a sentence that says how there can. */
+/**
+ * The reason why legacy access cannot coexist with the new settings, and the start of a hint that names a
+ * workaround.
+ */
 export interface LegacyAccessConflict {
   reason: string;
   hintPrefix: string;
 }
 
 /**
- * The way in that stays open beside the new one, so that clients can be told one after the other: old addresses lead on, and users come in
- * as before. Otherwise why there cannot be both.
+ * Computes the legacy access that stays open alongside the new settings, so that clients can be migrated one
+ * at a time: old ports are forwarded and old users stay valid. Returns a conflict if the two cannot coexist.
  */
 export function planLegacyAccess(
   topology: Topology,
@@ -99,7 +113,7 @@ export function planLegacyAccess(
   const { running, tls, users, hasSupervisor, previousLegacyAccess, now } = inputs;
   const { security } = topology;
   const vacated = hasSupervisor ? listVacatedAddresses(topology, running) : [];
-  // Clients that come in by the way before the last one go on, too: their users are among those of now.
+  // Keep the forwarders of the previous migration as well. Its users are already among the current users.
   const inherited = (previousLegacyAccess?.doors ?? []).filter((forwarder) =>
     canForwardPort(topology, forwarder),
   );
@@ -107,7 +121,7 @@ export function planLegacyAccess(
   if (reason !== null) return reason;
   const defaultUser = users.redis.find(([name]) => name === "default");
   const wasOpen = defaultUser?.includes("nopass") === true;
-  // Redis refuses a password of who need not say any (authCommand), and the other way round.
+  // Redis rejects a password for a user that needs none (authCommand), and vice versa.
   if (security.auth === "password" && wasOpen)
     return {
       reason: "clients without a password would be turned away",
@@ -153,7 +167,10 @@ function explainCertificateBypass(
   return null;
 }
 
-/** A port speaks TLS or does not: where that is switched, each node has to leave a door behind. */
+/**
+ * Returns a conflict if TLS is switched on or off and some node has no vacated port to forward. A port serves
+ * either TLS or plaintext, never both.
+ */
 function findTlsConflict(
   topology: Topology,
   currentTls: TlsSettings | null,
@@ -170,7 +187,10 @@ function findTlsConflict(
   };
 }
 
-/** Its clients go on speaking what they do, whatever the nodes spoke (`was`) and will. */
+/**
+ * Configures a port forwarder so that its clients can keep using their protocol (TLS or plaintext) when the
+ * nodes switch to the desired TLS settings.
+ */
 function adaptForwarderTls(
   { plain, tls, ...address }: LegacyEndpoint,
   currentTls: TlsSettings | null,
@@ -181,7 +201,7 @@ function adaptForwarderTls(
   return { ...address, plain: false, ...(desiredTls === null && { tls: clientTls }) };
 }
 
-/** Where nodes were, and nobody is to be. */
+/** Lists the nodes' current addresses whose ports are unused in the new topology. */
 function listVacatedAddresses(topology: Topology, running: Topology): LegacyEndpoint[] {
   return listAllNodes(running)
     .map(({ id, host, port }) => ({ node: id, host, port, plain: false }))
@@ -193,7 +213,10 @@ function canForwardPort(topology: Topology, { node, port }: LegacyEndpoint): boo
   return findNode(topology, node) !== null && members.every((each) => each.port !== port);
 }
 
-/** Names under which clients come: what is Vedette's own goes over to the new way by itself. */
+/**
+ * Returns the ACL rules that keep the clients' old credentials valid. Vedette's internal users are excluded,
+ * because they switch to the new settings automatically.
+ */
 function selectLegacyUsers(
   { security }: Topology,
   { users, desiredUsers }: AccessMigrationInputs,
@@ -203,7 +226,7 @@ function selectLegacyUsers(
       const [name = ""] = currentRules;
       if (INTERNAL_USERS.has(name) || !currentRules.includes("on")) return [];
       const desiredRules = desiredUsers[kind].find((rules) => rules[0] === name);
-      // A client that need not authenticate has the user `default`, which is off where there are others.
+      // Unauthenticated clients use the `default` user, which ACL mode disables, so keep its old rules.
       if (desiredRules === undefined || (name === "default" && security.auth === "acl"))
         return [currentRules];
       const passwords = currentRules.filter((rule) => rule.startsWith("#") && !desiredRules.includes(rule));
@@ -213,8 +236,10 @@ function selectLegacyUsers(
 }
 
 /**
- * Has running nodes go over to the new way: they keep their clients and their data, and take it between two commands. Sentinels have no
- * such setting: they end and start anew, and until then nobody would replace a master that dies.
+ * Plans the migration of running nodes to new addresses and access settings.
+ *
+ * Data nodes apply the change online and keep their clients and data. Sentinels cannot be reconfigured that
+ * way and are restarted, so there is no automatic failover until they are back.
  */
 export function planAccessMigration(
   topology: Topology,
@@ -227,7 +252,7 @@ export function planAccessMigration(
   const sentinels = topology.sentinel.nodes.map(({ id }) => id);
   const isRunning = (id: NodeId) => nodes.some(({ node, pid }) => node === id && pid !== null);
   const order = (computePortMoveOrder(topology, running) ?? []).filter(isRunning);
-  // One waits for another only where it is to have that one's port.
+  // Migrate the nodes one at a time only if a node takes over another node's port.
   const hasPortOverlap = topology.redis.nodes.some(({ id, port }) =>
     running.redis.nodes.some((other) => other.id !== id && other.port === port),
   );
@@ -237,15 +262,16 @@ export function planAccessMigration(
   return [
     { do: "stop-steward", deadlineMs: NODE_STOP_TIMEOUT_MS },
     { do: "begin-new-way", oldWay: legacyAccess },
-    // It would throw out everybody once no majority of the Sentinels names a master; the master itself leaves its clients in peace.
+    // Hold the proxy: it would disconnect all clients once no majority of the Sentinels reports a master,
+    // although the master itself keeps serving.
     ...holdProxySteps,
     { do: "go-over", resting: sentinels, together: batches, deadlineMs: NODE_STOP_TIMEOUT_MS },
     { do: "note-places" },
-    // It may have to come in otherwise now.
+    // The proxy may need different credentials or TLS settings now.
     ...(isProxyRunning ? [{ do: "prepare-companions" } as const] : []),
     ...holdProxySteps,
     { do: "start-again", nodes: sentinels },
-    // Here and not with all that `up` does next: where it has retired nobody new comes in before.
+    // Release the proxy now rather than later in `up`: a drained proxy accepts no new clients until then.
     ...(isProxyRunning ? [{ do: "release-proxy" } as const] : []),
     { do: "end-new-way" },
   ];

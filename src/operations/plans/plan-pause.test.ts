@@ -5,10 +5,10 @@ import { buildPauseRecord, planPause, planResume } from "./plan-pause.ts";
 const REQUEST = { durationMs: 1_800_000, reason: "new kernel", by: "ann" };
 const { topology, snapshot } = buildDefaultCluster();
 
-describe("a pause", () => {
+describe("failover pause", () => {
   const first = buildPauseRecord(snapshot, null, REQUEST, FIXTURE_NOW, "one");
 
-  it("begins now, and remembers what each Sentinel had", () => {
+  it("starts at the current time and records each Sentinel's previous down-after", () => {
     expect(first).toEqual({
       id: "one",
       by: "ann",
@@ -19,7 +19,7 @@ describe("a pause", () => {
     });
   });
 
-  it("is written down and timed before the first Sentinel is told", () => {
+  it("records the pause and starts its timer before changing any Sentinel", () => {
     expect(planPause(topology, first)).toEqual([
       { do: "note-pause", record: first },
       { do: "time-pause" },
@@ -27,7 +27,7 @@ describe("a pause", () => {
     ]);
   });
 
-  it("that is extended keeps its beginning and what was there before it", () => {
+  it("keeps the start time and the previous values when extended", () => {
     const pausedSnapshot = buildDefaultCluster().paused().snapshot;
     const extended = buildPauseRecord(
       pausedSnapshot,
@@ -46,12 +46,12 @@ describe("a pause", () => {
     expect(planPause(topology, extended)).toContainEqual({ do: "raise-down-after", ms: 2_400_000 });
   });
 
-  it("after one that is over begins anew", () => {
+  it("starts a new pause if the previous one has expired", () => {
     const later = first.until + 1;
     expect(buildPauseRecord(snapshot, first, REQUEST, later, "two").since).toBe(later);
   });
 
-  it("ends in writing first", () => {
+  it("marks the pause as expired before restoring the Sentinels", () => {
     expect(planResume().map((step) => step.do)).toEqual(["cut-pause", "end-pause"]);
   });
 });

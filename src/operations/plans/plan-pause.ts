@@ -5,18 +5,18 @@ import { isWindowActive } from "../../topology/span.ts";
 import type { Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
 
-/** The pause that a person asks for. */
+/** A user's request to pause automatic failover. */
 export interface PauseRequest {
-  /** From now on: ms. */
+  /** Duration of the pause, counted from the time of the request. */
   durationMs: number;
-  /** "" when none was given. */
+  /** The reason that the user gave, or an empty string. */
   reason: string;
   by: string;
 }
 
 /**
- * The pause that is wanted, as it is written down. One that lasts is extended, or shortened: it keeps its beginning,
- * for a master may have been silent since then.
+ * Builds the state record for a requested pause. An active pause is extended or shortened but keeps its start
+ * time, because the master may have been unreachable since then.
  */
 export function buildPauseRecord(
   snapshot: Snapshot,
@@ -38,13 +38,19 @@ export function buildPauseRecord(
   };
 }
 
-/** It is written down before the first Sentinel is told: whatever dies after that, somebody puts it back. */
+/**
+ * Plans a failover pause. The pause is recorded before any Sentinel is changed, so that it can be reverted
+ * even if this process crashes.
+ */
 export function planPause(topology: Topology, record: PauseRecord): Step[] {
   const ms = getEffectiveDownAfterMs(topology.sentinel.downAfterMs, record, record.since);
   return [{ do: "note-pause", record }, { do: "time-pause" }, { do: "raise-down-after", ms }];
 }
 
-/** Its time is cut to now first: a resume that dies is then a pause that is over, which anybody puts back. */
+/**
+ * Plans the end of a failover pause. The pause is marked as expired first, so that an interrupted resume
+ * leaves an expired pause, which any other process will revert.
+ */
 export function planResume(): Step[] {
   return [{ do: "cut-pause" }, { do: "end-pause" }];
 }

@@ -6,8 +6,8 @@ const REQUEST = { node: "redis-slave-1", keepOldData: true };
 const listStepKinds = (keepOldData: boolean) =>
   planReinit({ ...REQUEST, keepOldData }, 7, false).map((step) => step.do);
 
-describe("rebuilding a replica", () => {
-  it("keeps the old data until the new is there, unless told otherwise", () => {
+describe("replica reinit", () => {
+  it("keeps the old data until the resync has finished, unless asked to delete it first", () => {
     expect(listStepKinds(true)).toEqual([
       "want",
       "stop",
@@ -26,7 +26,7 @@ describe("rebuilding a replica", () => {
     ]);
   });
 
-  it("says what the cluster goes without", () => {
+  it("lists the risks while the replica is out of service", () => {
     const singleReplica = createClusterBuilder()
       .master("m", {}, { minReplicas: 1 })
       .replica("redis-slave-1")
@@ -45,7 +45,7 @@ describe("rebuilding a replica", () => {
     expect(listReplicaDowntimeRisks(topology, snapshot, "redis-slave-1")).toEqual([]);
   });
 
-  it("needs a disk that holds both", () => {
+  it("requires disk space for both the old and the new data", () => {
     const { snapshot } = createClusterBuilder().master("m", { memoryBytes: 100 }).replica("r").sentinels(3);
     const createDiskSpace = (freeBytes: number, bytes: number) => ({
       freeBytes,

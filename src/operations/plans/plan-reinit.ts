@@ -7,20 +7,23 @@ import { createStopStep } from "./plan-down.ts";
 
 export interface ReinitRequest {
   node: NodeId;
-  /** False deletes the old data before the new is there. */
+  /** Whether to keep the old data until the resync has finished. If false, it is deleted first. */
   keepOldData: boolean;
 }
 
-/** A master may have to save before it sends the first byte, and not tell how far it is: ms. */
+/**
+ * How long a sync may show no progress. The master may have to save before it sends the first byte, and may
+ * not report progress meanwhile.
+ */
 const SYNC_STALL_TIMEOUT_MS = 120_000;
 
-/** The steps from a replica, in whatever state, to one with a fresh copy of its master's data. */
+/** Plans the steps that rebuild a replica, in any state, with a full resync from its master. */
 export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, appendOnly: boolean): Step[] {
   return [
-    // Should we be killed half way, the steward starts it, and it syncs all the same.
+    // If this process is killed midway, the supervisor starts the node and it syncs anyway.
     { do: "want", nodes: [node], up: true },
-    // An append-only file has everything already. Whoever is asked to end saves an RDB beside it that nobody reads, and where
-    // that cannot be written does not end at all.
+    // Kill a node with AOF: the file is already complete. A graceful shutdown would save an RDB that is never
+    // loaded, and the node would not exit at all if that save fails.
     createStopStep(node, appendOnly ? "kill" : "graceful"),
     { do: "set-aside", node, stamp },
     ...(keepOldData ? [] : [{ do: "delete-aside", node } as const]),
@@ -30,20 +33,23 @@ export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, 
   ];
 }
 
-/** Why the disk will not hold the old data and the new one, or null. */
+/**
+ * Returns a message if the disk is too small for the resync, in addition to any old data that is kept.
+ * Otherwise returns null.
+ */
 export function checkReinitDiskSpace(
   snapshot: Snapshot,
   disk: DataDiskUsage,
   keepOldData: boolean,
 ): string | null {
-  // The received RDB and the append-only file that is made of it; either is smaller than the master's data in memory.
+  // Allow for the received RDB and the AOF created from it. Each is smaller than the master's data in memory.
   const needed = 2 * (snapshot.nodes.find(({ node }) => node === snapshot.master?.node)?.memoryBytes ?? 0);
   const free = disk.freeBytes + (keepOldData ? 0 : disk.bytes);
   if (free >= needed) return null;
   return `a fresh copy may need ${prettyBytes(needed)} and ${prettyBytes(free)} are free`;
 }
 
-/** The costs to the cluster until the node is back, one sentence each. */
+/** Lists the risks to the cluster while a replica is out of service, one message each. */
 export function listReplicaDowntimeRisks(topology: Topology, snapshot: Snapshot, id: NodeId): string[] {
   const status = snapshot.nodes.find((each) => each.node === id);
   if (status?.link !== "up") return [];

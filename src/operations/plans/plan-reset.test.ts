@@ -5,13 +5,13 @@ import { planSentinelReset, RESET_SPACING_MS, findStaleSentinelEntries } from ".
 const ADDRESS = "127.0.0.1";
 const peers = [26380, 26381].map((port) => ({ host: ADDRESS, port, up: true, silentMs: 0 }));
 
-describe("what the Sentinels remember too much", () => {
-  it("is nothing in a cluster as it should be", () => {
+describe("stale Sentinel entries", () => {
+  it("finds none in a healthy cluster", () => {
     const { topology, snapshot } = buildDefaultCluster();
     expect(findStaleSentinelEntries(topology, snapshot).map((each) => each.entries)).toEqual([[], [], []]);
   });
 
-  it("is named by address, per Sentinel, and the rest is counted", () => {
+  it("lists entries by address for each Sentinel, and counts unidentified ones", () => {
     const replica = {
       host: ADDRESS,
       port: 6390,
@@ -40,8 +40,8 @@ describe("what the Sentinels remember too much", () => {
   });
 });
 
-describe("a reset", () => {
-  it("waits for each Sentinel to find everything again, and half a minute, before the next one", () => {
+describe("Sentinel reset plan", () => {
+  it("waits for rediscovery and another 30 s before resetting the next Sentinel", () => {
     const steps = planSentinelReset(["s1", "s2"], RESET_SPACING_MS);
     expect(steps).toMatchObject([
       { do: "reset-sentinel", node: "s1" },

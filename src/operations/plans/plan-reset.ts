@@ -8,25 +8,31 @@ import type { NodeId, Topology } from "../../topology/model.ts";
 import type { Step } from "../steps.ts";
 
 /**
- * Between two resets: ms. A Sentinel that was reset knows no replica until its next INFO and no other Sentinel until
- * their next hello; two at once could leave no majority that knows enough to fail over.
+ * Delay between the resets of two Sentinels. After a reset, a Sentinel knows no replicas until its next
+ * `INFO`, and no other Sentinels until their next hello message. Two resets at once could leave no majority
+ * that is able to fail over.
  */
 export const RESET_SPACING_MS = 30_000;
 
-/** INFO every 10 s finds the replicas, and the next one their state: ms. */
+/**
+ * How long to wait for a Sentinel to rediscover the cluster. It sends `INFO` every 10 s: the first round
+ * finds the replicas, and the next one their state.
+ */
 const REDISCOVERY_TIMEOUT_MS = 60_000;
 
-/** The stale entries that one Sentinel remembers. */
+/** The stale replica and Sentinel entries in the state of one Sentinel. */
 export interface StaleSentinelEntries {
   node: NodeId;
   entries: string[];
 }
 
+/** Lists, for each running Sentinel, the entries that `SENTINEL RESET` would remove. */
 export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot): StaleSentinelEntries[] {
   const sentinelCount = topology.sentinel.nodes.length;
   const listEntries = (status: SentinelStatus) => [
     ...listStaleSentinelEntries(topology, sentinelCount, status),
-    // A Sentinel that was told to forget this master lives on, and would be remembered for as long.
+    // A Sentinel that no longer monitors this master may keep running, and its peers would remember it for as
+    // long as it does.
     ...listForeignSentinels(topology, status).map(
       ({ host, port }) => `the Sentinel ${host}:${port}, which is alive`,
     ),
@@ -37,7 +43,10 @@ export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot)
     .map((status) => ({ node: status.node, entries: listEntries(status) }));
 }
 
-/** One Sentinel at a time; each has to know the whole cluster again before the next one forgets it. */
+/**
+ * Plans `SENTINEL RESET` on one Sentinel at a time. Each must rediscover the cluster before the next one is
+ * reset.
+ */
 export function planSentinelReset(nodes: readonly NodeId[], spacingMs: number): Step[] {
   return nodes.flatMap((node, i): Step[] => [
     ...(i > 0 && spacingMs > 0 ? [{ do: "rest", ms: spacingMs } as const] : []),

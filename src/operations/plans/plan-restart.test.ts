@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
 
-it("begins with the Sentinels, has the replica that is furthest behind before the others, and ends with the master", () => {
+it("restarts the Sentinels first, then the replicas by descending lag, and the master last", () => {
   const { snapshot } = buildDefaultCluster().reportedMaster({
     node: "redis-slave-2",
     host: "127.0.0.1",

@@ -3,19 +3,22 @@ import type { NodeId, Topology } from "../../topology/model.ts";
 import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
 
 export interface RestartPlan {
-  /** `one-by-one`: clients go on. `all-at-once`: everything is stopped, then started. `start`: nothing runs now. */
+  /**
+   * `one-by-one` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
+   * starts it. `start` applies when nothing is running.
+   */
   way: "one-by-one" | "all-at-once" | "start";
-  /** In which order nodes are restarted. */
+  /** The order in which the nodes are restarted. */
   order: NodeId[];
-  /** The master, where another node takes over before its turn; else null. */
+  /** The master, if it is switched over before its restart; otherwise null. */
   handsOver: NodeId | null;
-  /** A single node is the master, and nobody takes over from it first. */
+  /** Set if the single node to restart is the master and it restarts without a switchover. */
   asMaster?: true;
-  /** The costs to the cluster meanwhile, a clause each. */
+  /** The risks to the cluster during the restart, one clause each. */
   costs: string[];
 }
 
-/** Each of these nodes in its turn, on a cluster that is whole. */
+/** Plans a rolling restart of the given nodes on a healthy cluster. */
 export function planRollingRestart(
   topology: Topology,
   snapshot: Snapshot,
@@ -33,8 +36,10 @@ export function planRollingRestart(
 }
 
 /**
- * Sentinels come first, since restarting data nodes needs them well; then replicas, the one that is furthest behind first, so that
- * the best may take over for as long as possible; the master last.
+ * Returns the restart order: the Sentinels, then the replicas, then the master.
+ *
+ * Restarting data nodes requires healthy Sentinels. Replicas are ordered by descending lag, so that the best
+ * failover candidate stays available the longest.
  */
 export function computeRestartOrder({ sentinels, nodes, master }: Snapshot): NodeId[] {
   const replicas = nodes.filter(({ node }) => node !== master?.node);

@@ -18,14 +18,14 @@ const createCluster = () =>
   createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(3);
 const NO_RECORDS: NodeRecords = { redis: [], sentinels: [], positions: null };
 
-describe("the data set of a restore", () => {
+describe("data files of a restore", () => {
   const createNode = (directives: Record<string, string[]>, appendonly = "yes") => {
     const all = { appendonly: [appendonly], ...directives };
     return createClusterBuilder().master("redis-master", {}, { directives: all }).sentinels(1).topology.redis
       .nodes[0];
   };
 
-  it("is the base of an append-only file where there is one: nothing else would be read (T1)", () => {
+  it("installs the RDB as the AOF base if AOF is enabled, since Redis loads nothing else (T1)", () => {
     expect(planRdbInstallFiles(createNode({}), "7.0.15", "/w/dump.rdb")).toEqual([
       { path: "appendonlydir/appendonly.aof.1.base.rdb", content: { from: "/w/dump.rdb" } },
       {
@@ -40,7 +40,7 @@ describe("the data set of a restore", () => {
     ]);
   });
 
-  it("is one append-only file before Redis 7, and the RDB without any", () => {
+  it("installs a single AOF before Redis 7, and a plain RDB if AOF is disabled", () => {
     expect(planRdbInstallFiles(createNode({}), "6.2.14", "/w/dump.rdb").map(({ path }) => path)).toEqual([
       "appendonly.aof",
     ]);
@@ -48,7 +48,7 @@ describe("the data set of a restore", () => {
     expect(planRdbInstallFiles(plain, "7.0.15", "/w/dump.rdb").map(({ path }) => path)).toEqual(["my.rdb"]);
   });
 
-  it("lies where the settings say, whichever of them is the one that counts", () => {
+  it("derives the data path from the last occurrence of each setting", () => {
     expect(getStartupDataPath([])).toBe("dump.rdb");
     expect(getStartupDataPath(parseRedisConf("appendonly no\ndbfilename a\nAppendOnly YES"))).toBe(
       "appendonlydir/appendonly.aof",
@@ -56,8 +56,8 @@ describe("the data set of a restore", () => {
   });
 });
 
-describe("the plan of a restore", () => {
-  it("gives the data to who was asked for, else the master, else the last one known", () => {
+describe("restore plan", () => {
+  it("restores to the requested node, then the current master, then the last known master", () => {
     const { topology, snapshot } = createCluster();
     const selectTarget = (records: NodeRecords, current = snapshot, requested: string | null = null) =>
       selectRestoreTarget(topology, current, records, requested).id;
@@ -71,7 +71,7 @@ describe("the plan of a restore", () => {
     expect(computeRestoreEpoch({ ...snapshot, epoch: null }, NO_RECORDS)).toBe(1);
   });
 
-  it("moves every node's data aside once all are stopped, and never deletes any", () => {
+  it("moves every node's data aside after all nodes have stopped, and deletes nothing", () => {
     const { topology, snapshot } = createCluster();
     const steps = planMoveDataAside(topology, snapshot, [], 42);
     const last = steps.findLastIndex((step) => step.do === "stop");
@@ -91,7 +91,7 @@ describe("the plan of a restore", () => {
     for (const step of [...steps, ...install]) expect(describeStep(step)).not.toMatch(/delete/);
   });
 
-  it("goes back without deleting what was never moved", () => {
+  it("merges on rollback only if moving the data aside was interrupted", () => {
     const { topology, snapshot } = createCluster();
     const merges = RESTORE_PHASES.filter((phase) =>
       planRestoreRollback(
@@ -105,7 +105,7 @@ describe("the plan of a restore", () => {
     expect(merges).toEqual(["aside"]);
   });
 
-  it("has replicas copy so many at a time, none of them wanted before its turn", () => {
+  it("starts replicas in batches and marks none as desired before its turn", () => {
     const createStartStep = (node: string): Step => ({ do: "start", node, force: false });
     const up: Step[] = [
       { do: "want", nodes: ["s", "m", "a", "b", "c"], up: true },

@@ -7,10 +7,13 @@ import { planRdbInstallFiles } from "./data-files.ts";
 import { findHighestEpoch } from "./first-master.ts";
 import { planDown } from "./plan-down.ts";
 
-/** A replica copies all data: it may take as long as something moves. ms */
+/** How long a replica's full resync may make no progress. The total duration is not limited. */
 const SYNC_STALL_TIMEOUT_MS = 120_000;
 
-/** The node that gets the data: who was asked for, else the master, else who was it last, else the first one. */
+/**
+ * Selects the node that receives the restored data: the requested node, the current master, the last known
+ * master, or the first node, in that order of preference.
+ */
 export function selectRestoreTarget(
   topology: Topology,
   snapshot: Snapshot,
@@ -26,12 +29,18 @@ export function selectRestoreTarget(
   );
 }
 
-/** Above every epoch that anybody has written down: a Sentinel that comes back from somewhere is overruled then. */
+/**
+ * Returns a config epoch above every recorded epoch, so that the restored configuration wins over a Sentinel
+ * that returns with old state.
+ */
 export function computeRestoreEpoch(snapshot: Snapshot, records: NodeRecords): number {
   return Math.max(snapshot.epoch ?? 0, findHighestEpoch(records)) + 1;
 }
 
-/** Everything down, and what each node holds out of its sight. `droppedNodes`: nodes that the topology has dropped. */
+/**
+ * Plans the first phase of a restore: stops the cluster and moves every node's data aside.
+ * @param droppedNodes nodes that have been removed from the topology
+ */
 export function planMoveDataAside(
   topology: Topology,
   snapshot: Snapshot,
@@ -45,7 +54,10 @@ export function planMoveDataAside(
   ];
 }
 
-/** The data in the place of the one node; no other has any, so that each of them copies it. */
+/**
+ * Plans installing the data on one node and making it the master. The other nodes have no data, so they do a
+ * full resync from it.
+ */
 export function planInstallRestoredData(
   topology: Topology,
   node: RedisNode,
@@ -53,14 +65,17 @@ export function planInstallRestoredData(
   { epoch, stamp }: Pick<RestoreRecord, "epoch" | "stamp">,
 ): Step[] {
   return [
-    // The leftovers of an installation that was cut short; nothing otherwise.
+    // Move aside any files left by an interrupted installation. Normally there are none.
     { do: "set-aside", node: node.id, stamp },
     { do: "install-data", node: node.id, files: planRdbInstallFiles(node, version, rdb) },
     ...planSetInitialMaster(topology, node, epoch),
   ];
 }
 
-/** The old data in its place again. While it was still being moved aside, what lies there is the rest of it. */
+/**
+ * Plans moving the old data back. If the restore was interrupted while moving data aside, the files still in
+ * place are part of the old data and are merged with it.
+ */
 export function planRestoreRollback(
   topology: Topology,
   snapshot: Snapshot,
@@ -80,12 +95,18 @@ export function planRestoreRollback(
   ];
 }
 
-/** The companions that watch the cluster go on, so that they tell of the time in between. */
+/**
+ * Plans stopping the nodes and Sentinels. Auxiliary services keep running, so that monitoring covers the
+ * downtime.
+ */
 function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
   return planDown(topology, { ...snapshot, companions: [] }, droppedNodes, false);
 }
 
-/** Roles and epochs that were written down before tell of a history that is over. */
+/**
+ * Plans setting the initial master and epoch on every node and Sentinel. Their recorded roles and epochs
+ * belong to the replaced data.
+ */
 function planSetInitialMaster(
   { redis, sentinel }: Topology,
   { host, port }: RedisNode,
@@ -100,8 +121,9 @@ function planSetInitialMaster(
 }
 
 /**
- * The steps of an `up` with so many replicas started at a time, each waited for until it has its master's data; null leaves
- * them as they are. Until its turn a node is not meant to be up: the steward would start it.
+ * Rewrites the steps of `up` so that replicas start in batches, and each batch finishes syncing before the
+ * next one starts. A replica is not marked as desired until its turn, because the supervisor would start it.
+ * @param batchSize the number of replicas per batch; null leaves the steps unchanged
  */
 export function batchReplicaStarts(
   steps: readonly Step[],

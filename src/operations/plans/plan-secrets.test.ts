@@ -17,10 +17,11 @@ const CONSUMERS = {
   supervisor: true,
 };
 
-it("whoever reads secrets at its start connects so late that its connections are seen as younger than the change", () => {
+it("delays restarting secret consumers until their connections are clearly younger than the change", () => {
   const steps = planUseNewPasswords(topology, ["application"], CONSUMERS);
   const waitIndex = steps.findIndex((step) => step.do === "rest");
-  // Redis tells the age within a second either way, and who is left is asked with that much doubt.
+  // Redis reports a connection's age to within one second, and the check for remaining old clients allows for
+  // that.
   expect(steps[waitIndex]).toEqual({ do: "rest", ms: 2_000 });
   const lastChangeIndex = steps.findLastIndex(
     (step) => step.do === "use-passwords" || step.do === "accept-passwords",
@@ -29,7 +30,7 @@ it("whoever reads secrets at its start connects so late that its connections are
   expect([lastChangeIndex < waitIndex, waitIndex < firstRestartIndex]).toEqual([true, true]);
 });
 
-it("every node and Sentinel learns a new password, goes over to it and forgets the old one", () => {
+it("makes every node and Sentinel accept and use the new password, and retire the old one", () => {
   const listStepNodes = (kind: Step["do"], steps: readonly Step[]) =>
     steps.flatMap((step) => (step.do === kind && "node" in step ? [step.node] : []));
   expect(listStepNodes("accept-passwords", planAcceptNewPasswords(topology, ["application"]))).toEqual(NODES);
@@ -39,7 +40,7 @@ it("every node and Sentinel learns a new password, goes over to it and forgets t
   expect(listStepNodes("retire-passwords", planRetireOldPasswords(topology, ["application"]))).toEqual(NODES);
 });
 
-it("a proxy that can read other passwords while it runs is not started anew, for its clients would be thrown out", () => {
+it("reloads the proxy instead of restarting it, so that its clients stay connected", () => {
   const statuses = [
     createAuxServiceStatus({ node: "redis-proxy", kind: "proxy", pid: 1 }),
     createAuxServiceStatus({ node: "redis-exporter-master", kind: "exporter", pid: 2 }),

@@ -6,10 +6,16 @@ import type { AuxServiceChange, AuxServiceHost } from "../../runtimes/companion-
 import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
 import { planAuxServiceUpdate, NODE_STOP_TIMEOUT_MS, createStopStep } from "./plan-down.ts";
 
-/** All nodes before any Sentinel: who goes to others with a new password must find it known there. */
+/**
+ * Lists all data nodes before any Sentinel, so that a server accepts a new password before its clients start
+ * to use it.
+ */
 const listNodeIds = (topology: Topology): NodeId[] => listAllNodes(topology).map(({ id }) => id);
 
-/** From then on both passwords are valid everywhere. */
+/**
+ * Plans the first phase of a password rotation, after which every server accepts both the old and the new
+ * passwords.
+ */
 export function planAcceptNewPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
   return listNodeIds(topology).flatMap((node): Step[] => [
     { do: "accept-passwords", node, users: [...users] },
@@ -18,8 +24,8 @@ export function planAcceptNewPasswords(topology: Topology, users: readonly AclUs
 }
 
 /**
- * Every part that is Vedette's own goes over to the new passwords: nodes (as replicas), Sentinels, what the start script asks with,
- * exporters, the steward.
+ * Plans the second phase of a password rotation, which switches all of Vedette's components to the new
+ * passwords: replicas, Sentinels, the start script, exporters and the supervisor.
  */
 export function planUseNewPasswords(
   topology: Topology,
@@ -29,26 +35,31 @@ export function planUseNewPasswords(
   return [
     ...listNodeIds(topology).flatMap((node): Step[] => [
       { do: "use-passwords", node },
-      // Said again: for a node that restarted from an older configuration, and for `requirepass`, which knows one only.
+      // Repeat this step for a node that restarted with an older configuration, and for `requirepass`, which
+      // holds only one password.
       { do: "accept-passwords", node, users: [...users] },
       ...planMarkConfigApplied(topology, node),
     ]),
-    // The credentials that the start script asks with.
+    // Update the credentials that the start script uses.
     ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, first: null })),
-    // Redis takes one whole second from another for the age of a connection (catClientInfoString), which may be a second off
-    // either way: those made from now on are plainly younger than the change.
+    // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
+    // from whole seconds (catClientInfoString), so it can be off by one second either way.
     { do: "rest", ms: 2_000 },
     ...planSecretConsumerRestart(consumers),
   ];
 }
 
+/** Plans the phase of a password rotation that disables the old passwords on every node and Sentinel. */
 export function planRetireOldPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
   return listNodeIds(topology).map((node): Step => ({ do: "retire-passwords", node, users: [...users] }));
 }
 
 /**
- * With one password for all a Sentinel keeps the `requirepass` that it was started with (it has no CONFIG), which its next
- * start would let in again: its configuration is brought up to date by a restart, at the end.
+ * Plans recording that a node runs with its current configuration.
+ *
+ * With `auth: password`, Sentinels are skipped. A Sentinel has no `CONFIG` command and keeps its original
+ * `requirepass`, which its next start would accept again. A restart at the end of the rotation updates its
+ * configuration.
  */
 function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
   const needsRestart = security.auth === "password" && sentinel.nodes.some(({ id }) => id === node);
@@ -56,8 +67,11 @@ function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): 
 }
 
 /**
- * The steps for the old passwords still in the files, and for a steward that would write them into a node's configuration again. Users are set
- * once more before that is called settled: somebody may have written another password into the application's file meanwhile.
+ * Plans the final phase of a password rotation: removes the old passwords from the files, and restarts the
+ * supervisor, which would otherwise write them back into a node's configuration.
+ *
+ * Users are set once more first, because the application's password file may have been changed in the
+ * meantime.
  */
 export function planRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;
@@ -75,7 +89,7 @@ export function planRotationCleanup(topology: Topology, hasSupervisor: boolean):
   return [...nodeSteps, ...planSecretConsumerRestart({ auxServices: [], supervisor: hasSupervisor })];
 }
 
-/** The running processes that read secrets at their start only. */
+/** The running processes that read secrets only at startup. */
 export interface SecretConsumers {
   /** Exporters, the proxy and the console. */
   auxServices: readonly AuxServiceChange[];
@@ -83,8 +97,9 @@ export interface SecretConsumers {
 }
 
 /**
- * New certificates without an outage: data nodes read them while they run; Sentinels, which have no CONFIG, are restarted
- * one after the other, so that a majority is always there; then those that only watch.
+ * Plans a certificate renewal without downtime. Data nodes reload their certificates online. Sentinels have
+ * no `CONFIG` command and restart one at a time, so that a majority stays available. Auxiliary services and
+ * the supervisor come last.
  */
 export function planCertificateRenewal(
   topology: Topology,
@@ -101,7 +116,10 @@ export function planCertificateRenewal(
   ];
 }
 
-/** Companions that run and go to nodes: with what, they read at their start. Prometheus and Alertmanager read theirs for each connection. */
+/**
+ * Lists the running auxiliary services that read their node credentials at startup, and how each picks up new
+ * ones. Prometheus and Alertmanager are excluded, because they read theirs for each connection.
+ */
 export function listSecretConsumers(
   auxServices: readonly AuxServiceStatus[],
   renewal: AuxServiceHost["getRenewalAction"],
@@ -111,7 +129,10 @@ export function listSecretConsumers(
     .map(({ node, kind }) => ({ id: node, how: renewal(kind) }));
 }
 
-/** Those that take no part in the cluster, started anew with the secrets that there are now. */
+/**
+ * Plans reloading or restarting the auxiliary services and the supervisor, so that they use the current
+ * secrets.
+ */
 export function planSecretConsumerRestart({ auxServices, supervisor }: SecretConsumers): Step[] {
   return [
     ...(auxServices.length > 0 ? [{ do: "prepare-companions" } as const] : []),
@@ -122,7 +143,10 @@ export function planSecretConsumerRestart({ auxServices, supervisor }: SecretCon
   ];
 }
 
-/** A Sentinel. It is wanted all the while: should we be killed in between, the steward starts it. */
+/**
+ * Plans the restart of a Sentinel. Its desired state stays "up", so the supervisor starts it if this process
+ * is killed midway.
+ */
 function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
   const hasPeers = sentinel.nodes.length > 1;
   return [

@@ -2,8 +2,8 @@ import { describe, expect, it } from "vitest";
 import { createClusterBuilder, buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { findStalePriorityReason, planSwitchover, computeSwitchoverPriorities } from "./plan-switchover.ts";
 
-describe("the plan of a switchover", () => {
-  it("names who moves, and who follows whom before and after", () => {
+describe("switchover plan", () => {
+  it("lists the old and new master, and the replicas before and after", () => {
     const { topology, snapshot } = buildDefaultCluster();
     expect(planSwitchover(topology, snapshot, "redis-slave-2")).toMatchObject({
       from: "redis-master",
@@ -20,13 +20,13 @@ describe("the plan of a switchover", () => {
     [1_000, 500],
     [5_000, 2_500],
     [60_000, 5_000],
-  ])("pauses for half of a down-after of %i ms at most", (downAfterMs, pauseMs) => {
+  ])("limits the write pause to half of a down-after of %i ms, and to 5 s", (downAfterMs, pauseMs) => {
     const { topology, snapshot } = buildDefaultCluster();
     const adjusted = { ...topology, sentinel: { ...topology.sentinel, downAfterMs } };
     expect(planSwitchover(adjusted, snapshot, "redis-slave-1")?.pauseMs).toBe(pauseMs);
   });
 
-  it("goes to a replica of the oldest version, whose writes all others can read", () => {
+  it("selects a replica with the oldest version, so that all others can replicate from it", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { offset: 1000, version: "8.0.10" })
@@ -35,7 +35,7 @@ describe("the plan of a switchover", () => {
     expect(planSwitchover(topology, snapshot, null)?.to).toBe("redis-slave-2");
   });
 
-  it("is none without a master, or without anybody to move it to", () => {
+  it("returns null without a master or without a candidate", () => {
     const withoutMaster = buildDefaultCluster().reportedMaster(null);
     expect(planSwitchover(withoutMaster.topology, withoutMaster.snapshot, null)).toBeNull();
     const withoutReplicas = createClusterBuilder().master("redis-master").sentinels(3);
@@ -43,8 +43,8 @@ describe("the plan of a switchover", () => {
   });
 });
 
-describe("preferring one replica", () => {
-  it("gives it the best priority, and takes it from those that have it, too", () => {
+describe("replica priorities for a switchover", () => {
+  it("gives the target priority 1 and demotes other replicas that have it", () => {
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1", { priority: 100 })
@@ -77,11 +77,11 @@ describe("preferring one replica", () => {
   it.each([
     [100, 100, /has not polled the priority of redis-slave-1/],
     [1, 1, /would still choose/],
-  ])("is not done while the Sentinels have polled %i and %i", (first, second, reason) => {
+  ])("is not ready while the Sentinels see the priorities %i and %i", (first, second, reason) => {
     expect(checkPolledPriorities(first, second)).toMatch(reason);
   });
 
-  it("is done when they have polled it", () => {
+  it("is ready once the Sentinels have polled the new priority", () => {
     expect(checkPolledPriorities(1, 100)).toBeNull();
   });
 });

@@ -5,26 +5,28 @@ import { findNodeByAddress, type NodeId, type Topology } from "../../topology/mo
 import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
 import type { Step } from "../steps.ts";
 
-/** A switchover as it would be done, and the cluster before and after. */
+/** The steps of a planned switchover, and the roles before and after it. */
 export interface SwitchoverPlan {
-  /** `HOST:PORT` of a master that is no node of ours. */
+  /** The current master: a node ID, or `HOST:PORT` for an external master. */
   from: string;
   to: NodeId;
   epoch: number | null;
-  /** Redis' own deadline of the pause: ms. */
+  /** The timeout for `CLIENT PAUSE`, after which Redis resumes writes by itself. */
   pauseMs: number;
   replicas: { before: NodeId[]; after: NodeId[] };
   steps: Step[];
 }
 
-/** No pause is longer, however patient the Sentinels are: ms. */
+/** Upper limit on the write pause, regardless of the Sentinels' `down-after` setting. */
 const MAX_WRITE_PAUSE_MS = 5_000;
 
 /**
- * The plan on a cluster on which `can` allows it; null when there is no master or nobody to move it to.
+ * Plans a switchover on a cluster that meets the preconditions (`checkPreconditions`). Returns null if there
+ * is no master or no candidate.
  *
- * The pause stays within half of down-after: Sentinel's hello PUBLISH is a write and shares its connection with the
- * PING, so a longer pause makes the master look dead (measured: 3 of 3 failed over by themselves).
+ * The write pause is limited to half of `down-after`. Sentinel's hello `PUBLISH` is a write and shares a
+ * connection with its `PING`, so a longer pause makes the master appear down. In measurements, that caused an
+ * automatic failover in 3 of 3 runs.
  */
 export function planSwitchover(
   topology: Topology,
@@ -53,7 +55,10 @@ export function planSwitchover(
   };
 }
 
-/** The priority that each replica must have so that a Sentinel can choose nobody but `to`: the lowest above 0 wins. */
+/**
+ * Returns the replica priorities to set so that Sentinel can only select `to`. The lowest priority above 0
+ * wins.
+ */
 export function computeSwitchoverPriorities(
   topology: Topology,
   snapshot: Snapshot,
@@ -70,7 +75,10 @@ export function computeSwitchoverPriorities(
   ]);
 }
 
-/** A Sentinel that would not choose `to` yet, because it has not polled the priorities; null when all would. */
+/**
+ * Describes a Sentinel that might not select `to` yet, because it has not polled the new priorities. Returns
+ * null if all Sentinels would select it.
+ */
 export function findStalePriorityReason(topology: Topology, snapshot: Snapshot, to: NodeId): string | null {
   const isTarget = ({ host, port }: { host: string; port: number }) =>
     findNodeByAddress(topology, host, port)?.id === to;

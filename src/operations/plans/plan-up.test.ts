@@ -59,7 +59,7 @@ function createProcess(node: string, state: "running" | "waiting" | "stopped") {
   return { node, state, pid, startedAt: null, reason: null, wanted: true, gaveUp: false };
 }
 
-/** `start redis-master`, `start redis-master by force`, `await settled` … */
+/** Formats a step briefly, such as `start redis-master`, `start redis-master by force` or `await settled`. */
 function summarizeStep(step: Step): string {
   if (step.do === "start") return `start ${step.node}${step.force ? " by force" : ""}`;
   if (step.do === "await") return `await ${step.condition}`;
@@ -68,8 +68,8 @@ function summarizeStep(step: Step): string {
 
 const { topology } = buildDefaultCluster();
 
-describe("a first start", () => {
-  it("makes all configurations, then starts Sentinels, then nodes, the master first", () => {
+describe("first start", () => {
+  it("prepares all configurations, then starts the Sentinels, the master and the replicas", () => {
     const steps = plan(topology);
     const nodes = ["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"];
     const sentinels = ["redis-sentinel-1", "redis-sentinel-2", "redis-sentinel-3"];
@@ -103,18 +103,18 @@ describe("a first start", () => {
     expect(starts).toEqual(["start redis-sentinel-1", "start redis-master"]);
   });
 
-  it("leaves the steward out when told to", () => {
+  it("does not start the supervisor if it is disabled", () => {
     expect(plan(topology, { steward: false }).map(summarizeStep)).not.toContain("start-steward");
   });
 });
 
-describe("on a running cluster", () => {
+describe("up on a running cluster", () => {
   const all = [...topology.sentinel.nodes, ...topology.redis.nodes].map(({ id }) => id);
   const createProcesses = (except: Record<string, "waiting" | "stopped"> = {}) =>
     all.map((id) => createProcess(id, except[id] ?? "running"));
   const existingRecords = createRecords(topology, true);
 
-  it("starts only what is missing", () => {
+  it("starts only the stopped nodes", () => {
     const steps = plan(topology, {
       records: existingRecords,
       processes: createProcesses({ "redis-slave-2": "stopped" }),
@@ -125,7 +125,7 @@ describe("on a running cluster", () => {
     ]);
   });
 
-  it("starts the master that the Sentinels name first", () => {
+  it("starts the master that the Sentinels recorded before the other nodes", () => {
     const recordedMaster = { host: "127.0.0.1", port: 6381 };
     const after: NodeRecords = {
       ...existingRecords,
@@ -135,7 +135,7 @@ describe("on a running cluster", () => {
     expect(steps.filter((step) => step.do === "start").map(summarizeStep)[3]).toBe("start redis-slave-2");
   });
 
-  it("applies changes to servers that run, not to nodes that wait to start or are started anew", () => {
+  it("reconfigures running servers, but not nodes that are waiting or stopped", () => {
     const steps = plan(topology, {
       records: existingRecords,
       processes: createProcesses({ "redis-slave-1": "waiting", "redis-slave-2": "stopped" }),
@@ -146,7 +146,7 @@ describe("on a running cluster", () => {
     ]);
   });
 
-  it("stops nodes that the topology has dropped, after the others are up", () => {
+  it("stops nodes removed from the topology after the others have started", () => {
     const steps = plan(topology, { records: existingRecords, droppedNodes: ["redis-slave-9"] }).map(
       summarizeStep,
     );
@@ -154,7 +154,7 @@ describe("on a running cluster", () => {
     expect(steps.indexOf("stop redis-slave-9")).toBeLessThan(steps.indexOf("await settled"));
   });
 
-  it("has the Sentinels forget them, one at a time, unless failover is paused", () => {
+  it("resets the Sentinels after nodes are removed, unless failover is paused", () => {
     const resets = (overrides: Partial<UpPlanInputs>) =>
       plan(topology, { records: existingRecords, ...overrides })
         .map(summarizeStep)
@@ -165,7 +165,7 @@ describe("on a running cluster", () => {
   });
 });
 
-describe("without an answer to who is master", () => {
+describe("up when the master is ambiguous", () => {
   const sentinelStateLost: NodeRecords = {
     ...createRecords(topology, true),
     sentinels: topology.sentinel.nodes.map(({ id }) => ({ node: id, known: false, master: null, epoch: 0 })),
@@ -177,7 +177,7 @@ describe("without an answer to who is master", () => {
     ),
   };
 
-  it("plans nothing and says what to type, with the records as evidence", () => {
+  it("throws with the records as evidence and suggests --force-master", () => {
     expect(() => plan(topology, { records: conflicting })).toThrow(VedetteError);
     expect(() => plan(topology, { records: conflicting })).toThrow(
       /mymaster: the Sentinels have lost .*\n(.*\n)*.*redis-slave-1: was master/,
@@ -191,7 +191,7 @@ describe("without an answer to who is master", () => {
     expect(next).toContain("vedette up --force-master NODE");
   });
 
-  it("starts the forced node as master when no Sentinel is left to object", () => {
+  it("starts the forced node as master if no Sentinel has state", () => {
     const steps = plan(topology, { records: conflicting, force: "redis-slave-1" });
     const starts = steps.filter((step) => step.do === "start").map(summarizeStep);
     expect(starts.filter((each) => each.includes("force"))).toEqual(["start redis-slave-1 by force"]);
@@ -211,7 +211,7 @@ describe("without an answer to who is master", () => {
     expect(resets(null)).toEqual([]);
   });
 
-  it("keeps what all others hold before they copy a forced node, and only then", () => {
+  it("preserves the data of the other nodes only when a master is forced", () => {
     const listPreserveSteps = (force: string | null) =>
       plan(topology, { records: createRecords(topology, true), force }).filter(
         (step) => step.do === "keep-aside",
@@ -223,7 +223,7 @@ describe("without an answer to who is master", () => {
     expect(listPreserveSteps(null)).toEqual([]);
   });
 
-  it("has the Sentinels promote the forced node when they name another", () => {
+  it("asks the Sentinels to promote the forced node if they recorded a different master", () => {
     const steps = plan(topology, { records: createRecords(topology, true), force: "redis-slave-1" }).map(
       summarizeStep,
     );
@@ -232,7 +232,7 @@ describe("without an answer to who is master", () => {
     expect(steps.indexOf("promote-only redis-slave-1")).toBeLessThan(steps.indexOf("await settled"));
   });
 
-  it("starts a forced node that waits already once more, so that it hears of it", () => {
+  it("starts a forced node again if it is already waiting, so that the force takes effect", () => {
     const processes = [...topology.sentinel.nodes, ...topology.redis.nodes].map(({ id }) =>
       createProcess(id, "waiting"),
     );
@@ -245,7 +245,7 @@ describe("without an answer to who is master", () => {
   });
 });
 
-describe("what watches the cluster", () => {
+describe("auxiliary services", () => {
   const createAuxService = (node: string, overrides: Partial<AuxServiceStatus>) =>
     createAuxServiceStatus({ ...createProcess(node, "stopped"), ...overrides });
   const auxServices = [
@@ -255,7 +255,7 @@ describe("what watches the cluster", () => {
     createAuxService("redis-alertmanager", { blocked: "somebody has its port" }),
   ];
 
-  it("is started where it can be, told of changes, and never waited for before the cluster is whole", () => {
+  it("starts available services, applies changes, and waits for them only after the cluster settles", () => {
     const steps = plan(topology, {
       auxServices,
       auxServiceChanges: [{ id: "redis-exporter-master", how: "restart" }],
@@ -276,7 +276,7 @@ describe("what watches the cluster", () => {
     expect(JSON.stringify(steps.find((step) => step.do === "want"))).not.toContain("grafana");
   });
 
-  it("only reads its configuration again where that is enough", () => {
+  it("reloads a service instead of restarting it if that is sufficient", () => {
     const steps = plan(topology, {
       auxServices,
       auxServiceChanges: [{ id: "redis-exporter-master", how: "reload" }],

@@ -10,49 +10,52 @@ import { planAuxServiceUpdate, createStopStep } from "./plan-down.ts";
 import { planSentinelReset } from "./plan-reset.ts";
 import type { Step } from "../steps.ts";
 
-/** The facts that `up` looked at before it plans. */
+/** The observed state from which `up` computes its plan. */
 export interface UpPlanInputs {
   processes: NodeProcess[];
   records: NodeRecords;
   /** Nodes whose running configuration differs from the topology's. */
   changed: NodeId[];
-  /** The topology's supervision: false leaves the steward alone. */
+  /** Whether the topology enables the supervisor. If false, the plan does not start it. */
   steward: boolean;
   force: NodeId | null;
-  /** Wall clock ms: names what is kept. */
+  /** The current time (Unix ms), used to name preserved data. */
   now: number;
-  /** Nodes that run although the topology no longer names them. */
+  /** Nodes that are still running but have been removed from the topology. */
   droppedNodes: NodeId[];
-  /** A server that is adopted, and may be master. */
+  /** The external server that is being adopted, which may be the current master. */
   externalMaster: Address | null;
-  /** Failover is held on request: no Sentinel may forget anything. */
+  /** Whether automatic failover is paused. Sentinels must not be reset during a pause. */
   paused: boolean;
-  /** Clients need the way no more in which they came before it was changed. */
+  /** Whether to disable the legacy access left by an access migration, because clients no longer need it. */
   closesLegacyAccess?: boolean;
   auxServices: AuxServiceStatus[];
   auxServiceChanges: AuxServiceChange[];
 }
 
-/** How long `up` waits for a cluster to settle before it says what is missing: ms. */
+/** How long `up` waits for the cluster to settle before it reports what is missing. */
 export const SETTLE_TIMEOUT_MS = 60_000;
 
 /**
- * The steps from what is to a running cluster; on a running one, only what is missing or changed.
+ * Plans the steps from the current state to a running cluster. On a running cluster, it plans only what is
+ * missing or has changed.
  *
- * Sentinels come first, for a node starts by asking them. Throws when no master can be chosen without a person.
+ * The Sentinels start first, because a node queries them at startup.
+ * @throws {VedetteError} if the master cannot be chosen without an operator
  */
 export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   const initialMaster = requireInitialMaster(topology, inputs);
   const running = new Set(
     inputs.processes.filter((each) => each.state !== "stopped").map((each) => each.node),
   );
-  // A node that waits to start has no server yet that could be asked.
+  // A node that is waiting to start has no server to query yet.
   const serving = new Set(
     inputs.processes.filter((each) => each.state === "running").map((each) => each.node),
   );
   const filterStopped = (nodes: readonly ClusterNode[]) => nodes.filter((node) => !running.has(node.id));
   const sentinels = filterStopped(topology.sentinel.nodes);
-  // The master first: its replicas then find it at their first attempt; a failed one costs them a second.
+  // Start the master first, so that the replicas connect on their first attempt. A failed attempt costs them
+  // a second.
   const redis = sortMasterFirst(topology, initialMaster).filter(
     (node) => !running.has(node.id) || node.id === inputs.force,
   );
@@ -62,13 +65,14 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     .filter((each) => each.missing === null)
     .map((each) => each.node);
   const changed = inputs.changed.filter((id) => serving.has(id));
-  // A forced master that the Sentinels do not name is started as a replica like any other; then Sentinel is asked to fail over to it. The
-  // decision, and the epoch, stay Sentinel's.
+  // A forced master that the Sentinels do not report starts as a normal replica, and Sentinel is then asked
+  // to fail over to it. Sentinel thus remains in control of the decision and the epoch.
   const nodeToPromote =
     inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
   return [
     { do: "claim-state" },
-    // First, so that no node starts with legacy users and the supervisor can finish if this command is killed.
+    // Record this first, so that no node starts with legacy users and the supervisor can finish if this
+    // command is killed.
     ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
     ...planPreserveOtherNodes(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, first: initialMaster })),
@@ -82,19 +86,24 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...inputs.droppedNodes.map((node) => createStopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
     ...(nodeToPromote === null ? [] : [{ do: "promote-only", node: nodeToPromote } as const]),
-    // Before the cluster is whole: one that does not become so is what one wants to watch.
+    // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
+    // healthy.
     ...planAuxServices(inputs),
     { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
     { do: "set-periods" },
     { do: "set-down-after" },
     ...(inputs.closesLegacyAccess === true ? [{ do: "end-old-way" } as const] : []),
-    // Sentinel's lists only grow: a node that was dropped would count as a candidate, or a voter, for ever.
+    // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
+    // forever.
     ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
     ...(availableServices.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
   ];
 }
 
-/** One node, which is meant to be up from then on. A Sentinel starts with its stock periods. */
+/**
+ * Plans starting one node and marking it as desired. A Sentinel starts with its default polling periods,
+ * which are then set.
+ */
 export function planNodeStart(
   { id, kind }: ClusterNode,
   initialMaster: InitialMaster | null,
@@ -109,7 +118,10 @@ export function planNodeStart(
   ];
 }
 
-/** All others copy a forced master: whoever has chosen the wrong one would have nothing else left. */
+/**
+ * Plans preserving the data of all nodes except a forced master. They will resync from it, so a wrong choice
+ * would otherwise destroy the only good data.
+ */
 export function planPreserveOtherNodes({
   force,
   records,
@@ -121,14 +133,14 @@ export function planPreserveOtherNodes({
     .map(({ node }) => ({ do: "keep-aside", node, stamp: now }));
 }
 
-/** A running companion has to read the topology's changes to it; a missing one is started. */
+/** Plans applying configuration changes to running auxiliary services and starting the stopped ones. */
 function planAuxServices({ auxServices, auxServiceChanges }: UpPlanInputs): Step[] {
   if (auxServices.length === 0) return [];
   const stopped = auxServices.filter((each) => each.state === "stopped" && each.missing === null);
   return [
     { do: "prepare-companions" },
     ...auxServiceChanges.flatMap(planAuxServiceUpdate),
-    // The steward starts those that are blocked once their port is free.
+    // The supervisor starts a blocked service once its port is free.
     ...stopped
       .filter(({ blocked }) => blocked === null)
       .map(({ node }): Step => ({ do: "start-companion", node })),
@@ -150,7 +162,10 @@ function requireInitialMaster(topology: Topology, inputs: UpPlanInputs): Initial
   );
 }
 
-/** A topology that drops the very master would take it down, and nobody could name another one first. */
+/**
+ * Throws if the master has been removed from the topology. Applying such a topology would stop the master
+ * before another one could be chosen.
+ */
 function requireMasterInTopology(
   topology: Topology,
   initialMaster: InitialMaster,
@@ -173,7 +188,10 @@ function requireMasterInTopology(
   );
 }
 
-/** Under force, nodes that remember later failovers than the Sentinels do, or have a damaged start record, would wait forever. */
+/**
+ * Lists the nodes whose start record must be reset when a master is forced. A node with a later epoch than
+ * the Sentinels, or with a damaged start record, would otherwise wait forever.
+ */
 function findNodesToReset(inputs: UpPlanInputs): NodeId[] {
   if (inputs.force === null) return [];
   const known = inputs.records.sentinels.filter((each) => each.known);

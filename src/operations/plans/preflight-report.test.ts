@@ -43,7 +43,7 @@ const listBlockers = (...args: Parameters<typeof buildReport>) =>
   buildReport(...args).blockers.map(({ accept }) => accept);
 
 describe("settings", () => {
-  it("advises the nested key, because vedette.yaml rejects a dotted one", () => {
+  it("suggests the nested key, because vedette.yaml rejects a dotted one", () => {
     const [blocker] = buildReport(withSettings(), withSettings({ maxmemory: "999" })).blockers;
     expect(blocker?.fix).toContain('set maxmemory: "1000" under redis.config');
   });
@@ -63,7 +63,7 @@ describe("settings", () => {
     [{ "notify-keyspace-events": "AK" }, ["notify-keyspace-events"]],
     [{ "notify-keyspace-events": "AKE" }, []],
     [{ timeout: "30" }, []],
-  ])("a change to %j is reported and needs --accept for %j", (changes, names) => {
+  ])("reports a change to %j and requires --accept for %j", (changes, names) => {
     const [source, target] = [withSettings(), withSettings(changes)];
     expect(buildReport(source, target).settings).toHaveLength(Object.keys(changes).length);
     expect(listBlockers(source, target)).toEqual(names);
@@ -88,7 +88,7 @@ describe("users", () => {
     ["shop on #a", "app on #a", ["user:shop"]],
     ["shop on nopass", "shop on #a", ["user:shop"]],
     ["shop off #a", "app on #a", []],
-  ])("from '%s' to '%s' blocks %j", (source, target, names) => {
+  ])("compares the user '%s' with '%s' and blocks on %j", (source, target, names) => {
     expect(listBlockers(withUsers(source), withUsers(target))).toEqual(names);
   });
 
@@ -121,7 +121,7 @@ describe("releases", () => {
     expect(listBlockers(redis8, redis8, { targets: [redis8, createServer()] })).toEqual([null]);
   });
 
-  it("needs --accept for an unknown RDB version and for a missing module", () => {
+  it("requires --accept for an unknown RDB version and for a missing module", () => {
     expect(listBlockers(createServer({ version: "99.0.0" }), redis8)).toEqual(["rdb-version"]);
     expect(listBlockers(createServer({ modules: ["lua", "ReJSON"] }), redis8)).toEqual(["module:ReJSON"]);
   });
@@ -137,7 +137,7 @@ describe("releases", () => {
     ["adopt", "8.8.0", "uncertain"],
     ["upgrade", "7.0.16", "yes"],
     ["upgrade", "8.8.0", "no"],
-  ] as const)("the rollback of %s from 7.0.15 to %s is possible: %s", (kind, version, possible) => {
+  ] as const)("rates the rollback of %s from 7.0.15 to %s as possible: %s", (kind, version, possible) => {
     const report = buildReport(createServer(), createServer({ version }), { kind });
     expect(report.rollback.possible).toBe(possible);
     expect(listPreflightWarnings(report)).toHaveLength(possible === "yes" ? 0 : 1);

@@ -15,7 +15,10 @@ import {
   type UserMigrationReport,
 } from "./preflight-users.ts";
 
-/** One side of a migration. A null field could not be read. */
+/**
+ * The release, settings, modules and users of one side of a migration. A field is null if it could not be
+ * read.
+ */
 export interface ServerProfile extends Release {
   settings: ServerSettings | null;
   modules: string[] | null;
@@ -37,19 +40,19 @@ export interface Migration {
 
 /** A reason to refuse the migration. */
 export interface PreflightBlocker {
-  /** The name with which `--accept` overrides it; null if it cannot be overridden. */
+  /** The name to pass to `--accept` to override the blocker, or null if it cannot be overridden. */
   accept: string | null;
   reason: string;
   fix: string;
 }
 
-/** The report that precedes a migration: see docs/json-output.md. */
+/** The result of the preflight check that precedes an adoption or upgrade. See docs/json-output.md. */
 export interface PreflightReport {
   source: Release & { rdbVersion: number | null };
   target: Release & { rdbVersion: number | null };
   /** Whether the target can load the source's RDB; null if unknown. */
   rdbCompatible: boolean | null;
-  /** Null if they could not be compared. */
+  /** The settings that differ, or null if the settings could not be compared. */
   settings: SettingDifference[] | null;
   users: UserMigrationReport[] | null;
   /** Whether a rollback is possible once the target has been master. */
@@ -60,7 +63,7 @@ export interface PreflightReport {
 /** Compares the two sides of a migration and decides what blocks it. */
 export function buildPreflightReport(migration: Migration): PreflightReport {
   const { kind, source, clients, targets, accepted } = migration;
-  // During an upgrade the nodes differ: report the one that is least compatible.
+  // Nodes can run different versions during an upgrade, so report the least compatible one.
   const target =
     targets.find((each) => findReleaseBlocker(kind, source, each) !== null) ??
     targets.find((each) => compareFeatureVersions(source, each) !== 0) ??
@@ -97,7 +100,7 @@ function describeRelease({ product, version }: Release): PreflightReport["source
   return { product, version, rdbVersion: getRdbVersion({ product, version }) };
 }
 
-/** Returns text such as `Redis 8.8.0 (RDB version 14)`. */
+/** Formats a release with its RDB version, such as `Redis 8.8.0 (RDB version 14)`. */
 export function formatRdbVersion(release: Release): string {
   return `${formatRelease(release)} (RDB version ${getRdbVersion(release) ?? "unknown"})`;
 }
@@ -142,7 +145,11 @@ function findSettingBlocker({ name, source, target, risk }: SettingDifference): 
   };
 }
 
-/** A named user blocks even without a connection: its clients may connect only briefly. Every server has a default user. */
+/**
+ * Returns a blocker if a user's clients could not authenticate after the switchover. A named user blocks even
+ * without a connection, because its clients may connect only briefly. The `default` user exists on every
+ * server, so it blocks only if it has clients.
+ */
 function findUserBlocker(user: UserMigrationReport): PreflightBlocker | null {
   const { name, canAuthenticate, clients } = user;
   if (canAuthenticate || (name === "default" && clients.length === 0)) return null;
@@ -179,7 +186,10 @@ function assessRollback(
   return { possible: canLoad === false ? "no" : "uncertain", reason: data };
 }
 
-/** Returns what the operator must confirm in addition to the migration itself, as clauses for `askWhere`. */
+/**
+ * Returns the risks that the operator must confirm in addition to the migration itself, as clauses for
+ * `createImpactPrompt`.
+ */
 export function listPreflightWarnings({ rollback, users }: PreflightReport): string[] {
   const outlook = rollback.possible === "no" ? "is impossible" : "may be impossible";
   return [
@@ -192,7 +202,7 @@ export function listPreflightWarnings({ rollback, users }: PreflightReport): str
   ];
 }
 
-/** The refusal of a migration, with the report that explains it. */
+/** The error for a migration that failed the preflight check. It carries the report. */
 export class PreflightRefusal extends VedetteError {
   readonly report: PreflightReport;
 

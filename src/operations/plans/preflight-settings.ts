@@ -98,14 +98,17 @@ function describeRisk(name: string, source: ServerSettings, target: ServerSettin
   }
 }
 
-/** 0: no keys; 1: keys with a TTL; 2: all keys, which is also assumed for an unknown policy. */
+/**
+ * Ranks which keys the eviction policy can evict: 0 for none, 1 for keys with a TTL, and 2 for all keys,
+ * which is also assumed for an unknown policy.
+ */
 function getEvictionScope(settings: ServerSettings): number {
   const policy = settings.get("maxmemory-policy") ?? "";
   if (policy === "noeviction") return 0;
   return policy.startsWith("volatile-") ? 1 : 2;
 }
 
-/** `A` includes these event classes in every release (keyspaceEventsStringToFlags). */
+/** The keyspace event classes that the `A` flag includes in every release (keyspaceEventsStringToFlags). */
 const ALL_EVENT_CLASSES = "g$lshzxetd";
 
 function losesNotifications(before: string, after: string): boolean {

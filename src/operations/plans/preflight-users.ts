@@ -16,7 +16,7 @@ export interface ConnectedClient {
 
 export interface UserMigrationReport {
   name: string;
-  /** Whether this user's clients can authenticate after the migration with the credentials that they use now. */
+  /** Whether this user's clients can authenticate after the migration with their current credentials. */
   canAuthenticate: boolean;
   clients: { host: string; name: string; connections: number }[];
 }
@@ -33,7 +33,8 @@ export function parseEnabledAclUsers(lines: readonly string[]): AclUser[] {
 const INTERNAL_USERS: readonly string[] = ACL_USERS.filter((user) => user !== "application");
 
 /**
- * Lists the source's users with their clients. Leaves out Vedette's internal users if the source is a Vedette cluster.
+ * Lists the source's users with their clients, and whether they can authenticate on every target. Omits
+ * Vedette's internal users if the source is a Vedette cluster.
  *
  * @param targets the enabled users of each node that can become master
  */
@@ -58,7 +59,10 @@ export function compareUsers(
     });
 }
 
-/** The server does not report which password a client used, so the target must accept all of them. */
+/**
+ * Returns true if the target user accepts every password of the source user. All are required, because the
+ * server does not report which one a client used.
+ */
 function acceptsCredentials(target: AclUser | undefined, source: AclUser | undefined): boolean {
   if (target === undefined || source === undefined) return false;
   // `AUTH password` is an error while the default user has no password.
@@ -77,7 +81,7 @@ function groupClients(clients: readonly ConnectedClient[]): UserMigrationReport[
 
 const MAX_LISTED_CLIENTS = 10;
 
-/** Returns text such as `2 from 10.0.0.7 (checkout), 1 from 10.0.0.8`. */
+/** Formats a user's client connections, such as `2 from 10.0.0.7 (checkout), 1 from 10.0.0.8`. */
 export function formatUserClients({ clients }: UserMigrationReport): string {
   if (clients.length === 0) return "none connected";
   const listed = clients

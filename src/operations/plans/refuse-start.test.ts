@@ -21,7 +21,7 @@ function getRefusal(
   }
 }
 
-it("says who has written data that the server cannot read, and to install that one again", () => {
+it("names the server that wrote unloadable data and suggests reinstalling it", () => {
   const message = getRefusal({ rdb: "REDIS0012", by: "7.4.1" });
   expect(message).toContain("a format that the server (7.0.15) cannot load; nothing was touched");
   expect(message).toContain("redis-master: it has the format REDIS0012, by Redis 7.4.1");
@@ -34,7 +34,7 @@ it("says who has written data that the server cannot read, and to install that o
   );
 });
 
-it("knows that a Redis before 7 would come up empty beside an append-only file in parts", () => {
+it("refuses a multi-part AOF for a Redis older than 7, which would start empty", () => {
   const old = { version: "6.2.14", refuses: new Set<string>() };
   expect(getRefusal({}, old)).toContain(
     "its append-only file is in parts, as Redis 7 writes it, by Redis 7.0.15",
@@ -42,7 +42,7 @@ it("knows that a Redis before 7 would come up empty beside an append-only file i
   expect(getRefusal({ inParts: false }, old)).toBeNull();
 });
 
-it("lets everything else start", () => {
+it("allows all other formats", () => {
   expect(getRefusal({})).toBeNull();
   expect(getRefusal({ rdb: null, by: null })).toBeNull();
   expect(getRefusal({ by: "7.2.4" })).toBeNull();

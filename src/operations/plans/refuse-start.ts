@@ -6,18 +6,18 @@ import type { NodeId, Topology } from "../../topology/model.ts";
 import type { DataFormat } from "../../runtimes/data-format.ts";
 
 /**
- * Refuses to start nodes that would come up without the data that they have written, because a setting was changed. Also
- * beside others that hold it: in a restart of one after the other the last would take it along.
+ * Refuses to start nodes that would not load their existing data because a setting has changed. This applies
+ * even if other nodes hold the data: in a rolling restart, the last node would lose it too.
  *
- * @param starting nodes that are about to start, also those that still run and are to be restarted
- * @throws UsageError with each node and what cures it; nothing was touched
+ * @param starting the nodes that are about to start, including running nodes that will be restarted
+ * @throws {UsageError} listing each node and the fix; the cluster is unchanged
  */
 export function assertDataWillBeLoaded(
   topology: Topology,
   { records, processes }: { records: NodeRecords; processes: readonly NodeProcess[] },
   starting: readonly NodeId[],
 ): void {
-  // At its end a server writes what it has not written yet.
+  // A running node counts even without files, because it saves its data when it shuts down.
   const running = new Set(processes.filter(({ state }) => state === "running").map(({ node }) => node));
   const affected = records.redis.filter(
     ({ node, unread }) => starting.includes(node) && unread !== null && (unread.written || running.has(node)),
@@ -59,19 +59,21 @@ function suggestFix({ setting, was, is, move }: OrphanedData): string {
   }
 }
 
-/** The server that is about to start, as a reader of the data that is there. */
+/** The data formats that the server about to be started can load. */
 export interface ServerFormatSupport {
-  /** Such as `7.0.15`; null when it does not tell. */
+  /** The server version, such as `7.0.15`, or null if it is unknown. */
   version: string | null;
-  /** Formats on which it would end. */
+  /** The RDB formats that would make the server exit. */
   refuses: ReadonlySet<string>;
 }
 
 /**
- * Refuses to start nodes whose data a newer Redis has written, or another one: a server ends on what it does not know, and
- * one before Redis 7 comes up empty beside an append-only file in parts, as a master that then empties the others.
+ * Refuses to start nodes whose data was written by a newer Redis or by a different product.
  *
- * @throws VedetteError with each node, and with what to install; nothing was touched
+ * A server exits on an unknown format. A server older than Redis 7 ignores a multi-part AOF and starts empty;
+ * as master, it would then wipe the other nodes.
+ *
+ * @throws {VedetteError} listing each node and the version to install; the cluster is unchanged
  */
 export function assertDataFormatSupported(
   { name, runtime }: Topology,
@@ -97,6 +99,7 @@ export function assertDataFormatSupported(
   );
 }
 
+/** Returns true if the server cannot load data in this format. */
 export function isUnsupportedDataFormat(
   { version, refuses }: ServerFormatSupport,
   { rdb, inParts }: DataFormat,
@@ -117,7 +120,10 @@ function describeDataFormat(server: ServerFormatSupport, format: DataFormat): st
   return writtenBy === null ? description : `${description}, by ${writtenBy}`;
 }
 
-/** The server that wrote the data, unless that cannot be. */
+/**
+ * Returns the product and version that wrote the data. Returns null if that is unknown or equals the
+ * installed version, which cannot be the cause.
+ */
 function describeWritingServer({ version }: ServerFormatSupport, { rdb, by }: DataFormat): string | null {
   if (by === null || by === version) return null;
   return `${rdb?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${by}`;

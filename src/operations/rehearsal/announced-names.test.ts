@@ -14,7 +14,7 @@ async function listProblems(yaml: string, address: string | null, code = "ENOTFO
 
 const WITH_PASSWORD = "security: { passwordFile: pw }";
 
-it("is refused once, with its line, where Debian has the machine's name mean another loopback address", async () => {
+it("reports once, with the line number, a name that resolves to a different loopback address", async () => {
   const [problem = "", ...others] = await listProblems("name: a\nannounce: vdt-host\n", "127.0.1.1");
   expect(others).toEqual([]);
   expect(problem).toContain("vedette.yaml:2:");
@@ -22,14 +22,14 @@ it("is refused once, with its line, where Debian has the machine's name mean ano
   expect(problem).toContain('(found "vdt-host")');
 });
 
-it("is refused where nobody knows it", async () => {
+it("reports a name that does not resolve", async () => {
   const yaml = `redis: { nodes: { redis-slave-1: { announce: gone } } }`;
   expect(await listProblems(yaml, null)).toEqual([
     expect.stringContaining("redis.nodes.redis-slave-1.announce: is a name that this machine does not know"),
   ]);
 });
 
-it("is not judged while DNS does not answer, and any other error is told", async () => {
+it("ignores a temporary DNS failure and reports any other lookup error", async () => {
   expect(await listProblems("announce: vdt-host", null, "EAI_AGAIN")).toEqual([]);
   expect(await listProblems("announce: vdt-host", null, "EAI_FAIL")).toEqual([
     expect.stringContaining("does not know: getaddrinfo EAI_FAIL vdt-host"),
@@ -37,13 +37,17 @@ it("is not judged while DNS does not answer, and any other error is told", async
 });
 
 it.each([
-  ["the nodes listen there", "announce: vdt-host", "127.0.0.1"],
-  ["they listen everywhere", `announce: vdt-host\nbind: 0.0.0.0\n${WITH_PASSWORD}`, "127.0.1.1"],
-  ["they listen at a name, too", `announce: vdt-host\nbind: other-name\n${WITH_PASSWORD}`, "127.0.1.1"],
-  ["it may be handed on to this machine", "announce: vdt-host", "203.0.113.7"],
-  ["it is an address", "announce: 127.0.0.1", null],
-  ["nobody has announced one", "", null],
-  ["containers have names of their own", "runtime: docker\nannounce: vdt-host", "127.0.1.1"],
-])("is taken where %s", async (_, yaml, address) => {
+  ["the nodes listen on its address", "announce: vdt-host", "127.0.0.1"],
+  ["the nodes listen on all interfaces", `announce: vdt-host\nbind: 0.0.0.0\n${WITH_PASSWORD}`, "127.0.1.1"],
+  [
+    "the nodes also bind to a host name",
+    `announce: vdt-host\nbind: other-name\n${WITH_PASSWORD}`,
+    "127.0.1.1",
+  ],
+  ["its address may be forwarded to this host", "announce: vdt-host", "203.0.113.7"],
+  ["it is an IP address", "announce: 127.0.0.1", null],
+  ["it is left at the default", "", null],
+  ["the nodes run in a container network", "runtime: docker\nannounce: vdt-host", "127.0.1.1"],
+])("accepts the announce setting if %s", async (_, yaml, address) => {
   expect(await listProblems(yaml, address)).toEqual([]);
 });

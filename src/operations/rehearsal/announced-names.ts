@@ -13,16 +13,17 @@ import {
 import { formatFoundValue, type ConfigProblem } from "../../topology/problems.ts";
 
 /**
- * Announced names that lead this machine, on which the nodes run, to where none of them listens. Debian has its own name
- * mean 127.0.1.1 (/etc/hosts), and the cluster would wait for itself.
+ * Reports announced host names that do not resolve, or that resolve to a local address on which the node does
+ * not listen. For example, Debian maps the host's own name to 127.0.1.1 (`/etc/hosts`), and the nodes would
+ * never reach each other.
  *
- * @param addressOf the address that this machine takes a name for; rejects for one that it does not know
+ * @param resolveName resolves a name on this host; rejects if the name is unknown
  */
 export async function checkAnnouncedNames(
   topology: Topology,
   resolveName: (name: string) => Promise<string> = resolveFirstAddress,
 ): Promise<ConfigProblem[]> {
-  if (usesBridgeNetwork(topology)) return []; // names mean something else in a network of containers
+  if (usesBridgeNetwork(topology)) return []; // names resolve differently inside a container network
   const byKey = new Map<string, ClusterNode>();
   for (const node of listAllNodes(topology)) {
     if (node.announced?.from !== "file" || isIpAddress(node.host)) continue;
@@ -52,7 +53,10 @@ async function checkAnnouncedName(
   );
 }
 
-/** Null where DNS gives no answer now: a running cluster must not be refused a restart for that. */
+/**
+ * Describes a failed name lookup. Returns null for a temporary DNS failure, which must not block the restart
+ * of a running cluster.
+ */
 function describeLookupFailure(error: unknown): Pick<ConfigProblem, "message" | "hint"> | null {
   const code = getErrorCode(error);
   if (code === "EAI_AGAIN") return null;
@@ -68,13 +72,16 @@ function isListeningOn({ bind }: ClusterNode, address: string): boolean {
   return bound.some((each) => isWildcardAddress(each) || each === address || !isIpAddress(each));
 }
 
-/** An address of another machine may be one that is handed on to this one. */
+/**
+ * Returns true if the address belongs to this host. Other addresses cannot be checked, because they may be
+ * forwarded to this host.
+ */
 function isLocalAddress(address: string): boolean {
   const interfaces = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   return isLoopback(address) || interfaces.some((each) => normalizeHost(each.address) === address);
 }
 
-/** The first of several, as Redis takes it (anetResolve). */
+/** Resolves a name to its first address, as Redis does (anetResolve). */
 async function resolveFirstAddress(name: string): Promise<string> {
   const { address } = await lookup(name, { verbatim: true });
   return normalizeHost(address);

@@ -5,7 +5,10 @@ import { findFailingSettings, type ConfigTestRunner } from "./blame.ts";
 import type { ConfigFailure } from "./failure.ts";
 import { listTestSettings, listConfigTests } from "./trial.ts";
 
-/** Which keys are blamed, where a server fails as `judge` says of the keys that have a part in its configuration. */
+/**
+ * Returns the keys that are identified as causes. The callback simulates a server: it returns the errors for
+ * a configuration, given which keys are set.
+ */
 async function findBlamedKeys(
   yaml: string,
   simulateErrors: (has: (key: string) => boolean) => string[],
@@ -25,7 +28,7 @@ async function findBlamedKeys(
 
 const THREE_SETTINGS = "redis: { config: { hz: 1, timeout: 2, databases: 3 } }";
 
-it("finds one key, and those that it has hidden", async () => {
+it("finds a failing key and the failing keys that it masked", async () => {
   expect(await findBlamedKeys(THREE_SETTINGS, () => [])).toEqual([]);
   expect(await findBlamedKeys(THREE_SETTINGS, (has) => (has("timeout") ? ["no"] : []))).toEqual([
     "redis.config.timeout",
@@ -36,7 +39,7 @@ it("finds one key, and those that it has hidden", async () => {
   expect(first).toEqual(["redis.config.databases", "redis.config.hz"]);
 });
 
-it("of two that do not go together blames one, and of two that do the same each", async () => {
+it("reports one of two conflicting keys, and both of two keys that fail independently", async () => {
   expect(
     await findBlamedKeys(THREE_SETTINGS, (has) => (has("hz") && has("databases") ? ["no"] : [])),
   ).toEqual(["redis.config.hz"]);
@@ -45,7 +48,7 @@ it("of two that do not go together blames one, and of two that do the same each"
   ).toEqual(["redis.config.hz", "redis.config.databases"]);
 });
 
-it("blames none for what happens without any, and finds the others", async () => {
+it("attributes a failure that needs no key to none, and still finds the other keys", async () => {
   expect(await findBlamedKeys(THREE_SETTINGS, () => ["no"])).toEqual([null]);
   expect(await findBlamedKeys(THREE_SETTINGS, (has) => (has("hz") ? ["no", "b"] : ["no"]))).toEqual([
     null,
@@ -53,7 +56,7 @@ it("blames none for what happens without any, and finds the others", async () =>
   ]);
 });
 
-it("blames none for what does not happen again", async () => {
+it("ignores a failure that cannot be reproduced", async () => {
   let times = 0;
   expect(await findBlamedKeys(THREE_SETTINGS, () => (times++ === 0 ? ["out of breath"] : []))).toEqual([]);
 });

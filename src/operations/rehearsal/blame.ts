@@ -2,31 +2,35 @@ import type { ConfigFailure } from "./failure.ts";
 import { listTestSettings, omitSettings, type ConfigTest } from "./trial.ts";
 
 /**
- * Starts servers with all these configurations side by side, and tells what each does wrong. `anew`: also if it knows from
- * before.
+ * Starts a server for each configuration, in parallel, and returns the failures of each. With `skipCache`, it
+ * also repeats tests whose result is already known.
  */
 export type ConfigTestRunner = (
   tests: readonly ConfigTest[],
   options?: { skipCache: boolean },
 ) => Promise<ConfigFailure[][]>;
 
-/** A failure and the setting (see settingOf) without which there is none; null for what happens without any. */
+/**
+ * A failure and the setting that causes it (see `settingOf`). The setting is null if the failure also occurs
+ * without any user setting.
+ */
 export interface AttributedFailure {
   setting: string | null;
   failure: ConfigFailure;
 }
 
-/** A failure that does not happen again may be seen so often before nobody is blamed for it. */
+/** The search stops after this many failures that could not be reproduced. */
 const MAX_FLAKY_FAILURES = 3;
 
-/** Servers that are started at once: each takes some megabytes and a moment of a processor. */
+/** Number of test servers started at once. Each takes a few megabytes of memory and a little CPU time. */
 const MAX_PARALLEL_SERVERS = 8;
 
 /**
- * Finds every setting that a server does not bear.
+ * Finds every setting that makes a server fail.
  *
- * No table tells which setting does what. Each is left out once, and whatever then does not happen was its doing; it
- * stays out, so that what it has hidden is seen next.
+ * There is no table of which setting causes what. Instead, each setting is removed in turn, and a failure
+ * that disappears is attributed to it. The setting then stays removed, so that the failures it masked appear
+ * next.
  */
 export async function findFailingSettings(
   tests: readonly ConfigTest[],
@@ -51,7 +55,10 @@ export async function findFailingSettings(
   return attributed;
 }
 
-/** Whose doing a failure is; null when it does not happen again, as on a machine that was out of breath. */
+/**
+ * Finds the setting that causes a failure. Returns null if the failure cannot be reproduced, for example
+ * because the host was overloaded.
+ */
 async function attributeFailure(
   test: ConfigTest,
   failure: ConfigFailure,
@@ -70,7 +77,7 @@ async function attributeFailure(
     (failures) => !hasOccurred(failure, failures),
   );
   if (cause !== null) return { setting: cause, failure };
-  // Several do the same, and each is enough by itself.
+  // Several settings cause the same failure independently, so test each one alone.
   const keepOnlySetting = (setting: string) =>
     omitSettings(test, new Set(settings.filter((other) => other !== setting)));
   const sufficientCause = await findFirstSetting(settings, keepOnlySetting, runTests, (failures) =>
@@ -79,7 +86,7 @@ async function attributeFailure(
   return { setting: sufficientCause ?? settings[0] ?? null, failure };
 }
 
-/** The first setting whose trial ends as wanted. */
+/** Returns the first setting whose test result satisfies the predicate, or null. */
 async function findFirstSetting(
   settings: readonly string[],
   createTest: (setting: string) => ConfigTest,

@@ -13,8 +13,8 @@ const listFailures = (overrides: ConfigTestOutput, hasPassword = false) =>
     ({ kind, words }) => `${kind}: ${words}`,
   );
 
-describe("what the script printed", () => {
-  it("is told apart, whatever servers have said", () => {
+describe("dry run script output", () => {
+  it("splits the output by test and phase, even if server output resembles a header", () => {
     const stdout = "0 started\n  1 replies\n  \n  a  b\n0 stranger\n  PONG\n10 started\n";
     expect(parseConfigTestOutput(stdout)).toEqual(
       new Map([
@@ -26,20 +26,20 @@ describe("what the script printed", () => {
   });
 });
 
-describe("a trial", () => {
-  it("that went well has no failures", () => {
+describe("config test failures", () => {
+  it("finds no failures in a passing test", () => {
     expect(listFailures({})).toEqual([]);
     expect(listFailures({ kept: "PONG" })).toEqual([]);
     expect(listFailures({ stranger: "NOAUTH Authentication required." }, true)).toEqual([]);
   });
 
-  it("forgives what says nothing of the configuration", () => {
+  it("ignores errors that are unrelated to the configuration", () => {
     const replies =
       "(error) NOTBUSY No scripts in execution right now.\n(error) ERR Unknown subcommand or wrong number of arguments for 'DRYRUN'. Try ACL HELP.";
     expect(listFailures({ replies })).toEqual([]);
   });
 
-  it("whose server did not start quotes its complaint, else the end of its log", () => {
+  it("quotes the fatal error of a server that did not start, or else its last log line", () => {
     const fatal =
       "\n*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 6\n>>> 'hz \"it's\"'\nargument couldn't be parsed into an integer";
     const { kept: _, replies: __, ...startupOnly } = PASSING_OUTPUT;
@@ -56,7 +56,7 @@ describe("a trial", () => {
     ]);
   });
 
-  it("tells what would only show later", () => {
+  it("detects problems that would only appear after startup", () => {
     expect(listFailures({}, true)).toEqual(["open: clients without a password are let in"]);
     expect(listFailures({ replies: "OK\n3) (error) NOPERM x\n(error) NOPERM x" })).toEqual([
       "locked: NOPERM x",

@@ -3,19 +3,22 @@ import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { listImpairedFeatures } from "./needs.ts";
 import { PARSE_CHECK_MARKER } from "./trial-conf.ts";
 
-/** The output that assets/rehearse.sh kept of a trial: what the server said, what its clients were told; absent = not reached. */
+/**
+ * The output of one config test by phase, as captured by `assets/rehearse.sh`: server logs and command
+ * replies. A phase is absent if the test did not reach it.
+ */
 export type ConfigTestOutput = Partial<Record<(typeof TEST_PHASES)[number], string>>;
 
 const TEST_PHASES = ["checked", "started", "stranger", "replies", "restarted", "kept", "replicated"] as const;
 
 /**
- * The ways in which a configuration can fail, worst first:
- * - `refused`: the server does not start with it;
- * - `open`: everybody is let in though there is a password;
- * - `locked`: Vedette, a replica or a Sentinel cannot send what it must;
- * - `unwritable`: the server cannot start from what it writes back itself;
- * - `forgets`: a key is gone after an orderly restart;
- * - `impaired`: the cluster runs, and some commands of Vedette do not work.
+ * The ways in which a configuration can fail, most severe first:
+ * - `refused`: the server does not start;
+ * - `open`: unauthenticated clients are accepted although a password is set;
+ * - `locked`: Vedette, a replica or a Sentinel cannot run a required command;
+ * - `unwritable`: the server cannot start from its own rewritten configuration;
+ * - `forgets`: a key is lost in a graceful restart;
+ * - `impaired`: the cluster runs, but some Vedette commands do not work.
  */
 export const CONFIG_FAILURE_KINDS = [
   "refused",
@@ -31,7 +34,7 @@ export interface ConfigFailure extends ExitReason {
   kind: ConfigFailureKind;
 }
 
-/** The trials' stories by name, from what the script printed. */
+/** Splits the output of the dry run script into the output of each config test, by test name. */
 export function parseConfigTestOutput(stdout: string): Map<string, ConfigTestOutput> {
   const outputs = new Map<string, ConfigTestOutput>();
   let lines: string[] = [];
@@ -52,7 +55,10 @@ export function parseConfigTestOutput(stdout: string): Map<string, ConfigTestOut
   return outputs;
 }
 
-/** The failures in a trial; none when the configuration can be used. */
+/**
+ * Returns the failures shown by the output of a config test. An empty array means that the configuration is
+ * usable.
+ */
 export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolean): ConfigFailure[] {
   const checkError = output.checked === undefined ? null : findFatalLogLine(output.checked);
   if (checkError !== null && !(checkError.line ?? "").includes(PARSE_CHECK_MARKER))
@@ -80,7 +86,8 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
       words: `a replica cannot sync: ${findSyncError(output.replicated)}`,
       line: null,
     });
-  // One for all: whoever is to blame for the first is left out then, and would hide the others.
+  // Report all impairments as one failure. The setting behind the first one is removed afterward, which would
+  // hide the others.
   if (impairments.length > 0)
     failures.push({
       kind: "impaired",
@@ -90,17 +97,23 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
   return failures;
 }
 
-/** The command that ACL DRYRUN does not know or does not allow: `Command 'EVAL' not found`, `… run the 'memory|usage' command`. */
+/**
+ * Extracts the command name from an `ACL DRYRUN` error, such as `Command 'EVAL' not found` or
+ * `… run the 'memory|usage' command`.
+ */
 function parseDeniedCommands(message: string): string[] {
   const name = /Command '([^']+)' not found|permissions to run the '([^'|]+)/.exec(message);
   return name === null ? [] : [(name[1] ?? name[2] ?? "").toUpperCase()];
 }
 
-/** Errors that say nothing of the configuration: there is no script to end, and old servers have no ACL DRYRUN. */
+/**
+ * Matches errors that are unrelated to the configuration: there is no script to kill, and old servers lack
+ * `ACL DRYRUN`.
+ */
 const IGNORED_ERROR_PATTERN = /^(?:NOTBUSY|EXECABORT)\b|\bunknown subcommand\b.*'DRYRUN'/i;
 
 function extractErrors(replies: string): string[] {
-  // ACL DRYRUN says no in a text and not in an error.
+  // `ACL DRYRUN` reports a denial as a string reply, not as an error.
   const errorPattern = /^(?:\d+\) )?(?:\(error\) |AUTH failed: |"(?=[^"]* has no permissions ))(.*?)"?$/gm;
   const errors = [...replies.matchAll(errorPattern)].map(([, message = ""]) => message.trim());
   return [...new Set(errors)].filter((message) => !IGNORED_ERROR_PATTERN.test(message));
@@ -114,7 +127,7 @@ function findSyncError(log: string): string {
   );
 }
 
-/** Why a server ended. */
+/** Extracts the reason why a server exited from its output. */
 function findFatalLogLine(log: string): ExitReason {
   const lines = log.split("\n").map((line) => parseLogLine("", line, null));
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message;

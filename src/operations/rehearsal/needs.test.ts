@@ -6,7 +6,7 @@ import { parseTopology } from "../../topology/load.ts";
 import { listImpairedFeatures } from "./needs.ts";
 import { renderConfigTestFiles, listConfigTests } from "./trial.ts";
 
-it("names what does not work for want of a command, each once", () => {
+it("lists each feature once, with the commands that it lacks", () => {
   expect(listImpairedFeatures(["FLUSHALL", "KEYS"])).toEqual(["vedette flush-all (FLUSHALL)"]);
   expect(listImpairedFeatures(["RANDOMKEY", "EVAL"])).toEqual([
     "the comparison of values by vedette backup (EVAL, RANDOMKEY)",
@@ -14,12 +14,15 @@ it("names what does not work for want of a command, each once", () => {
   ]);
 });
 
-/** Files whose commands go to servers of our own, to somebody else's, to Sentinels alone, or to nobody. */
+/**
+ * Source files whose commands do not go to the cluster's data nodes, but to scratch servers, external servers
+ * or Sentinels, or are never sent.
+ */
 const EXCLUDED_FILES = /\/(?:restore|rehearsal|proof|adopt)\/|security\/acl\.ts$|replication-errors\.ts$/;
-/** Tried where there is a password, or a node that keeps nothing by itself. */
+/** Commands that are tested only if a password is set or a node has no persistence. */
 const CONDITIONAL_COMMANDS = ["AUTH", "SAVE"];
 
-it("every command that our code sends to nodes is tried", () => {
+it("tests every command that the source code sends to data nodes", () => {
   const { topology } = parseTopology("", "/srv/vedette.yaml", "vedette.yaml");
   const testedCommands = listConfigTests(topology, NO_SECRETS)
     .map((test) => renderConfigTestFiles(topology, test, NO_SECRETS).get("first") ?? "")

@@ -1,6 +1,7 @@
 /**
- * The Redis commands that Vedette's commands send to nodes beyond what every node must take (trial.ts), with as few arguments as Redis
- * allows. Without them a cluster runs, and Vedette's command does not work.
+ * The Redis commands that each Vedette feature sends, beyond those that every node must accept (see
+ * `redisCommands`). Each has the fewest arguments that Redis allows. Without them the cluster runs, but the
+ * feature does not work.
  */
 export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly string[] }[] = [
   { feature: "the answer of vedette status whether clients can write", commands: ["SETRANGE k 0 v"] },
@@ -29,15 +30,16 @@ export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly st
   },
 ];
 
-/** Each question once, as words. */
+/** Returns each distinct command that a feature needs, as an argument array. */
 export function listFeatureCommands(): string[][] {
   return [...new Set(FEATURE_COMMANDS.flatMap(({ commands }) => commands))].map((each) => each.split(" "));
 }
 
 /**
- * The features that would not work, and for want of which commands: `vedette flush-all (FLUSHALL)`.
+ * Lists the features that would not work, each with its missing commands, such as
+ * `vedette flush-all (FLUSHALL)`.
  *
- * @param refused names of commands that a node does not know or does not allow
+ * @param unavailable the names of commands that a node does not know or does not allow
  */
 export function listImpairedFeatures(unavailable: readonly string[]): string[] {
   return FEATURE_COMMANDS.flatMap(({ feature, commands }) => {

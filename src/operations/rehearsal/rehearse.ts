@@ -29,11 +29,11 @@ import { formatTypoSuggestion } from "../../topology/suggest.ts";
 import { tryParseJson } from "../../runtimes/file-reads.ts";
 
 /**
- * Has real servers say what they make of the topology's configurations: each different one is started, used as Vedette,
- * replicas and Sentinels use it, has itself written back, and is started again from that. What went well before costs no
- * more than a look at its files.
+ * Validates the topology's configurations on real servers. Each distinct configuration is started, exercised
+ * with the commands of Vedette, replicas and Sentinels, rewritten by the server, and restarted. Passing
+ * results are cached until the files change.
  *
- * @returns every key that they do not bear, in the order of the file
+ * @returns a problem for every key that the servers cannot work with, in file order
  */
 export async function runConfigDryRun(
   ctx: Pick<Context, "topology" | "secrets">,
@@ -55,7 +55,7 @@ async function testConfigurations(
     withPlaceholderPasswords(configuredSecrets, topology, "rehearsal"),
   );
   const secrets = withPlaceholderPasswords(configuredSecrets, topology, randomUUID());
-  // Without a memory, or with one that another version has written, the trial is made (again).
+  // Run the tests if there is no cached result, or if another version wrote it in a different format.
   const cached = cachedFailuresSchema.safeParse(tryParseJson(sandbox.readCache(cacheKey))).data ?? null;
   const failures =
     cached ??
@@ -76,7 +76,10 @@ const cachedFailuresSchema = z.array(
   }),
 );
 
-/** Passwords do not exist before the first start, but the config dry run must still test the ACL users. */
+/**
+ * Adds placeholder passwords if none exist yet. They are generated at the first start, but the config dry run
+ * must test the ACL users before that.
+ */
 function withPlaceholderPasswords(
   secrets: AcceptedPasswords,
   { security }: Topology,
@@ -88,9 +91,10 @@ function withPlaceholderPasswords(
 }
 
 /**
- * Refuses a topology with which nodes would not start, or not survive a failover or a restart.
+ * Runs the config dry run, and rejects a topology with which nodes would not start or would not survive a
+ * failover or restart.
  *
- * @throws TopologyError with every key that is to blame; nothing was touched
+ * @throws {TopologyError} listing every key at fault; the cluster is unchanged
  */
 export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
   const problems = await runConfigDryRun(ctx, await ctx.runtime.getValidationSandbox());
@@ -99,7 +103,7 @@ export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
   for (const problem of problems) ctx.report(formatConfigProblem(problem));
 }
 
-/** Tries each configuration once, however often it is asked for. */
+/** Creates a test runner that runs each distinct configuration only once, unless asked to skip its cache. */
 function createCachingTestRunner(sandbox: ValidationSandbox, secrets: AcceptedPasswords): ConfigTestRunner {
   const cache = new Map<string, ConfigFailure[]>();
   return async (tests, { skipCache } = { skipCache: false }) => {
@@ -129,10 +133,10 @@ async function runConfigTests(
   return tests.map((_, i) => findConfigFailures(outputs.get(String(i)) ?? {}, hasPassword));
 }
 
-/** Increase this when assets/rehearse.sh gains a check, so that cached results expire. */
+/** Increase this when `assets/rehearse.sh` gains a check, so that cached results expire. */
 const CHECKS_VERSION = 2;
 
-/** The inputs that a rehearsal depends on, as one word. */
+/** Returns a hash of all inputs that the result of the config dry run depends on. */
 function computeCacheKey({ view, serverBuildId }: ValidationSandbox, secrets: AcceptedPasswords): string {
   const referencedFiles = fingerprintReferencedFiles(
     listAllNodes(view).flatMap(({ directives }) => directives),
@@ -146,8 +150,8 @@ function computeCacheKey({ view, serverBuildId }: ValidationSandbox, secrets: Ac
 }
 
 /**
- * The fingerprints that tell that files which a configuration names have not changed (users, modules, scripts, certificates): path, size,
- * time and mode of each.
+ * Returns the path, size, modification time and mode of each file that the configuration refers to (users,
+ * modules, scripts, certificates), so that a change invalidates the cache.
  */
 function fingerprintReferencedFiles(directives: readonly Directive[]): string[] {
   const paths = directives.flatMap(({ args, origin }) => (origin.from === "file" ? args : []));
@@ -157,7 +161,7 @@ function fingerprintReferencedFiles(directives: readonly Directive[]): string[] 
   });
 }
 
-/** The failure that a server has shown of a setting, told as every other problem of the topology file is. */
+/** Converts a failure and the setting that causes it to a validation problem of the configuration file. */
 function toConfigProblem(topology: Topology, { setting, failure }: AttributedFailure): ConfigProblem {
   const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
   const [node] = listAllNodes(topology).filter(({ directives }) =>
@@ -182,7 +186,10 @@ function toConfigProblem(topology: Topology, { setting, failure }: AttributedFai
   };
 }
 
-/** Which commands and categories there are only the server knows. */
+/**
+ * Returns a problem for `security.application` if the server rejected that user's ACL rules, or null. Only
+ * the server knows which commands and categories exist.
+ */
 function toApplicationUserProblem(
   file: string,
   { security }: Topology,
@@ -203,7 +210,10 @@ function toApplicationUserProblem(
   };
 }
 
-/** A failure that happens without any key of the file is no fault of the file, and a server that starts in spite of it may well run. */
+/**
+ * Returns a problem for a failure that occurs without any user setting, so the configuration file is not at
+ * fault. It is an error only if the server does not start, since a server that starts may still work.
+ */
 function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
   const location = { file, line: null, column: null, key: null, found: null };
   const hint = "it happens without any key of this file: Vedette needs Redis 7.0 or newer, or Valkey";
@@ -211,7 +221,7 @@ function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
   return { ...location, level: failure.kind === "refused" ? "error" : "info", message: text, hint };
 }
 
-/** `notification-script` for a line that reads `sentinel notification-script …`. */
+/** Returns the name of a directive. For `sentinel notification-script …`, that is `notification-script`. */
 function getDirectiveName({ name, args }: Directive): string {
   return name === "sentinel" ? (args[0] ?? name) : name;
 }
@@ -237,7 +247,7 @@ function describeFailure({ kind, words }: ConfigFailure): string {
   }
 }
 
-/** For a directive that neither the server nor we know, the one that looks like it. */
+/** Suggests a similar directive name for one that neither the server nor Vedette knows. */
 function suggestDirective(key: string, name: string, { kind }: ConfigFailure): string | null {
   const file = key.startsWith("redis.") ? "redis" : "sentinel";
   if (kind !== "refused" || getDirectiveShape(file, name) !== null) return null;

@@ -6,9 +6,12 @@ import { listSentinelConfLines } from "../../render/sentinel-conf.ts";
 import { renderAuthLines } from "../../runtimes/auth-lines.ts";
 import type { ClusterNode, Directive, Topology } from "../../topology/model.ts";
 
-/** A node's configuration as assets/rehearse.sh tries it: all that the topology says, and nothing of its place. */
+/**
+ * Renders a node's configuration for `assets/rehearse.sh`: every setting from the topology, without the
+ * node's addresses and paths.
+ */
 
-/** The socket on which it listens instead of a port, in the directory in which it runs. */
+/** Isolates the test server: it listens on a Unix socket in its working directory instead of a port. */
 const SANDBOX_LINES: ConfLine[] = [
   { name: "port", args: ["0"] },
   { name: "unixsocket", args: ["s"] },
@@ -17,7 +20,10 @@ const SANDBOX_LINES: ConfLine[] = [
   { name: "syslog-enabled", args: ["no"] },
 ];
 
-/** It has no replicas and no time: a signal to end waits for the next tick of this clock. */
+/**
+ * The test server has no replicas and must exit quickly. Redis handles a shutdown signal at its next timer
+ * tick, so `hz` is high.
+ */
 const STANDALONE_LINES: ConfLine[] = [
   { name: "min-replicas-to-write", args: ["0"] },
   { name: "hz", args: ["500"] },
@@ -27,15 +33,19 @@ const LOCATION_DIRECTIVES = new Set(["bind", "port", "dir", "unixsocket", "repli
 const SENTINEL_LOCATION_OPTIONS = new Set(["announce-ip", "announce-port"]);
 const SCRIPT_OPTIONS = new Set(["notification-script", "client-reconfig-script"]);
 
-/** The last line of a configuration that is only read: everything before it was accepted if it is complained about. */
+/**
+ * An invalid last line for a configuration that is only parsed. If the server reports this line, it has
+ * accepted all previous lines.
+ */
 export const PARSE_CHECK_MARKER = "vedette-has-read-it-all";
 
-/** The master's name in a trial: clusters that differ in nothing else are tried once. */
+/** The master name in every config test, so that clusters that differ only by name share one result. */
 export const TEST_MASTER_NAME = "mymaster";
 
-/** The text of the configuration. Redis ends at the first line that it does not accept. */
+/** Renders the configuration file for a config test. Redis exits at the first line that it rejects. */
 export function renderTestConf(topology: Topology, node: ClusterNode, secrets: AcceptedPasswords): string {
-  // Vedette's own certificates are where the nodes are, and were checked when they were made.
+  // Disable Vedette's own TLS: its certificates are stored with the nodes and were checked when they were
+  // generated.
   const withoutTls = { ...topology, security: { ...topology.security, tls: null } };
   const lines =
     node.kind === "redis" ? listRedisConfLines(withoutTls, node) : listSentinelConfLines(withoutTls, node);
@@ -47,7 +57,10 @@ export function renderTestConf(topology: Topology, node: ClusterNode, secrets: A
   return [...sanitized.map(formatConfLine), ...[...auth, ...sandboxLines].map(formatConfLine), ""].join("\n");
 }
 
-/** The lines that name scripts, for a look at the scripts themselves; null for a node without any. */
+/**
+ * Renders a parse-only configuration that makes Sentinel validate the real script files. Returns null for a
+ * node without scripts.
+ */
 export function renderScriptCheckConf(node: ClusterNode): string | null {
   const scripts = listScriptDirectives(node).map(({ args: [key = "", , path = ""] }) =>
     createSentinelLine(key, TEST_MASTER_NAME, path),
@@ -57,7 +70,10 @@ export function renderScriptCheckConf(node: ClusterNode): string | null {
   return `${lines.map(formatConfLine).join("\n")}\n`;
 }
 
-/** Paths of the files that stand in for scripts: Sentinel calls one as soon as it watches a master. */
+/**
+ * Returns the paths of the stubs that replace the user's scripts in a config test. Sentinel runs a script as
+ * soon as it monitors a master.
+ */
 export function listStubScriptPaths(node: ClusterNode): string[] {
   return listScriptDirectives(node).map(({ args }) => toStubScriptPath(args[2] ?? ""));
 }
@@ -66,7 +82,10 @@ function listScriptDirectives(node: ClusterNode): Directive[] {
   return node.directives.filter(({ name, args }) => name === "sentinel" && SCRIPT_OPTIONS.has(args[0] ?? ""));
 }
 
-/** A name with every character that Sentinel may write back wrongly, in a directory of ours. */
+/**
+ * Returns a stub path inside the sandbox. It keeps the special characters of the original path, which
+ * Sentinel may rewrite incorrectly.
+ */
 function toStubScriptPath(path: string): string {
   return `./scripts.d/${path.replaceAll("/", "_").slice(-100)}`;
 }
@@ -77,9 +96,12 @@ function isLocationLine({ name, args }: ConfLine): boolean {
   );
 }
 
-/** Without what would reach out of the trial: the cluster's master, people's scripts, a port. */
+/**
+ * Rewrites a line that would have effects outside the sandbox: monitoring the real master, running the user's
+ * scripts, or opening a port.
+ */
 function isolateLine(line: ConfLine, masterName: string): ConfLine {
-  // Redis reads certificates only if something uses them.
+  // Redis loads certificates only if TLS is in use, so enable TLS replication instead of the port.
   if (line.name === "tls-port") return { name: "tls-replication", args: ["yes"] };
   const [key = "", target, ...rest] = line.args;
   if (line.name !== "sentinel" || target !== masterName || rest.length === 0) return line;

@@ -16,17 +16,22 @@ import {
   renderTestConf,
 } from "./trial-conf.ts";
 
-/** One configuration to be tried, of one node or of many that have the same. */
+/** One configuration to test in the config dry run. It may be shared by several nodes. */
 export interface ConfigTest {
   node: ClusterNode;
-  /** `sentinel rename-command` lines: the names under which Sentinels send commands to every node. */
+  /**
+   * The `sentinel rename-command` lines, which define the command names that Sentinels send to every node.
+   */
   renames: Directive[];
 }
 
-/** The files of a directory that assets/rehearse.sh reads, by name. */
+/** The contents of the files that `assets/rehearse.sh` reads for one config test, by file name. */
 export type ConfigTestFiles = Map<string, string>;
 
-/** The different configurations of a topology: one of Redis and one of Sentinel, unless single nodes have their own. */
+/**
+ * Returns one config test for each distinct configuration of a topology: one for Redis and one for Sentinel,
+ * plus one for each variant with per-node settings.
+ */
 export function listConfigTests(topology: Topology, secrets: AcceptedPasswords): ConfigTest[] {
   const renames = topology.sentinel.nodes.flatMap(({ directives }) => directives.filter(isRename));
   const distinct = new Map<string, ConfigTest>();
@@ -43,15 +48,15 @@ function isRename({ name, args }: Directive): boolean {
 }
 
 /**
- * The identifier that tells a setting of the topology file, or of a file that it includes, from every other; null for one of Vedette's
- * own.
+ * Returns a unique ID for the setting, in the configuration file or an included file, that produced a
+ * directive. Returns null for a directive that Vedette generates.
  */
 export function getSettingId({ origin }: Directive): string | null {
   if (origin.from !== "file") return null;
   return origin.included === undefined ? origin.key : `${origin.key} ${origin.included}`;
 }
 
-/** The settings that have a part in a trial, in the order of the file. */
+/** Returns the IDs of the user settings that affect a config test, in file order. */
 export function listTestSettings({ node, renames }: ConfigTest): string[] {
   const getPosition = ({ origin }: Directive) =>
     origin.from === "file" ? [origin.line, origin.column] : [0, 0];
@@ -62,12 +67,16 @@ export function listTestSettings({ node, renames }: ConfigTest): string[] {
   return [...new Set(sorted.map(getSettingId).filter((setting) => setting !== null))];
 }
 
-/** The trial without some settings. */
+/** Returns a copy of a config test without the given settings. */
 export function omitSettings({ node, renames }: ConfigTest, settings: ReadonlySet<string>): ConfigTest {
   const isKept = (directive: Directive) => !settings.has(getSettingId(directive) ?? "");
   return { node: { ...node, directives: node.directives.filter(isKept) }, renames: renames.filter(isKept) };
 }
 
+/**
+ * Renders the files for one config test: the server configuration, the credentials, and the commands to run
+ * before and after the restart.
+ */
 export function renderConfigTestFiles(
   topology: Topology,
   test: ConfigTest,
@@ -96,9 +105,12 @@ export function renderConfigTestFiles(
   return files;
 }
 
-/** The user names by which nodes know the parties; `default` where there is one password for all, or none. */
+/**
+ * The user name with which each party authenticates. It is `default` with a shared password or without
+ * authentication.
+ */
 interface AclUserNames {
-  /** Null for who need not say it. */
+  /** Null if `AUTH` needs no user name. */
   operator: string | null;
   replication: string;
   sentinel: string;
@@ -123,8 +135,8 @@ function formatCommands(lines: readonly string[][]): string {
 }
 
 /**
- * The commands that Vedette and replicas need of a node, before it is restarted. What would not come back, or waits for somebody, is
- * only asked for permission.
+ * Returns the commands that Vedette and replicas need on a node, to be run before the restart. Commands that
+ * would block or never return are only checked with `ACL DRYRUN`.
  */
 function listRedisTestCommands(
   node: Extract<ClusterNode, { kind: "redis" }>,
@@ -146,7 +158,7 @@ function listRedisTestCommands(
     ["SET", "k", "kept"],
     ["WAIT", "0", "1"],
     ["CONFIG", "REWRITE"],
-    // As `down` does for a node that keeps nothing by itself.
+    // Save explicitly, as `down` does for a node without persistence.
     ...(isPersistenceDisabled(node) ? [["SAVE"]] : []),
   ];
 }
@@ -159,8 +171,9 @@ const SENTINEL_COMMANDS = [
 ];
 
 /**
- * The commands that every Sentinel sends, under the names that it was told (sentinelInstanceMapCommand): to nodes what a failover
- * takes (sentinelSendSlaveOf), to other Sentinels the question that elects a leader.
+ * Returns the commands that Sentinels send, under their configured names (sentinelInstanceMapCommand): the
+ * failover commands for a data node (sentinelSendSlaveOf), or the leader election request for another
+ * Sentinel.
  */
 function listSentinelSentCommands(
   { node, renames }: ConfigTest,
@@ -170,7 +183,7 @@ function listSentinelSentCommands(
   const names = new Map(renames.map(({ args: [, , from = "", to = ""] }) => [from.toUpperCase(), to]));
   const renameCommand = (name: string, ...args: string[]) => [names.get(name) ?? name, ...args];
   const channel = "__sentinel__:hello";
-  // Sentinels listen at nodes, and clients at Sentinels.
+  // Sentinels subscribe to data nodes, and clients subscribe to Sentinels.
   const subscriber = node.kind === "redis" ? sentinel : application;
   const common = [
     ...(passwords === null

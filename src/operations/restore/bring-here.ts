@@ -28,10 +28,11 @@ import { parseKeyCounts } from "../backup/snapshot.ts";
 import { encodeRespCommand } from "../../redis/replication-stream.ts";
 
 /**
- * Throws, with nothing touched, for whatever cannot be brought here whole and loaded.
+ * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
+ * cluster, if that fails.
  *
- * Keys that have run out since the data was written are counted: a master deletes them as soon as it has loaded them. With
- * `keepExpired` they stay, without a lifetime.
+ * Counts the keys that have expired since the data was written, which a master deletes as soon as it loads
+ * them. With `keepExpired`, they are kept without a TTL.
  */
 export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
   const data = await fetchRestoreData(request);
@@ -48,19 +49,24 @@ async function fetchRestoreData(request: RestoreSourceRequest): Promise<FetchedR
   return isRestorePath(request.source) ? fetchFromPath(request) : fetchFromBackup(request);
 }
 
-/** Whether what is to be restored is somebody's file or directory, and no backup's id. */
+/** Returns true if a restore argument is the path of a file or directory rather than a backup ID. */
 export function isRestorePath(source: string): boolean {
   return /[/\\]|\.rdb\b/.test(source);
 }
 
-/** Wall clock ms of a moment in the form in which a restore notes it; null for anything else. */
+/**
+ * Parses a point in time in the format of the restore record (`2026-01-31T12:00:03Z`) to Unix ms. Returns
+ * null for any other text.
+ */
 function parseRestoreTime(source: string): number | null {
   return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? Date.parse(source) : null;
 }
 
 /**
- * A backup of the store, fetched, loaded and compared with what its source held. One that was proved before is taken as it
- * is where there is no memory for it beside the cluster, which ends before it is loaded.
+ * Fetches a backup from the store, loads it, and compares it with what its source held.
+ *
+ * A previously verified backup is not loaded again if there is not enough memory while the cluster runs. The
+ * restore itself has that memory, because it stops the cluster first.
  */
 async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
   const { ctx, owner, source, identities, dir, action, signal } = request;
@@ -84,8 +90,9 @@ async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRe
 /**
  * Verifies an RDB whose checksums match its manifest.
  *
- * @returns its keys, the memory that it needs (bytes), and the problems that `force` has overridden
- * @throws if no server can load it, and without `force` also if it differs from its source or cannot be verified
+ * @returns its key counts, the memory that it needs (bytes), and the problems that `force` has overridden
+ * @throws if no server can load it, and without `force` also if it differs from its source or cannot be
+ *   verified
  */
 async function verifyForRestore(
   { ctx, action, signal, force }: RestoreSourceRequest,
@@ -121,7 +128,7 @@ async function verifyForRestore(
   }
 }
 
-/** The data that the cluster held at a moment (wall clock ms), from the archive of append-only files. */
+/** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
 async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRestoreData> {
   const { owner, action } = request;
   const store = await includeHiddenChains(request, time);
@@ -133,7 +140,10 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   return { ...(await loadDataFromPath(request, path)), source: request.source, storeLocation: store.place };
 }
 
-/** An archive can have millions of object versions, so this lists them only if the visible files do not reach `time`. */
+/**
+ * Returns a store that includes hidden archive files, but only if the visible files do not cover `time`.
+ * Listing them is expensive, because an archive can have millions of object versions.
+ */
 async function includeHiddenChains(
   { ctx, store, owner }: RestoreSourceRequest,
   time: number,
@@ -146,7 +156,10 @@ async function includeHiddenChains(
   return tryIncludeHidden(store, "chain-", ctx.report);
 }
 
-/** A chain that is damaged, or that somebody else has put there, hides none that reaches the same time. */
+/**
+ * Tries each chain in turn and returns the path of the first successful rebuild, so that a damaged or forged
+ * chain cannot mask an intact one that covers the same time.
+ */
 async function rebuildFromFirstUsableChain(
   request: RestoreSourceRequest,
   chains: readonly ArchiveChain[],
@@ -195,11 +208,13 @@ function createTimeNotCoveredError(
 }
 
 /**
- * The number of keys that have run out. Throws for a file with anything behind its data.
+ * Checks an RDB with `redis-check-rdb` and returns the number of expired keys. Throws if any bytes follow the
+ * RDB data.
  *
- * An RDB becomes the beginning of a node's append-only file, and there Redis carries out what stands behind it (aof.c,
- * loadSingleAppendOnlyFile), past all that refuses it to clients: `ACL SETUSER` made an administrator of whoever had put a backup where
- * ours are. A server that loads the file as an RDB never looks there.
+ * The RDB becomes the start of a node's AOF, where Redis executes trailing bytes as commands, bypassing all
+ * access control (aof.c, loadSingleAppendOnlyFile). With `ACL SETUSER`, an attacker who can write to the
+ * backup store would become an administrator. A server that loads the file as a plain RDB never reads those
+ * bytes.
  */
 async function checkRdbIntegrity(
   { ctx, action, signal }: RestoreSourceRequest,
@@ -219,7 +234,7 @@ async function checkRdbIntegrity(
   );
 }
 
-/** Takes the lifetime of every key whose time is over, in the database that is selected. */
+/** A Lua script that removes the TTL from every expired key in the selected database. */
 const PERSIST_EXPIRED_SCRIPT = `pcall(redis.replicate_commands)
 local cursor = '0'
 repeat
@@ -231,10 +246,11 @@ repeat
 until cursor == '0'`;
 
 /**
- * Writes the data anew, with keys that have run out and have no lifetime any more.
+ * Rewrites the RDB so that its expired keys are kept without a TTL.
  *
- * No client sees such a key, and whoever writes to it deletes it. Only commands of an append-only file find it: while a
- * server loads, no time is over (db.c, keyIsExpired). So the data becomes the beginning of one, and ours stand behind it.
+ * Clients cannot see an expired key, and writing to one deletes it. Only commands in an AOF can access it,
+ * because no key expires while a server is loading (db.c, keyIsExpired). The RDB is therefore used as the
+ * preamble of an AOF, followed by commands that remove the TTLs.
  */
 async function persistExpiredKeys(
   { ctx, action, dir, signal }: RestoreSourceRequest,
@@ -249,7 +265,7 @@ async function persistExpiredKeys(
     ["EVAL", PERSIST_EXPIRED_SCRIPT, "0"],
   ]);
   await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
-  // `readThrough` has checked that the RDB is followed by no commands other than these.
+  // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
   const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
   const scratchOptions = { rdb, databases: size.databases, appendOnly, action: step, signal };
   return withScratchServer(ctx, scratchOptions, async (redis) => {

@@ -9,9 +9,10 @@ import {
 } from "../plans/capacity-problems.ts";
 
 /**
- * Refuses what would not fit: into the databases, `maxmemory`, this machine's memory, or the disks.
+ * Throws if a data set does not fit the configured databases, `maxmemory`, the host's memory or the disks.
  *
- * @param override for a command with `--ignore-capacity`. That flag applies only to memory and disk space, which are estimates.
+ * @param override for a command that has `--ignore-capacity`. That flag applies only to memory and disk
+ *   space, which are estimates.
  */
 export async function assertDataSetFits(
   { topology, runtime, report }: Context,
@@ -24,7 +25,7 @@ export async function assertDataSetFits(
   const diskSpaces = await Promise.all(
     nodes.map(async ({ id }) => ({ id, space: await runtime.data.getDiskUsage(id).catch(() => null) })),
   );
-  // Every node that runs now ends before the data is loaded.
+  // The memory of the running nodes counts as free, because they stop before the data is loaded.
   const stopping = snapshot.nodes.flatMap(({ pid, memoryBytes }) =>
     pid === null || memoryBytes === null ? [] : [{ pid, bytes: memoryBytes }],
   );

@@ -18,22 +18,28 @@ import type { FetchedRestoreData, RestoreSourceRequest } from "./source.ts";
 import { queryInfo } from "../../redis/client.ts";
 import { parseKeyCounts } from "../backup/snapshot.ts";
 
-/** Databases of a server that loads a file of which nothing is known. */
+/** The `databases` setting of a scratch server that loads a file with unknown contents. */
 export const SCRATCH_DATABASE_COUNT = 1024;
 
-/** To a server that has read an append-only file, in which they never stand. */
+/** The commands that are sent to a scratch server after it has loaded an AOF. They never appear in an AOF. */
 const LOADER_COMMANDS = ["INFO", "SAVE"];
 
-/** Saving has no progress that anybody could wait for: ms. */
+/** Timeout for `SAVE` on a scratch server. It is very long because `SAVE` reports no progress. */
 export const SCRATCH_SAVE_TIMEOUT_MS = 24 * 3_600_000;
 
-/** A dump.rdb or an append-only directory of anybody, as an RDB that was loaded. */
+/**
+ * Prepares a restore from the RDB file or AOF directory that the request names, which may come from any Redis
+ * server.
+ */
 export async function fetchFromPath(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
   const path = resolve(request.cwd, request.source);
   return { ...(await loadDataFromPath(request, path)), source: path, storeLocation: null };
 }
 
-/** The data at a path, as an RDB that was loaded. */
+/**
+ * Converts the file or directory at a path to an RDB, and loads it on a scratch server to count its keys and
+ * measure its size.
+ */
 export async function loadDataFromPath(
   request: RestoreSourceRequest,
   path: string,
@@ -54,7 +60,10 @@ export async function loadDataFromPath(
   return { rdb, keys, expires: countVolatileKeys(counts), size, ignoredProblems: null };
 }
 
-/** A plain RDB, or one that was packed as backups are: their names tell how. */
+/**
+ * Copies an RDB file to `rdb`. A `.gz` or `.age` extension means that it is compressed or encrypted like a
+ * backup, and must be unpacked.
+ */
 async function unpackRdbFile(
   { action, signal, identities }: RestoreSourceRequest,
   path: string,
@@ -83,7 +92,7 @@ async function unpackRdbFile(
   }
 }
 
-/** Has a server read somebody's append-only directory, and write what it holds as an RDB. */
+/** Loads an AOF directory on a scratch server and saves the data as an RDB. */
 async function convertAofToRdb(
   { ctx, action, signal, dir }: RestoreSourceRequest,
   path: string,
@@ -95,7 +104,8 @@ async function convertAofToRdb(
       next: "name a dump.rdb, or the appendonlydir of a Redis 7",
     });
   const name = basename(path);
-  // The server may mend its end, or write a new base. Through a link it would do so elsewhere, in any file of ours.
+  // Work on a copy without symlinks: the server may truncate the AOF or write a new base, and through a
+  // symlink it could overwrite any file that Vedette can write.
   const isNotSymlink = async (file: string) => !(await lstat(file)).isSymbolicLink();
   if (path !== join(dir, name))
     await cp(await realpath(path), join(dir, name), { recursive: true, filter: isNotSymlink });

@@ -8,28 +8,32 @@ import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../backup/kept/falls
 import type { BackupOwner } from "../backup/kept/owner.ts";
 import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup/manifest.ts";
 
-/** The backup that `latest` stands for in a restore. */
+/** The backup that `latest` resolves to in a restore. */
 interface LatestBackupResolution {
-  /** The newest good one. */
+  /** The ID of the newest good backup. */
   id: string;
-  /** Notes for a person about other backups. */
+  /** Messages for the user about other relevant backups. */
   notes: string[];
-  /** Why it may not be the one that is meant; "" where nothing speaks against it. */
+  /** Why this may not be the backup that the user wants, or an empty string. */
   doubts: string;
-  /** Those that may be meant then, the likeliest first. */
+  /** The IDs of the backups that the user may want in that case, most likely first. */
   choices: string[];
 }
 
 /**
- * After keys have gone the newest backup may hold what a mistake has left, and one that our history does not know may hold what
- * somebody else wants to be restored: a person says which one is meant then, and `--yes` is no answer to that.
+ * Resolves `latest` to the newest good backup, and reports any reason to doubt that choice.
+ *
+ * After a large drop in key count, the newest backup may contain the result of a mistake. A backup that is
+ * missing from the cluster's history may have been planted by an attacker. In these cases the user must name
+ * a backup explicitly; `--yes` is not enough.
  */
 export async function resolveLatestBackup(repository: BackupRepository): Promise<LatestBackupResolution> {
   const { store, owner } = repository;
   const catalog = await readBackupCatalog(store, owner);
   const { others, unread, hidden } = catalog;
   const newest = selectBackup(repository, catalog, "latest", "restoring latest");
-  // Pruned and deleted backups stay hidden in a versioned bucket. They are no alternative to a visible one.
+  // Pruned and deleted backups remain hidden in a versioned bucket. Do not offer them as alternatives to a
+  // visible backup.
   const backups = catalog.backups.filter(({ id }) => hidden.has(newest.id) || !hidden.has(id));
   const newerHidden = catalog.backups.find(
     (each) =>
@@ -80,8 +84,8 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
 }
 
 /**
- * The newest good backup that the history tells of, when `newest` says that it is this cluster's own and the history tells of others
- * only; null when there is nothing to doubt.
+ * Returns the newest good backup that the cluster's history records, if `newest` claims to come from this
+ * cluster but is missing from the history. Otherwise returns null.
  */
 function findNewestInHistory(
   owner: BackupOwner,

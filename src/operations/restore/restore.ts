@@ -34,25 +34,28 @@ export const RESUME_OR_ROLL_BACK_HINT =
 
 export interface RestoreResult {
   cluster: string;
-  /** Id of the backup, or the path of the file. */
+  /** The backup ID, the point in time, or the path of the file. */
   source: string;
   master: NodeId;
-  /** Per database, as the master counted them afterwards. */
+  /** The key count of each database on the master after the restore. */
   keys: Record<string, number>;
   expected: Record<string, number>;
-  /** The gaps in the restored data; empty when all is there. */
+  /** Descriptions of missing data; empty if the restore is complete. */
   problems: string[];
   epoch: number;
   ms: number;
 }
 
-/** The options that a person may choose. */
+/** The user's options for a restore. */
 export interface RestoreRequest {
-  /** The node that gets the data and is master then; null: the one that is. */
+  /** The node that receives the data and becomes master, or null for the current master. */
   node: NodeId | null;
-  /** How many replicas copy the data at a time; null: all. */
+  /** Number of replicas that resync at the same time, or null for all. */
   parallel: number | null;
-  /** The source was made so; it is noted for whoever has to make it again. */
+  /**
+   * Whether the source was prepared with its expired keys kept. This is recorded so that a resumed restore
+   * prepares it the same way.
+   */
   keepExpired: boolean;
   /** Turns the refusal for too little free memory or disk space into a warning. */
   ignoreCapacity?: boolean;
@@ -63,6 +66,10 @@ export interface RestorePlan {
   steps: Step[];
 }
 
+/**
+ * Replaces all data of the cluster with the restored data. The old data is kept until the restore is
+ * committed.
+ */
 export const restoreOperation: Operation<
   RestoreRequest & { source: RestoreSource },
   RestorePlan,
@@ -75,7 +82,8 @@ export const restoreOperation: Operation<
   run: (ctx, { source }, { record: confirmed }, signal) =>
     withLease(ctx, `restore ${confirmed.what}`, "restore", async (lease) => {
       await assertNoPendingRestore(ctx, `restoring ${confirmed.what}`);
-      // After a failover at the question a rollback would make the deposed master's data everybody's.
+      // Read the master again: if a failover happened during the prompt, a rollback would otherwise spread
+      // the old master's stale data to all nodes.
       const record = {
         ...confirmed,
         ...getPreviousMasterAndEpoch(await observeCluster(ctx), await ctx.runtime.readRecords()),
@@ -84,7 +92,7 @@ export const restoreOperation: Operation<
     }),
 };
 
-/** Goes on with one that was cut short. */
+/** Resumes an interrupted restore. */
 export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, object, RestoreResult> = {
   propose: async () => ({ plan: {}, question: null }),
   run: async (ctx, job, _, signal) => {
@@ -94,7 +102,7 @@ export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, objec
   },
 };
 
-/** The plan of a restore: the steps, and what is in the way. Nothing is touched. */
+/** Checks the preconditions of a restore and returns its record and steps, without changing the cluster. */
 export async function planRestore(
   ctx: Context,
   source: RestoreSource,
@@ -143,13 +151,17 @@ function getPreviousMasterAndEpoch(
   return { previous, epoch: computeRestoreEpoch(snapshot, records) };
 }
 
+/** Throws a `UsageError` if the node is a Sentinel rather than a data node. */
 export function assertDataNode({ topology }: Context, node: NodeId, action: string): void {
   if (requireNode(topology, node).kind === "redis") return;
   const next = `name one of ${topology.redis.nodes.map(({ id }) => id).join(", ")}`;
   throw new UsageError(`${action}: ${node} is a Sentinel, and has no data`, { next });
 }
 
-/** From the settings that the nodes last ran with: the topology's may have changed since. */
+/**
+ * Returns the data path of each node according to the configuration that it last ran with. The topology may
+ * have changed since.
+ */
 async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Record<NodeId, string>> {
   const confs = await Promise.all(
     topology.redis.nodes.map(async (node) => ({ node, conf: await runtime.data.readConfig(node) })),
@@ -161,7 +173,10 @@ async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Rec
   );
 }
 
-/** One restore at a time, from its beginning to its commit: the data that is aside belongs to it. */
+/**
+ * Throws if a restore is unfinished or uncommitted. Only one can exist at a time, because it owns the data
+ * that was moved aside.
+ */
 export async function assertNoPendingRestore({ runtime }: Context, action: string): Promise<void> {
   const unfinished = await runtime.store.read(RESTORE_RECORD);
   if (unfinished === null) return;
@@ -174,7 +189,9 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
   throw createRefusalError(`${action}: the restore of ${what} ${stateText}`, next);
 }
 
-/** Throws for one that somebody has begun to roll back: what lies in its place may be old or new. */
+/**
+ * Throws if a rollback of the restore has started, because the data in place may then be either old or new.
+ */
 export function assertRestoreResumable({ phase, what }: RestoreRecord): void {
   if (phase !== "back") return;
   throw new VedetteError(`going on with the restore of ${what}: it was being rolled back`, {
@@ -182,20 +199,23 @@ export function assertRestoreResumable({ phase, what }: RestoreRecord): void {
   });
 }
 
-/** Whether a restore needs its source again to go on. */
+/** Returns true if resuming the restore requires its source data again. */
 export function needsRestoreSource({ phase }: RestoreRecord): boolean {
   return phase === "aside" || phase === "install";
 }
 
 export interface RestoreJob {
   record: RestoreRecord;
-  /** May be null when `needsSource` says so. */
+  /** The data to install. May be null if `needsRestoreSource` returns false. */
   source: RestoreSource | null;
-  /** Ends it between two steps. */
+  /** Aborts the restore between two steps. */
   signal: AbortSignal;
 }
 
-/** Works on a restore that was read before the lease was had. Throws if somebody else has gone on with it, or ended it, in between. */
+/**
+ * Runs `work` under the operation lease, for a restore record that was read before the lease was acquired.
+ * Throws if another command has advanced or finished the restore in between.
+ */
 export function withRestoreLease<T>(
   ctx: Context,
   confirmed: RestoreRecord,
@@ -214,8 +234,9 @@ export function withRestoreLease<T>(
 }
 
 /**
- * Puts data in the place of all that the cluster holds, which is kept aside; or goes on with that from the phase that was
- * written down. Cut short anywhere, it can be taken up again or rolled back.
+ * Replaces all data of the cluster and keeps the old data aside, continuing from the phase in the restore
+ * record. The caller must hold the lease. If it is interrupted at any point, the restore can be resumed or
+ * rolled back.
  */
 export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreResult> {
   const { record } = job;
@@ -237,7 +258,10 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   return { ...summary, problems: findMissingRestoredKeys(record, keys) };
 }
 
-/** Should they go again before the next backup, this one still has them. */
+/**
+ * Returns the key count baseline after a restore. It refers to the restored backup, which still has the keys
+ * if they are lost again before the next backup.
+ */
 function buildKeyCountBaseline(
   { what: id, place, keys, expires }: RestoreRecord,
   now: number,
@@ -248,7 +272,7 @@ function buildKeyCountBaseline(
     : createEmptyKeyBaseline(now);
 }
 
-/** The error with the ways to go on: whatever went wrong, nothing is lost. */
+/** Adds the options to resume or roll back to an error. No data is lost, whatever the failure was. */
 function withRecoveryHint(error: unknown): VedetteError {
   const originalHint = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
   return new VedetteError(describeError(error), {
@@ -257,7 +281,9 @@ function withRecoveryHint(error: unknown): VedetteError {
   });
 }
 
-/** Up to the phase `start`: the new data is whole, and no node runs. */
+/**
+ * Runs the restore up to the `start` phase, at which the new data is fully installed and no node is running.
+ */
 async function installRestoredData(
   ctx: Context,
   lease: Lease,
@@ -276,7 +302,7 @@ async function installRestoredData(
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
-  const stamp = Math.max(ctx.clock.now(), record.stamp + 1); // beside the old data
+  const stamp = Math.max(ctx.clock.now(), record.stamp + 1); // must differ from the old data's stamp
   const steps = planInstallRestoredData(topology, getNodeOrFirst(ctx, record.master), data, {
     ...record,
     stamp,
@@ -285,7 +311,7 @@ async function installRestoredData(
   await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
 }
 
-/** Starts the cluster with `node` as its master, which everybody was told. */
+/** Starts the cluster with `node` as master. All nodes and Sentinels must already be configured with it. */
 export async function startRestoredCluster(
   ctx: Context,
   lease: Lease,
@@ -299,7 +325,10 @@ export async function startRestoredCluster(
   await runSteps(ctx, `restore ${what}`, lease, batchedSteps, () => signal?.throwIfAborted());
 }
 
-/** Why what the master holds is not what was restored; keys with a lifetime may be gone by now. */
+/**
+ * Returns a message for each database in which the master has fewer keys than were restored. Keys with a TTL
+ * are allowed to have expired.
+ */
 export function findMissingRestoredKeys(
   { keys, expires }: Pick<RestoreRecord, "keys" | "expires">,
   actual: Record<string, number>,
@@ -312,11 +341,15 @@ export function findMissingRestoredKeys(
   });
 }
 
-/** A node that the topology has dropped since is replaced by the first one. */
+/** Returns the data node with this ID, or the first node if it has been removed from the topology. */
 export function getNodeOrFirst({ topology }: Context, id: NodeId): RedisNode {
   return topology.redis.nodes.find((each) => each.id === id) ?? topology.redis.nodes[0];
 }
 
+/**
+ * Records a restore or its rollback in the history.
+ * @param total the duration, in ms
+ */
 export async function appendRestoreHistory(
   ctx: Context,
   { previous, master, epoch }: RestoreRecord,

@@ -2,16 +2,16 @@ import type { DataSetSize } from "../plans/capacity-problems.ts";
 import type { BackupRepository } from "../backup/kept/catalog.ts";
 import type { DownloadRequest } from "../backup/archive/rebuild.ts";
 
-/** An RDB that is here, was loaded, and is what somebody wants back. */
+/** The data for a restore, as a local RDB file that has been verified to load. */
 export interface FetchedRestoreData {
-  /** Id of a backup, a moment, or the absolute path of a file. */
+  /** The backup ID, the point in time, or the absolute path of a file. */
   source: string;
-  /** The store it came from; null for a file. */
+  /** The location of the backup store that the data came from, or null for a file. */
   storeLocation: string | null;
   rdb: string;
-  /** Keys per database that a server holds which has loaded it. */
+  /** The key count of each database after the RDB is loaded. */
   keys: Record<string, number>;
-  /** Of them, those that go by themselves: they may be gone by the time somebody counts. */
+  /** Number of keys with a TTL in each database. They may have expired by the time the restore is checked. */
   expires: Record<string, number>;
   size: DataSetSize;
   /** The failed or skipped checks that `force` has overridden; null for a file or an archive, which has no expected contents. */
@@ -19,17 +19,20 @@ export interface FetchedRestoreData {
 }
 
 export interface RestoreSource extends FetchedRestoreData {
-  /** Of the server that will read it; null when it does not tell. */
+  /** The version of the server that will load the data, or null if it is unknown. */
   serverVersion: string | null;
-  /** Keys that have run out since the data was written. */
+  /** Number of keys that have expired since the data was written. */
   expired: number;
 }
 
-/** Its `owner` is the cluster that the backups are of. */
+/** A request to prepare the data for a restore. `owner` is the cluster that the backups belong to. */
 export interface RestoreSourceRequest extends DownloadRequest, BackupRepository {
-  /** An id, `latest`, a moment of the archive (`2026-01-31T12:00:03Z`), or the path of a dump.rdb or an append-only directory. */
+  /**
+   * A backup ID, `latest`, a point in time in the archive (`2026-01-31T12:00:03Z`), or the path of an RDB
+   * file or AOF directory.
+   */
   source: string;
-  /** Keys that have run out since come back without a lifetime. */
+  /** Whether to restore keys that have expired since the data was written, without a TTL. */
   keepExpired: boolean;
   /** Accepts a backup whose checksums match even if its verification fails or there is no memory to run it. */
   force: boolean;

@@ -22,7 +22,7 @@ interface RestoreOutcome {
   state: "committed" | "rolled-back";
 }
 
-/** Deletes the old data; from then on there is no way back. */
+/** Commits a restore by deleting the old data. A rollback is no longer possible afterward. */
 export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
   propose: async (ctx) => {
     const record = await requirePendingRestore(ctx);
@@ -39,6 +39,7 @@ export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutco
   },
 };
 
+/** Rolls back a restore to the old data. Writes made since the restore are lost. */
 export const rollBackRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
   propose: async (ctx) => {
     const record = await requirePendingRestore(ctx);
@@ -51,7 +52,7 @@ export const rollBackRestoreOperation: Operation<null, RestoreRecord, RestoreOut
   },
 };
 
-/** The restore that can be committed or undone. */
+/** Returns the record of the unfinished or uncommitted restore. Throws if there is none. */
 export async function requirePendingRestore({ runtime, topology }: Context): Promise<RestoreRecord> {
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record !== null) return record;
@@ -61,7 +62,7 @@ export async function requirePendingRestore({ runtime, topology }: Context): Pro
   );
 }
 
-/** Brings the old data back, in whatever phase the restore is, and starts the cluster with it. */
+/** Moves the old data back, in any phase of the restore, and starts the cluster with it. */
 async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<void> {
   const { runtime, topology } = ctx;
   const operation = `restore --rollback of ${record.what}`;
@@ -70,13 +71,14 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
   await withRestoreLease(ctx, record, operation, async (lease) => {
     const startedAt = ctx.clock.monotonic();
     const [snapshot, records] = [await observeCluster(ctx), await runtime.readRecords()];
-    // Since the restore there may have been failovers.
+    // Failovers may have raised the epoch since the restore.
     const epoch = Math.max(record.epoch + 1, computeRestoreEpoch(snapshot, records));
     const steps = planRestoreRollback(topology, snapshot, await runtime.listOrphanedNodes(), record, {
       master,
       epoch,
     });
-    // While old data was still being moved aside, what lies in its place is the rest of it.
+    // Stay in the `aside` phase if moving the old data was interrupted: the files still in place are part of
+    // the old data.
     if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "back" });
     await runSteps(ctx, operation, lease, steps);
     await startRestoredCluster(ctx, lease, master, record);
@@ -93,8 +95,8 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
 }
 
 /**
- * With `appendonly` switched since, a node would start with the old dump.rdb beside its old append-only file, or with
- * nothing, and all would look well.
+ * Throws if a node would not load its old data after a rollback. If `appendonly` has changed since the
+ * restore, the node would start from a stale `dump.rdb` or empty, and still appear healthy.
  */
 function assertOldDataLoadable({ redis }: Topology, { what, kept }: RestoreRecord): void {
   const mismatches = redis.nodes.flatMap(({ id, directives }) => {
@@ -112,7 +114,7 @@ function assertOldDataLoadable({ redis }: Topology, { what, kept }: RestoreRecor
   );
 }
 
-/** Deletes the data that was set aside, of every node. */
+/** Deletes the data that was moved aside on every node, and clears the restore record. */
 export async function deletePreRestoreData({ runtime, topology }: Context): Promise<void> {
   for (const { id } of topology.redis.nodes) await runtime.data.deleteAside(id);
   await runtime.store.write(RESTORE_RECORD, null);

@@ -44,10 +44,13 @@ import { PAUSE_RECORD } from "../../runtimes/notes.ts";
 
 type StepExecutors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<unknown> };
 
-/** Freed in the background (ASYNC), but the command itself still walks the keyspace once: ms. */
+/**
+ * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace
+ * once.
+ */
 const FLUSH_TIMEOUT_MS = 60_000;
 
-/** The executor of each kind of step. The compiler asks for the missing one. */
+/** The function that executes each kind of step. The type makes the compiler reject a missing one. */
 export const stepExecutors: StepExecutors = {
   "claim-state": async (ctx) => ctx.runtime.bindStateDir(),
   prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.first),
@@ -81,7 +84,8 @@ export const stepExecutors: StepExecutors = {
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
   "start-steward": async (ctx) => {
-    const { running } = await ctx.runtime.getSupervisorStatus(); // one that reads a changed file is started anew
+    // a running supervisor restarts if its configuration has changed
+    const { running } = await ctx.runtime.getSupervisorStatus();
     const { pid, already } = await ctx.runtime.startSupervisor();
     if (!already && !running) ctx.report(`Vedette's supervisor (steward) started (pid ${pid})`);
   },
@@ -145,7 +149,7 @@ export const stepExecutors: StepExecutors = {
     await ctx.runtime.delete(step.what);
     ctx.report(`deleted ${formatResourceName(step.what)}`);
   },
-  // Its replicas follow by replication.
+  // The flush reaches the replicas through replication.
   flush: async (ctx, { node, databases }) => {
     await withNode(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_TIMEOUT_MS);
     ctx.report(`deleted all keys of ${databases.join(", ")} through ${node}`);

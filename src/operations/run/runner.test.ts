@@ -15,9 +15,9 @@ import type { Step } from "../steps.ts";
 let dir: string;
 let ctx: Context;
 let messages: string[];
-/** Nodes as they were started; "bad" cannot be. */
+/** The nodes that were started, in order. The node "bad" fails to start. */
 let started: string[];
-/** The contents of the journal as each node was started. */
+/** The contents of the journal at the time each node was started. */
 let journals: unknown[];
 
 beforeEach(() => {
@@ -43,8 +43,8 @@ function readJournal(): { state: string; error: string | null; steps: { done: bo
   return JSON.parse(readFileSync(join(dir, "plans", "last.json"), "utf8"));
 }
 
-describe("the runner", () => {
-  it("runs steps in order and notes the whole plan before the first, and each step as it is done", async () => {
+describe("step runner", () => {
+  it("runs the steps in order, journals the plan first, and marks each step when it is done", async () => {
     await runSteps(ctx, "up", createFakeLease(3), [createStartStep("a"), createStartStep("b")]);
     expect(started).toEqual(["a", "b"]);
     expect(journals).toMatchObject([
@@ -71,7 +71,7 @@ describe("the runner", () => {
     ]);
   });
 
-  it("lets others repair while a step only waits, and no longer", async () => {
+  it("allows concurrent repairs only while a step is waiting", async () => {
     const waited: string[] = [];
     const lease = createFakeLease();
     lease.whileWaiting = async (work) => {
@@ -82,7 +82,7 @@ describe("the runner", () => {
     expect(waited).toEqual(["after a"]);
   });
 
-  it("stops at the first step that fails, and says which", async () => {
+  it("stops at the first failing step and names it", async () => {
     const failure = runSteps(ctx, "up", createFakeLease(1), [
       createStartStep("a"),
       createStartStep("bad"),
@@ -98,13 +98,13 @@ describe("the runner", () => {
     expect(readJournal().steps.map(({ done }) => done)).toEqual([true, false, false]);
   });
 
-  it("passes on what is explained already", async () => {
+  it("rethrows a VedetteError unchanged", async () => {
     await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("refused")])).rejects.toThrow(
       /^starting refused: it is not wanted$/,
     );
   });
 
-  it("tells the next operation that one was cut short", async () => {
+  it("reports an interrupted operation when the next one runs", async () => {
     await runSteps(ctx, "up", createFakeLease(1), [createStartStep("a"), createStartStep("b")]);
     const file = join(dir, "plans", "last.json");
     const interrupted = {
@@ -118,7 +118,7 @@ describe("the runner", () => {
     expect(messages).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
   });
 
-  it("says why it failed even where the journal cannot be written", async () => {
+  it("throws the original error even if the journal cannot be written", async () => {
     ctx.runtime.start = async () => {
       rmSync(dir, { recursive: true });
       writeFileSync(dir, "a file in the place of the directory");
@@ -130,7 +130,7 @@ describe("the runner", () => {
     expect(messages).toEqual([expect.stringMatching(/could not write the journal: .*E(NOTDIR|EXIST)/)]);
   });
 
-  it("leaves nothing behind of what it deletes", async () => {
+  it("does not recreate the state directory after deleting it", async () => {
     mkdirSync(join(dir, "run"), { recursive: true });
     await runSteps(ctx, "clean", createFakeLease(1), [{ do: "delete", what: { kind: "path", name: dir } }]);
     expect(existsSync(dir)).toBe(false);

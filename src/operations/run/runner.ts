@@ -7,11 +7,11 @@ import { stepExecutors } from "./executors.ts";
 import { isWaitOnlyStep, describeStep, type Step, type StepKind, type StepOf } from "../steps.ts";
 
 /**
- * Runs steps in order; the journal tells at any moment which ones are done. Stops at the first that fails, or before
- * which `before` throws.
+ * Runs the steps in order and records each completed step in the journal. Stops at the first step that fails
+ * or for which `beforeStep` throws.
  *
- * An operation that died is not continued blindly: whoever comes next has planned from what is there now, and is
- * told that something was cut short.
+ * An interrupted operation is never resumed from the journal. The next operation plans from the current
+ * state, and reports the interruption.
  */
 export async function runSteps(
   ctx: Context,
@@ -23,7 +23,7 @@ export async function runSteps(
   const { store } = ctx.runtime;
   const deletesState = steps.some((step) => step.do === "delete");
   reportInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
-  // The changes of a pause are put back by the first operation that may act after it.
+  // The first operation after an expired pause restores the Sentinel settings that the pause changed.
   if (operation !== "pause" && operation !== "resume") await endExpiredPause(ctx, `vedette ${operation}`);
   const journal: Journal = {
     operation,
@@ -49,11 +49,14 @@ export async function runSteps(
     await recordFailure(error, ctx, journal);
     throw error;
   }
-  // `clean` deletes the directory that these would be written to.
+  // `clean` deletes the directory that holds the journal and the history.
   if (!deletesState) await recordOutcome(ctx, journal);
 }
 
-/** A disk that takes no journal must not hide why the operation failed. */
+/**
+ * Records a failed operation. A failure to write the journal is only reported, so that it does not mask the
+ * original error.
+ */
 async function recordFailure(error: unknown, ctx: Context, journal: Journal): Promise<void> {
   try {
     await recordOutcome(ctx, journal);
@@ -96,11 +99,14 @@ async function executeStep<K extends StepKind>(
   }
 }
 
-/** The record of what an operation set out to do and how far it came: for the next command, and for people. */
+/**
+ * The journal of an operation: its planned steps and which of them are done. The next command and operators
+ * read it.
+ */
 const journalSchema = z.object({
   operation: z.string(),
   token: z.number(),
-  /** Wall clock ms. */
+  /** When the operation started (Unix ms). */
   startedAt: z.number(),
   state: z.enum(["running", "done", "failed"]),
   error: z.nullable(z.string()),
@@ -108,12 +114,14 @@ const journalSchema = z.object({
 });
 type Journal = z.infer<typeof journalSchema>;
 
-/** The last operation's: it tells a story, it decides nothing. */
+/** The journal of the last operation. It is informational only; no decision depends on it. */
 const JOURNAL_RECORD: StateRecord<Journal> = { name: "plans/last", schema: journalSchema };
 
 /**
- * Only the first and the last word of an operation are brought to the disk itself. Between them a restart has little time
- * before the Sentinels act, a disk may take long, and what we lose with the machine is a story that nobody acts upon.
+ * Writes the journal, with fsync only at the start and the end of an operation.
+ *
+ * In between, fsync could delay a restart until the Sentinels fail over. A host crash then loses only
+ * informational progress.
  */
 async function writeJournal(store: ClusterStore, journal: Journal): Promise<void> {
   const isInProgress = journal.state === "running" && journal.steps.some((step) => step.done);

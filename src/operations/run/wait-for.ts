@@ -12,7 +12,10 @@ import { observeCluster } from "../look.ts";
 
 const DEFAULT_HINT = "type `vedette status` for the whole picture, `vedette logs NODE` for one node's story";
 
-/** Waits for a condition; at the end it says what is missing, node by node, and what helps. */
+/**
+ * Waits until the cluster meets a condition, for as long as it makes progress.
+ * @throws {VedetteError} listing what is still missing on each node, with suggested fixes
+ */
 export async function waitForCondition(
   ctx: Context,
   condition: AwaitCondition,
@@ -50,10 +53,16 @@ function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: 
   return unreachable.map((each) => `${each.node}: ${each.reason ?? "no answer"}`);
 }
 
-/** To look is what `LOOK_YOURSELF` says, and `up` helps nobody for whom it has just failed. */
+/**
+ * Matches actions that are not worth suggesting: `DEFAULT_HINT` already covers inspecting the cluster, and
+ * `up` has just failed.
+ */
 const UNHELPFUL_ACTION_PATTERN = /^vedette (?:status --watch|logs \S+|sentinel-status|up)$/;
 
-/** The actions that help the nodes that are missing, and against errors, from which that may follow. */
+/**
+ * Returns the suggested actions for the nodes that are not ready, and for all error findings, which may be
+ * the cause.
+ */
 function suggestRemediations(
   { topology }: Context,
   snapshot: Snapshot,
@@ -68,7 +77,10 @@ function suggestRemediations(
   return [...new Set(actions.filter((action) => !UNHELPFUL_ACTION_PATTERN.test(action)))];
 }
 
-/** A node that keeps ending is tried again too late for whoever waits; and without a data node nothing settles. */
+/**
+ * Returns true if waiting is pointless: all data nodes are failing, or only failing nodes are missing. A node
+ * in a crash loop is restarted too late for the caller.
+ */
 function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
   const isFailing = ({ gaveUp, state, reason }: RedisStatus) =>
     gaveUp || (state === "down" && isDataLoadFailure(classifyFailure(reason)));
@@ -77,13 +89,16 @@ function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]
   return nodes.every(isFailing) || missing.every((line) => doesMentionNode(line, names));
 }
 
-/** A server that cannot start says so within a moment, once the Sentinels have told it what to start as: ms. */
+/**
+ * How long to watch a started node. A server that cannot start exits right after the Sentinels have
+ * determined its role.
+ */
 const START_CHECK_TIMEOUT_MS = 5_000;
 
 /**
- * Waits until a node that was started is on its way, or has ended.
+ * Waits briefly until a started node is up or loading, or has exited.
  *
- * @throws VedetteError with its last words
+ * @throws {VedetteError} with the exit reason if the node has exited
  */
 export async function waitForNodeStart(ctx: Context, id: NodeId): Promise<void> {
   const checkStarted = async () => {
@@ -104,7 +119,10 @@ export async function waitForNodeStart(ctx: Context, id: NodeId): Promise<void> 
   });
 }
 
-/** The user who typed `start` would take a waiting node for started. */
+/**
+ * Reports that a node is still waiting to start. Otherwise the user who ran `start` would assume that it is
+ * running.
+ */
 function reportIfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
   const status = findNodeStatus(snapshot, id);
   if (status === undefined || "up" in status || status.state !== "waiting") return;
@@ -125,7 +143,10 @@ function findNodeStatus(
   return [...nodes, ...sentinels].find(({ node }) => node === id);
 }
 
-/** A node that waits for the Sentinels has not begun yet, and most do for a moment. */
+/**
+ * Returns true if the server is up or loading. A node that is waiting for the Sentinels, as most do briefly,
+ * has not started yet.
+ */
 function isUpOrLoading(status: RedisStatus | SentinelStatus): boolean {
   return "up" in status ? status.up : status.state === "up" || status.state === "loading";
 }
@@ -134,7 +155,7 @@ function hasExited({ pid, complaints }: RedisStatus | SentinelStatus): boolean {
   return pid === null && complaints.end !== undefined;
 }
 
-/** Waits until a node that was started has its master's data and may be promoted again. */
+/** Waits until a started replica is in sync with its master and eligible for promotion again. */
 export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutMs: number): Promise<void> {
   const node = requireNode(ctx.topology, id);
   const priority = node.kind === "redis" ? node.priority : 0;

@@ -14,25 +14,28 @@ import { assertManagedCluster } from "../preconditions.ts";
 import { runSteps } from "../run/runner.ts";
 import type { Operation } from "../verb.ts";
 
-/** Whether a node lets a user do something: as `ACL DRYRUN` says, which carries nothing out. */
+/** Whether a node allows a user to run a command, according to `ACL DRYRUN`, which does not execute it. */
 export interface CommandPermission {
-  /** As a person would type it. */
+  /** The command line, as a user would type it. */
   command: string;
   allowed: boolean;
 }
 
 export interface AclUserReport {
   user: AclUser;
-  /** The user's name at the servers. */
+  /** The ACL user name on the servers. */
   name: string;
   rules: string[];
-  /** Null for those who have no business at a Sentinel. */
+  /** The user's rules on the Sentinels, or null if it needs no access to them. */
   sentinelRules: string[] | null;
-  /** Null where no data node could be asked: Redis tells it from 7.0 on. */
+  /** The results of `ACL DRYRUN`, or null if no data node could be queried. Requires Redis 7.0 or later. */
   permissions: CommandPermission[] | null;
 }
 
-/** The commands to ask about for a user: those that it takes to read, to lose, to spy and to take over. */
+/**
+ * The commands to check for each user: those needed to read data, destroy data, eavesdrop, or take over the
+ * server.
+ */
 export const PERMISSION_PROBES: readonly (readonly [string, ...string[]])[] = [
   ["GET", "key"],
   ["SET", "key", "value"],
@@ -52,7 +55,10 @@ export const PERMISSION_PROBES: readonly (readonly [string, ...string[]])[] = [
   ["PUBLISH", "__sentinel__:hello", "x"],
 ];
 
-/** @throws UsageError for a cluster without ACL users */
+/**
+ * Returns the rules and effective permissions of each ACL user.
+ * @throws {UsageError} if the cluster does not use ACL users
+ */
 export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]> {
   const { name, security } = ctx.topology;
   if (security.auth !== "acl")
@@ -97,13 +103,15 @@ async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermi
   }
 }
 
-/** Gives the application its scripts back. A node that is down has them from its next start on. */
+/**
+ * Re-enables Lua scripts for the application user. A node that is down applies the change at its next start.
+ */
 export const allowScriptsOperation: Operation<null, object, { changed: boolean }> = {
   propose: async () => ({ plan: {}, question: null }),
   run: async (ctx) => ({ changed: await allowScripts(ctx) }),
 };
 
-/** False when it has them. */
+/** Re-enables scripts on the running nodes. Returns false if they were already allowed. */
 async function allowScripts(ctx: Context): Promise<boolean> {
   await assertManagedCluster(ctx, `giving the application of ${ctx.topology.name} its scripts back`);
   const operation = "acl --allow-scripts";

@@ -8,13 +8,19 @@ import type { Step } from "../steps.ts";
 import type { Operation } from "../verb.ts";
 import { listUnavailableNodes } from "../../cluster/view.ts";
 
-/** A certificate of this machine, and what its node shows to those who connect. */
+/** A certificate stored on this host, and the certificate that its node currently serves. */
 export interface CertificateReport extends CertificateStatus {
-  /** Until when the one is valid that the node shows: wall clock ms; null for who is no server, or does not answer. */
+  /**
+   * Expiry of the certificate that the node serves (Unix ms), or null for a client certificate or an
+   * unreachable node.
+   */
   servedUntil: number | null;
 }
 
-/** @throws UsageError for a cluster without TLS */
+/**
+ * Returns the stored certificates, each with the expiry of the one that its node serves.
+ * @throws {UsageError} if the cluster does not use TLS
+ */
 export async function buildCertificateReports(ctx: Context): Promise<CertificateReport[]> {
   const certificates = requireTls(ctx, "showing certificates");
   const { nodes, sentinels } = await observeCluster(ctx);
@@ -24,13 +30,16 @@ export async function buildCertificateReports(ctx: Context): Promise<Certificate
   return certificates.map((each) => ({ ...each, servedUntil: servedUntilByNode.get(each.who) ?? null }));
 }
 
-/** The steps that renewing would take now. Throws when something stands in the way; nothing was touched then. */
+/**
+ * Checks the preconditions of a certificate renewal and returns its steps. Throws, without changing the
+ * cluster, if one fails.
+ */
 async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   const action = `renewing the certificates of ${ctx.topology.name}`;
   requireTls(ctx, action);
   const snapshot = await observeCluster(ctx);
   const unreachable = listUnavailableNodes(snapshot);
-  // With one away the others could not be seen to agree again after the restart of each Sentinel.
+  // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.
   if (unreachable.length > 0)
     throw new VedetteError(
       `${action}: ${unreachable.join(", ")} ${unreachable.length === 1 ? "does" : "do"} not answer`,
@@ -47,6 +56,7 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
   });
 }
 
+/** Renews all certificates of the cluster without downtime. */
 export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { state: "renewed" }> = {
   propose: async (ctx, _, isShown) => ({
     plan: { steps: isShown ? await prepareRenewalSteps(ctx) : [] },

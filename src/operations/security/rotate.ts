@@ -20,13 +20,14 @@ import type { Operation } from "../verb.ts";
 import { ROTATION_RECORD, type RotationRecord } from "../../runtimes/rotation-record.ts";
 import { findRejectedClients, findOldConnections, type OldConnection } from "./users-left.ts";
 
-/** So long after an old password is gone somebody who still comes with it is looked for: ms. */
+/** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
 
-/** The caller of a rotation: the secrets are read anew when they have changed places. */
+/** Options for running or resuming a password rotation. */
 export interface RotationOptions {
+  /** Creates a context with freshly read secrets. Needed after the current and next passwords are swapped. */
   reloadContext: () => Context;
-  /** Take the old password away although somebody may still use it. */
+  /** Removes the old password even if clients may still use it. */
   force: boolean;
   /** Runs after the old passwords are removed. If it fails, the rotation stays unfinished. */
   afterRetire?: (lease: Lease) => Promise<void>;
@@ -34,13 +35,16 @@ export interface RotationOptions {
 
 export type RotationState = "finished" | "waits-for-clients";
 
-/** The users whose passwords are Vedette's own affair from beginning to end. */
+/**
+ * The internal users. Only Vedette uses their passwords, so they can be rotated without involving the
+ * application.
+ */
 const INTERNAL_USERS: readonly AclUser[] = ["operator", "replication", "sentinel", "exporter", "backup"];
 
 export interface PasswordRotationRequest {
-  /** Names of users; none: Vedette's own. */
+  /** The names of the users whose passwords are rotated. Empty selects the internal users. */
   users: readonly string[];
-  /** A file with the application's next password, or null for one that is made up. */
+  /** The path of a file with the application's new password, or null to generate one. */
   passwordFile: string | null;
   reloadContext: RotationOptions["reloadContext"];
 }
@@ -57,7 +61,10 @@ export const rotatePasswordOperation: Operation<
   run: async (ctx, request, { users }) => ({ state: await rotatePasswords(ctx, users, request) }),
 };
 
-/** Goes on with a rotation that waits for clients, or was cut short, from the phase that was written down. */
+/**
+ * Resumes a password rotation from its recorded phase, after it was interrupted or paused to wait for
+ * clients.
+ */
 export const finishRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
   propose: async ({ runtime, topology }) => {
     const record = await runtime.store.read(ROTATION_RECORD);
@@ -67,13 +74,17 @@ export const finishRotationOperation: Operation<RotationOptions, RotationRecord,
     });
   },
   run: async (_, options, record) => {
-    // Of an application's password nobody has been told before the new one was in force: then both stay valid, and this is typed once more.
+    // Clients can only have received the new application password once it is in use. If the rotation has not
+    // reached that point, keep both passwords valid; the operator must run the command again.
     const waitForClients = record.phase !== "retire" && record.users.includes("application");
     return { state: await continueRotation(record, options, waitForClients) };
   },
 };
 
-/** Whose passwords change: with one password for all it is the one. */
+/**
+ * Returns the users whose passwords are to be rotated. With `security.auth: password`, there is only the
+ * shared password.
+ */
 function resolveUsersToRotate({ topology }: Context, userNames: readonly string[]): AclUser[] {
   const { auth, application } = topology.security;
   const action = `rotating passwords of ${topology.name}`;
@@ -93,12 +104,15 @@ function resolveUsersToRotate({ topology }: Context, userNames: readonly string[
   });
 }
 
-/** The steps that beginning a rotation would take. Throws when something stands in the way; nothing was touched then. */
+/**
+ * Returns the steps that start a password rotation, without changing anything.
+ * @throws if a rotation is already in progress, or a node is unreachable or rejects Vedette's password
+ */
 async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promise<Step[]> {
   const { topology, runtime } = ctx;
   const action = `rotating passwords of ${topology.name}`;
   const record = await runtime.store.read(ROTATION_RECORD);
-  // Half of the nodes may know the new passwords alone.
+  // During an unfinished rotation, some nodes may accept only the new passwords.
   if (record !== null)
     throw new VedetteError(`${action}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
       next: "vedette rotate finish brings it to its end",
@@ -110,7 +124,7 @@ async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promi
   ];
 }
 
-/** Begins a rotation and goes as far as it can without the application. */
+/** Starts a password rotation and runs it until it finishes or has to wait for the application's clients. */
 async function rotatePasswords(
   ctx: Context,
   users: AclUser[],
@@ -141,7 +155,7 @@ export async function beginInternalRotation(ctx: Context): Promise<void> {
   await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, null);
 }
 
-/** Runs or resumes the rotation that `beginInternalRotation` has recorded. Takes the lease. */
+/** Runs or resumes the rotation that `beginInternalRotation` has recorded. Acquires the operation lease. */
 export async function completeInternalRotation(
   record: RotationRecord,
   options: Omit<RotationOptions, "force">,
@@ -149,7 +163,10 @@ export async function completeInternalRotation(
   await continueRotation(record, { ...options, force: false }, false);
 }
 
-/** Under one lease from beginning to end: a steward that restarted a node in between would have it start with old secrets. */
+/**
+ * Runs the remaining phases of a password rotation under a single lease. Otherwise, the supervisor could
+ * restart a node between two phases with the old secrets.
+ */
 async function continueRotation(
   initialRecord: RotationRecord,
   options: RotationOptions,
@@ -175,7 +192,7 @@ async function continueRotation(
 
 const OPERATION_NAME = "rotate password";
 
-/** Through the phases `accept` and `use`, as far as they are not over. */
+/** Runs the `accept` and `use` phases of a rotation, skipping those that are already complete. */
 async function activateNewPasswords(
   initialRecord: RotationRecord,
   reloadContext: RotationOptions["reloadContext"],
@@ -223,7 +240,10 @@ async function retireOldPasswords(
   await ctx.runtime.store.write(ROTATION_RECORD, null);
 }
 
-/** A node that is down would come back with the old passwords alone. */
+/**
+ * Throws unless every node and Sentinel is reachable and accepts Vedette's password. A node that is down
+ * would restart with only the old passwords.
+ */
 async function requireAllNodesReachable(ctx: Context, action: string): Promise<void> {
   const snapshot = await observeCluster(ctx);
   const { nodes, sentinels } = snapshot;
@@ -250,7 +270,10 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
   );
 }
 
-/** Every companion that asks nodes does so as `exporter`, the proxy too. */
+/**
+ * Returns the running processes that must reload their secrets after a rotation. All auxiliary services,
+ * including the proxy, authenticate as `exporter`.
+ */
 async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): Promise<SecretConsumers> {
   const { companions: auxServices } = ctx.runtime;
   const [services, supervisor] = await Promise.all([
@@ -280,7 +303,10 @@ function formatConnection({ node, address, name, ageSeconds }: OldConnection): s
   return `  ${address}${name === "" ? "" : ` (${name})`} at ${node}, for ${ageSeconds} s`;
 }
 
-/** A client that had no connection open may still have the old password. */
+/**
+ * Watches for failed authentications of the application user. If there are any, restores the old password and
+ * throws. This catches clients that had no open connection during the earlier check.
+ */
 async function restoreOldPasswordIfUsed(
   ctx: Context,
   { users }: RotationRecord,

@@ -15,7 +15,7 @@ const formatClientLine = (fields: Record<string, string>) =>
     .map(([name, value]) => `${name}=${value}`)
     .join(" ");
 
-it("are the clients of that user, without replicas and Sentinels, which have been told", () => {
+it("lists the user's connections, except those of replicas, Sentinels and the proxy", () => {
   const text = [
     formatClientLine({ name: "shop" }),
     formatClientLine({ user: "operator" }),
@@ -34,7 +34,7 @@ it("are the clients of that user, without replicas and Sentinels, which have bee
   expect(parseUserConnections("a", "", "app")).toEqual([]);
 });
 
-it("are all that may be older than the change, since ages are told in whole seconds", () => {
+it("counts a borderline connection as older, because Redis reports ages in full seconds", () => {
   const createConnection = (ageSeconds: number) => ({ node: "a", address: "x", name: "", ageSeconds });
   expect([
     isPossiblyOlderThan(createConnection(0), 0.9),
@@ -46,7 +46,7 @@ it("are all that may be older than the change, since ages are told in whole seco
   ]).toEqual([false, false]);
 });
 
-it("who was turned away a moment ago is in the log, and nobody else", () => {
+it("returns only the user's recent authentication failures from ACL LOG", () => {
   const createLogEntry = (overrides: Record<string, string>) =>
     Object.entries({
       count: "1",

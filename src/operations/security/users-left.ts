@@ -7,17 +7,23 @@ import { LEGACY_ACCESS_RECORD } from "../../runtimes/old-way.ts";
 import { listDesiredAclUsers } from "../actions/new-way/old-way.ts";
 import { parseClientList, parseClientInfo, parseKeyValueReply } from "../examine/replies.ts";
 
-/** A connection that was made before the passwords changed places: its next one may still come with the old one. */
+/**
+ * A connection that was opened before the password change. Its client may still use the old password when it
+ * reconnects.
+ */
 export interface OldConnection {
   node: NodeId;
-  /** host:port of the client. */
+  /** The client's address, as `host:port`. */
   address: string;
-  /** As the client calls itself; empty where it does not. */
+  /** The name set with `CLIENT SETNAME`; empty if there is none. */
   name: string;
   ageSeconds: number;
 }
 
-/** Every such connection of `user`, at nodes and Sentinels. */
+/**
+ * Returns the connections of `user`, on all nodes and Sentinels, that may have been opened before `since`
+ * (wall-clock ms).
+ */
 export async function findOldConnections(
   ctx: Context,
   user: AclUser,
@@ -33,14 +39,17 @@ export async function findOldConnections(
   return connectionsByNode.flat().filter((connection) => isPossiblyOlderThan(connection, elapsedSeconds));
 }
 
-/** Redis takes one whole second from another: one that may have been made before counts as older. */
+/**
+ * Returns true if the connection may be older than `seconds`. Redis computes the age from timestamps in full
+ * seconds, so a borderline connection counts as older.
+ */
 export function isPossiblyOlderThan({ ageSeconds }: OldConnection, seconds: number): boolean {
   return ageSeconds + 1 > seconds;
 }
 
 /**
- * The connections of a user in a CLIENT LIST, without those of whom we tell the new password ourselves: a
- * replica's link (flags S and M), Sentinel's (sentinelSetClientName) and the proxy's.
+ * Returns the connections of `user` in a `CLIENT LIST` reply. Omits those whose password Vedette updates
+ * itself: replication links (flags S and M), Sentinels (sentinelSetClientName) and the proxy.
  */
 export function parseUserConnections(node: NodeId, text: string, user: string): OldConnection[] {
   return parseClientList(text).flatMap(
@@ -52,7 +61,11 @@ export function parseUserConnections(node: NodeId, text: string, user: string): 
   );
 }
 
-/** The clients that were turned away under that name within the last `seconds`, asked for when a node has answered: by address. */
+/**
+ * Returns the addresses of the clients that recently failed to authenticate as `user`, according to
+ * `ACL LOG`.
+ * @param getMaxAgeSeconds returns how far to look back, in seconds; called after each node has replied
+ */
 export async function findRejectedClients(
   ctx: Context,
   user: AclUser,
@@ -67,7 +80,10 @@ export async function findRejectedClients(
   return [...new Set(addressesByNode.flat())];
 }
 
-/** The clients of an ACL LOG that came with a wrong password as that user. */
+/**
+ * Returns the client addresses in an `ACL LOG` reply that failed to authenticate as `user` within the last
+ * `seconds`.
+ */
 export function parseAuthFailures(reply: unknown, user: string, seconds: number): string[] {
   if (!Array.isArray(reply)) return [];
   return reply.map(parseKeyValueReply).flatMap((fields): string[] => {
@@ -77,7 +93,10 @@ export function parseAuthFailures(reply: unknown, user: string, seconds: number)
   });
 }
 
-/** The clients connected as a user that comes in only because the old way is still open, as `HOST (NAME) at NODE`. */
+/**
+ * Returns the clients that can authenticate only because legacy access is still enabled, each as
+ * `HOST (NAME) at NODE`.
+ */
 export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
   const legacyAccess = await ctx.runtime.store.read(LEGACY_ACCESS_RECORD);
   if (legacyAccess === null) return [];
@@ -89,7 +108,8 @@ export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
       const currentUsers = await listDesiredAclUsers(ctx, node.kind);
       const clientList = await queryNode(ctx, node, "CLIENT", "LIST").catch(() => "");
       return names.flatMap((name) => {
-        // With a password of its own in the new way, too, only who came before the change comes in the old one for certain.
+        // If the user is also enabled in the new access settings, only connections from before the migration
+        // are certain to use the legacy password.
         const isStillEnabled = currentUsers.some((rules) => rules[0] === name && rules.includes("on"));
         return parseUserConnections(node.id, String(clientList), name).filter(
           (connection) => !isStillEnabled || isPossiblyOlderThan(connection, elapsedSeconds),

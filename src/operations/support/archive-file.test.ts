@@ -14,7 +14,7 @@ afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
 const openArchive = (name = "b.tar.gz") => new ArchiveFile(join(dir, name), "bundle", new Date(0));
 
-it("is there as a whole or not at all, for its owner alone, and any tar unpacks it", async () => {
+it("creates the archive atomically, with mode 0600 and in a format that tar can extract", async () => {
   const archive = openArchive();
   const large = Buffer.alloc(3_000_000, "some text\n");
   await archive.add("a/b.txt", large);
@@ -28,14 +28,14 @@ it("is there as a whole or not at all, for its owner alone, and any tar unpacks 
   expect(statSync(join(dir, "bundle", "empty.txt")).size).toBe(0);
 });
 
-it("leaves nothing when it is given up", async () => {
+it("leaves no file behind when the archive is discarded", async () => {
   const archive = openArchive();
   await archive.add("a.txt", Buffer.from("x"));
   await archive.discard();
   expect(readdirSync(dir)).toEqual([]);
 });
 
-it("replaces nothing, neither what was there before nor what came meanwhile", async () => {
+it("does not overwrite a file that existed before or was created during the write", async () => {
   writeFileSync(join(dir, "b.tar.gz"), "mine");
   expect(() => openArchive()).toThrow(UsageError);
   const archive = openArchive("c.tar.gz");
@@ -47,13 +47,13 @@ it("replaces nothing, neither what was there before nor what came meanwhile", as
   expect(readFileSync(join(dir, "c.tar.gz"), "utf8")).toBe("mine");
 });
 
-it("says at once what to do where it cannot be written", () => {
+it("fails immediately and suggests --output when the path is not writable", () => {
   const attempt = () => openArchive("not/there.tar.gz");
   expect(attempt).toThrow(VedetteError);
   expect(attempt).toThrow(expect.objectContaining({ next: expect.stringContaining("--output") }));
 });
 
-it("fails, and does not wait for ever, when the disk is full", () => {
+it("fails instead of hanging when the disk is full", () => {
   const output = runInChildProcess(`
     const random = (await import("node:crypto")).randomBytes(4_000_000);
     try {
@@ -66,11 +66,14 @@ it("fails, and does not wait for ever, when the disk is full", () => {
   expect(output).toBe("VedetteError EFBIG");
 });
 
-it("leaves nothing when the process ends in the middle, as in a pipe that nobody reads any more", () => {
+it("removes the temporary file when the process exits early, as on a broken pipe", () => {
   expect(runInChildProcess('await archive.add("a.txt", Buffer.from("x")); process.exit(0);')).toBe("");
 });
 
-/** The output of a process that writes an archive, on a disk that is soon full; it leaves nothing behind. */
+/**
+ * Runs `script` in a child process that writes an archive under a small file size limit. Asserts that no file
+ * is left behind, and returns the output.
+ */
 function runInChildProcess(script: string): string {
   const bundled = join(dir, "archive-file.mjs");
   buildSync({
@@ -85,7 +88,7 @@ function runInChildProcess(script: string): string {
   });
   const preamble = `const { ArchiveFile } = await import(process.argv[1]);
     const archive = new ArchiveFile(process.argv[2], "bundle", new Date(0));`;
-  // A limit of the shell in the place of a full disk.
+  // `ulimit -f` simulates a full disk.
   const shellArgs = ["-c", 'ulimit -f 2048; trap "" XFSZ; exec "$@"', "sh", process.execPath];
   const args = [...shellArgs, "--input-type=module", "-e", preamble + script, bundled, join(dir, "b.tar.gz")];
   const output = execFileSync("sh", args, { encoding: "utf8", timeout: 20_000 });

@@ -13,16 +13,19 @@ const HINTS_BY_ERROR_CODE: Record<string, string> = {
   ENOSPC: "make room, or name a place on another disk: --output FILE",
 };
 
-/** A compressed tar archive that nobody sees before it is whole, and nobody but its owner reads. */
+/**
+ * Writes a gzip-compressed tar archive. The file appears under its final name only when it is complete, and
+ * only its owner can read it.
+ */
 export class ArchiveFile {
   private readonly tar: Pack = pack();
   private readonly tempPath: string;
   private readonly pipelineDone: Promise<void>;
   private failure: unknown = null;
-  /** `vedette support-bundle | head -1` ends the process in the middle. */
+  /** Removes the temporary file if the process exits early, as in `vedette support-bundle | head -1`. */
   private readonly removeTempFile = () => rmSync(this.tempPath, { force: true });
 
-  /** @throws UsageError when there is something of that name */
+  /** @throws `UsageError` if `path` already exists */
   constructor(
     readonly path: string,
     private readonly folder: string,
@@ -32,7 +35,8 @@ export class ArchiveFile {
     this.tempPath = join(dirname(path), `.${basename(path)}.${process.pid}.partial`);
     const file = createWriteStream(this.tempPath, { fd: this.openTempFile(), flush: true });
     process.once("exit", this.removeTempFile);
-    // At once, before the pipeline has taken everything down: an entry that ends with it must not count as written.
+    // Record the error before the pipeline destroys its streams, so that an entry that is closed by the
+    // failure does not count as written.
     file.once("error", (error) => (this.failure = error));
     this.pipelineDone = pipeline(this.tar, createGzip(), file).catch((error: unknown) => {
       this.failure ??= error;
@@ -45,7 +49,7 @@ export class ArchiveFile {
     const entry = this.tar.entry(header);
     entry.end(content);
     try {
-      // A disk that is full may end the archive and leave the entry as it is.
+      // On a full disk, the pipeline can fail without ever finishing the entry.
       await Promise.race([finished(entry), this.pipelineDone]);
     } catch (error) {
       this.tar.destroy();
@@ -55,7 +59,7 @@ export class ArchiveFile {
     this.throwIfFailed();
   }
 
-  /** Gives the archive its name; returns its size in bytes. */
+  /** Finalizes the archive, moves it to its final path and returns its size in bytes. */
   async finish(): Promise<number> {
     this.tar.finalize();
     await this.pipelineDone;
@@ -65,7 +69,7 @@ export class ArchiveFile {
     return statSync(this.path).size;
   }
 
-  /** Leaves nothing behind. */
+  /** Aborts the archive and removes its temporary file. */
   async discard(): Promise<void> {
     this.tar.destroy();
     await this.pipelineDone;
@@ -73,7 +77,9 @@ export class ArchiveFile {
     process.off("exit", this.removeTempFile);
   }
 
-  /** Before anything is collected: a place that cannot be written to is known then. */
+  /**
+   * Opens the temporary file. This happens before any data is collected, so an unwritable path fails early.
+   */
   private openTempFile(): number {
     try {
       return openSync(this.tempPath, "wx", 0o600);
@@ -86,7 +92,10 @@ export class ArchiveFile {
     if (this.failure !== null) throw createWriteError(this.path, this.failure);
   }
 
-  /** A link, unlike a renaming, replaces nothing; some file systems have none. */
+  /**
+   * Moves the archive to its final path with a hard link, which never overwrites a file. Falls back to a
+   * rename on file systems without hard links.
+   */
   private publish(): void {
     try {
       linkSync(this.tempPath, this.path);

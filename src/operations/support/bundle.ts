@@ -33,33 +33,36 @@ import {
 import { collectLiveConfigFile, collectNodeFiles } from "./node-parts.ts";
 import { collectRenderedFiles, createResolvedTopologyFile, collectTopologyFile } from "./topology-parts.ts";
 
-/** The inputs of a support bundle, and where it is made. */
+/** The inputs and the output location of a support bundle. */
 export interface SupportBundleRequest {
   resolved: ResolvedTopology;
-  /** Absolute path of the archive; null for the default name in `dir`. */
+  /** The absolute path of the archive, or null to use the default name in `dir`. */
   output: string | null;
   dir: string;
-  /** Wall clock ms: logs and history from then on; null for the end of each log and the whole history. */
+  /**
+   * Includes logs and history from this time on (wall-clock ms). Null includes the tail of each log and the
+   * entire history.
+   */
   since: number | null;
-  /** Of Vedette. */
+  /** The Vedette version. */
   version: string;
-  /** Why the secrets with which one gets in are not known; null when they are. */
+  /** The reason why the cluster's credentials could not be read, or null if they were read. */
   secretsError: string | null;
   env: NodeJS.ProcessEnv;
 }
 
 export interface SupportBundle {
-  /** Absolute. */
+  /** The absolute path of the archive. */
   path: string;
   bytes: number;
   manifest: SupportBundleManifest;
 }
 
 /**
- * Collects everything that helps to find a fault into one archive, without secrets and users' data.
+ * Collects diagnostic data into one archive, without secrets or user data.
  *
- * Whatever cannot be collected is noted in it. Throws only when the archive cannot be written or `signal` aborts: then
- * nothing is left of it.
+ * Anything that cannot be collected is listed in the manifest.
+ * @throws only if the archive cannot be written or `signal` aborts; the partial archive is then removed
  */
 export async function createSupportBundle(
   ctx: Context,
@@ -90,7 +93,8 @@ async function writeBundleContents(
   const secrets = collectKnownSecrets(ctx.topology, ctx.secrets, request.env);
   if (request.secretsError !== null)
     secrets.unreadable.push({ part: "passwords in use", why: request.secretsError });
-  // Before anything is written: nodes may have passwords that are in no file any more.
+  // Query the nodes before writing anything: they may have passwords that are no longer in any file, and
+  // those must be redacted too.
   const { told: collected, snapshot } = await collectFromNodes(ctx, secrets, signal);
   const toIsoString = (time: number) => new Date(time).toISOString();
   const since = request.since === null ? null : toIsoString(request.since);
@@ -114,7 +118,10 @@ async function writeBundleContents(
   return writer.finish(metadata);
 }
 
-/** The one way into the archive: everything is redacted. Of logs, one at a time is in memory. */
+/**
+ * Writes files to the support bundle. All content goes through this class, which redacts it. Only one log is
+ * held in memory at a time.
+ */
 class BundleWriter {
   private readonly redact: ReturnType<typeof createRedactor>;
   private readonly parts: ManifestEntry[] = [];
@@ -136,7 +143,7 @@ class BundleWriter {
     this.missing.push(...missing.map((entry) => this.redactReason(entry)));
   }
 
-  /** Writes what was written, last. */
+  /** Writes `MANIFEST.json`, which must be the last file, and returns the manifest. */
   async finish(metadata: Parameters<typeof createBundleManifest>[0]): Promise<SupportBundleManifest> {
     const { kinds, values, unreadable } = this.secrets;
     const manifest = createBundleManifest(metadata, this.parts, this.missing, {
@@ -149,13 +156,15 @@ class BundleWriter {
     return manifest;
   }
 
-  /** Errors quote what they were about. */
+  /** Redacts the reason for a missing file, because error messages can quote secrets. */
   private redactReason({ part, why }: MissingBundleFile): MissingBundleFile {
     return { part, why: this.redact(why).bytes.toString() };
   }
 }
 
-/** The nodes' answers. The passwords that they have and no file does are `known` afterwards. */
+/**
+ * Observes the cluster and queries every node. Adds the passwords that the nodes report to the known secrets.
+ */
 async function collectFromNodes(
   ctx: Context,
   secrets: KnownSecrets,
@@ -174,14 +183,20 @@ async function collectFromNodes(
   return { told: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
 }
 
-/** Some parts that are collected together; when that fails as a whole, `place` is what is missing. */
+/**
+ * A group of bundle files that are collected together. If the collection throws, `BundleSection.path` is
+ * reported as missing.
+ */
 interface BundleSection {
   title: string;
   path: string;
   collect: () => Promise<CollectedFiles>;
 }
 
-/** Everything else, one after the other: of logs, one at a time is in memory. */
+/**
+ * Returns the bundle sections that follow the node queries. They are collected sequentially, so only one log
+ * is in memory at a time.
+ */
 function listBundleSections(
   ctx: Context,
   request: SupportBundleRequest,
@@ -223,6 +238,10 @@ function listBundleSections(
   ];
 }
 
+/**
+ * Converts a support bundle to the output of `vedette support-bundle --json`: the manifest plus the archive's
+ * path and size.
+ */
 export function toSupportBundleJson({ path, bytes, manifest }: SupportBundle) {
   const { schema, cluster, ...rest } = manifest;
   return { schema, cluster, file: path, bytes, ...rest };

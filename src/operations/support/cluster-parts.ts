@@ -23,7 +23,7 @@ import {
 } from "./part.ts";
 import { redactDiagnostics } from "./users-data.ts";
 
-/** The cluster as a whole: what is seen, what is to be thought of it, and what happened. */
+/** Collects cluster-wide data for the support bundle: status, findings and history. */
 
 const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
   processes: [],
@@ -33,7 +33,10 @@ const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
   pause: null,
 };
 
-/** A look at the cluster that comes to something even where its processes cannot be looked at. */
+/**
+ * Observes the cluster. If its processes cannot be inspected, falls back to querying only the nodes and
+ * reports what is missing.
+ */
 async function observeWithFallback(
   ctx: Context,
 ): Promise<{ snapshot: Snapshot; missing: MissingBundleFile[] }> {
@@ -54,6 +57,7 @@ async function observeWithFallback(
   }
 }
 
+/** Collects the cluster's status, snapshot and findings for the support bundle. Also returns the snapshot. */
 export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles & { snapshot: Snapshot }> {
   const { topology } = ctx;
   const { snapshot, missing } = await observeWithFallback(ctx);
@@ -75,7 +79,9 @@ export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles &
   return { parts, missing, snapshot };
 }
 
-/** The findings of `vedette doctor`, and whether the cluster is fit for production. */
+/**
+ * Collects the findings of `vedette doctor` and the production readiness checklist for the support bundle.
+ */
 export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> {
   const { topology } = ctx;
   const { snapshot, examination: rawDiagnostics } = await collectDiagnostics(ctx);
@@ -105,7 +111,10 @@ export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> 
 
 const MAX_HISTORY_EVENTS = 5_000;
 
-/** Past events, as `vedette history --json`. Without logs, failovers are told by the history alone. */
+/**
+ * Collects the history for the support bundle, in the format of `vedette history --json`. If the logs cannot
+ * be read, failovers appear only as the history recorded them.
+ */
 export async function collectHistoryFile(ctx: Context, since: number): Promise<CollectedFiles> {
   const events = await ctx.runtime.store.readHistory();
   const result = await readFailovers(ctx, events, since).then(

@@ -26,7 +26,7 @@ function parseTestTopology(text: string) {
 
 const EMPTY_SECRETS = { passwords: null, also: {}, tls: null };
 
-it("are all that the cluster keeps, wherever that is", async () => {
+it("collects secrets from the state directory, configured files and the environment", async () => {
   const { key } = await createCertificateAuthority({
     name: "x",
     notBefore: Date.now(),
@@ -84,8 +84,8 @@ monitoring:
   expect(JSON.stringify(known.kinds)).not.toMatch(/of-|in-use/);
 });
 
-it("that cannot be read are told", () => {
-  mkdirSync(join(dir, "identity")); // root reads everything but a directory
+it("reports secret files that cannot be read", () => {
+  mkdirSync(join(dir, "identity")); // A directory, because root can read any file.
   const known = collectKnownSecrets(
     parseTestTopology("backup: { identityFile: identity }\n"),
     EMPTY_SECRETS,
@@ -94,7 +94,7 @@ it("that cannot be read are told", () => {
   expect(known.unreadable).toEqual([{ part: join(dir, "identity"), why: expect.stringContaining("EISDIR") }]);
 });
 
-it("are none where there is nothing yet", () => {
+it("finds no secrets in an empty state directory", () => {
   const { values, unreadable } = collectKnownSecrets(
     { ...buildDefaultCluster().topology, stateDir: dir },
     EMPTY_SECRETS,
@@ -103,7 +103,7 @@ it("are none where there is nothing yet", () => {
   expect([values, unreadable]).toEqual([[], []]);
 });
 
-it("are found in configurations that servers have rewritten, and taken out of them in any case", () => {
+it("finds passwords in rewritten configuration files, and also redacts them by pattern", () => {
   const conf = [
     "requirepass old-one",
     '# requirepass "comment"',
@@ -132,7 +132,7 @@ it("are found in configurations that servers have rewritten, and taken out of th
   expect(passwords.filter((secret) => redacted.includes(secret))).toEqual([]);
 });
 
-it("are lines of a file, or what lies between the first line of a key and its last", () => {
+it("extracts the non-empty lines of a plain file and the body of a PEM key", () => {
   expect(parseSecrets("a\r\n\nb\n", "lines")).toEqual(["a", "b"]);
   const pem =
     "-----BEGIN PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nabcdefghijklmnop\nab==\n-----END PRIVATE KEY-----\n";

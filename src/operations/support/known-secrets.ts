@@ -8,11 +8,11 @@ import type { Topology } from "../../topology/model.ts";
 import { getSecretFilePath } from "../../topology/security.ts";
 import type { MissingBundleFile } from "./part.ts";
 
-/** Everything of this cluster that nobody else may see. */
+/** The secret values of a cluster, collected so that they can be redacted from a support bundle. */
 export class KnownSecrets {
-  /** By what they are, for MANIFEST.json. */
+  /** Secret values by kind. The kinds are listed in `MANIFEST.json`. */
   private readonly valuesByKind = new Map<string, Set<string>>();
-  /** Places that could not be read: what is in them is found by its looks alone. */
+  /** The paths that could not be read. Secrets stored there can only be redacted by pattern. */
   readonly unreadable: MissingBundleFile[] = [];
 
   add(kind: string, values: readonly (string | null | undefined)[]): void {
@@ -21,23 +21,26 @@ export class KnownSecrets {
     if (kindValues.size > 0) this.valuesByKind.set(kind, kindValues);
   }
 
-  /** The kinds of secrets that there are, without the values themselves. */
+  /** The kinds of secrets and the number of each, without their values. */
   get kinds(): { what: string; count: number }[] {
     return [...this.valuesByKind].map(([what, values]) => ({ what, count: values.size }));
   }
 
-  /** As they are. */
+  /** The distinct secret values, unencoded. */
   get values(): string[] {
     return [...new Set([...this.valuesByKind.values()].flatMap((each) => [...each]))];
   }
 
-  /** In every form in which they may stand somewhere. */
+  /** Every secret value in every encoding in which it may appear. */
   get encodedValues(): string[] {
     return this.values.flatMap(listSecretEncodings);
   }
 }
 
-/** Reads all that is within reach. Never throws. */
+/**
+ * Collects the cluster's secrets from the loaded credentials, the environment and all readable secret files.
+ * Never throws.
+ */
 export function collectKnownSecrets(
   topology: Topology,
   secrets: Secrets,
@@ -55,7 +58,9 @@ export function collectKnownSecrets(
   return known;
 }
 
-/** A place that is not there holds no secret; one that cannot be read is noted. */
+/**
+ * Adds the secrets in a file or directory to `known`. Ignores a missing path and records an unreadable one.
+ */
 function readSecretLocation({ kind, path, namePattern, format }: SecretLocation, known: KnownSecrets): void {
   try {
     if (namePattern === undefined) return known.add(kind, parseSecrets(readFileSync(path, "utf8"), format));
@@ -68,19 +73,25 @@ function readSecretLocation({ kind, path, namePattern, format }: SecretLocation,
   }
 }
 
-/** Where the secrets of a cluster are kept on this machine. */
+/** A file or directory on this host that contains secrets of the cluster. */
 interface SecretLocation {
-  /** For people: whose or what for; never the secret itself. */
+  /** A human-readable description of the secret's owner or purpose. Never contains the secret. */
   kind: string;
-  /** Absolute path of a file or, with `names`, of a directory. */
+  /** The absolute path of a file, or of a directory if `SecretLocation.namePattern` is set. */
   path: string;
-  /** Of a directory: those of its files, also in directories below. */
+  /** For a directory: selects the files to read by name, recursively. */
   namePattern?: RegExp;
-  /** `lines`: every line is a secret; `pem`: what lies between its first line and its last; `aws`: a file of profiles. */
+  /**
+   * `lines`: each line is a secret. `pem`: the lines between header and footer are secrets. `aws`: an AWS
+   * credentials file.
+   */
   format: "lines" | "pem" | "aws";
 }
 
-/** @param awsFile where profiles with the keys of a bucket are */
+/**
+ * Returns the files and directories that may contain secrets of the cluster.
+ * @param awsFile the path of the AWS credentials file
+ */
 function listSecretLocations(topology: Topology, awsFile: string): SecretLocation[] {
   const { stateDir, security, monitoring, backup } = topology;
   const toLocation = (
@@ -113,24 +124,28 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
   ];
 }
 
-/** Variables that may hold secrets of this cluster. */
+/** Returns the names of the environment variables that may hold secrets of the cluster. */
 function listSecretEnvVars({ security, backup }: Topology): string[] {
   const passwordVars = security.password?.from === "environment" ? [security.password.name] : [];
   const awsVars = ["AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_ACCESS_KEY_ID"];
   return ["REDISCLI_AUTH", ...passwordVars, ...(backup.s3 === null ? [] : awsVars)];
 }
 
-/** The secrets in the text of a file, each of one line. */
+/** Extracts the secrets from the contents of a file. Each returned secret is a single line. */
 export function parseSecrets(text: string, format: SecretLocation["format"]): string[] {
   const lines = text.split(/\r?\n/).map((line) => line.trim());
   if (format === "aws")
     return lines.flatMap((line) => /^aws_\w*(?:key|token|id)\w*\s*=\s*(\S+)/i.exec(line)?.[1] ?? []);
   if (format === "lines") return lines.filter((line) => line !== "");
-  // Short ones are the end of a key, and of its padding: they tell nothing and stand everywhere.
+  // Skip short lines, such as the end of a key with its padding: they reveal nothing and would match
+  // unrelated text.
   return lines.filter((line) => line.length >= 16 && !/^(?:-----|#|age1)|[ :]/.test(line));
 }
 
-/** A secret as it is and in other packing: in links, in JSON as different programs write it, as the word of a request, hashed. */
+/**
+ * Returns a secret in every encoding in which it may appear: plain, URL-encoded, JSON-escaped (by Node.js and
+ * by Go), Base64 and SHA-256.
+ */
 export function listSecretEncodings(secret: string): string[] {
   const json = JSON.stringify(secret).slice(1, -1);
   const goJson = json.replaceAll("&", "\\u0026").replaceAll("<", "\\u003c").replaceAll(">", "\\u003e");

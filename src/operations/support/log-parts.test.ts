@@ -29,7 +29,7 @@ async function collectLog(listFiles: () => Promise<string[]>, id = "steward", si
 
 const formatLine = (n: number) => `2026-11-23T09:00:00.000Z line ${String(n).padStart(9, "0")}\n`;
 
-it("is the end of all files together, from the beginning of a line", async () => {
+it("returns the tail across rotated files, starting at a line boundary", async () => {
   const maxBytes = 1024 ** 2;
   const linesPerFile = Math.ceil(maxBytes / 2 / formatLine(0).length);
   const lines = Array.from({ length: 3 * linesPerFile }, (_, n) => formatLine(n));
@@ -46,13 +46,13 @@ it("is the end of all files together, from the beginning of a line", async () =>
   expect(parts[0]?.cut).toBe("only its last 1 MiB");
 });
 
-it("is nothing when it ends in the middle of the only line", async () => {
+it("returns empty content when the only line exceeds the size limit", async () => {
   const path = writeLogFile("log", `${"x".repeat(2 * 1024 ** 2)}\n`);
   const { parts } = await collectLog(async () => [path]);
   expect(String(parts[0]?.content)).toBe("");
 });
 
-it("begins where it is asked to, in the time zone of who wrote it", async () => {
+it("starts at the requested time, adjusting for the time zone of the log's writer", async () => {
   const formatLineAt = (clock: string) => `7:M 23 Nov 2026 ${clock}.000 * at ${clock}\n`;
   const path = writeLogFile(
     "log",
@@ -61,14 +61,14 @@ it("begins where it is asked to, in the time zone of who wrote it", async () => 
   const tenLocalTime = new Date(2026, 10, 23, 10).getTime();
   const { parts } = await collectLog(async () => [path], "redis-master", tenLocalTime);
   expect(String(parts[0]?.content)).toBe(formatLineAt("10:00:00") + formatLineAt("11:00:00"));
-  // Its last line was written two hours later than it says.
+  // The file's modification time is two hours later than the timestamp of its last line.
   const mtimeSeconds = (tenLocalTime + 3 * 3_600_000) / 1000;
   utimesSync(path, mtimeSeconds, mtimeSeconds);
   const otherTimeZone = await collectLog(async () => [path], "redis-master", tenLocalTime + 3 * 3_600_000);
   expect(String(otherTimeZone.parts[0]?.content)).toBe(formatLineAt("11:00:00"));
 });
 
-it("that is not there, or was rotated away, is missing and no failure", async () => {
+it("reports an absent log as missing and ignores a file that was rotated away", async () => {
   expect(await collectLog(async () => [])).toMatchObject({
     parts: [],
     missing: [{ part: "logs/steward.log" }],
@@ -76,12 +76,12 @@ it("that is not there, or was rotated away, is missing and no failure", async ()
   expect(await collectLog(async () => [join(dir, "gone")])).toMatchObject({ missing: [] });
 });
 
-describe("its text", () => {
+describe("log sanitizing", () => {
   const formatLineAt = (time: string, message: string, role = "M") =>
     `42:${role} 23 Nov 2026 ${time}.123 # ${message}`;
   const server = { node: "redis-master", isServer: true };
 
-  it("keeps what the server says and leaves out what it quotes", () => {
+  it("keeps server messages and removes quoted client data", () => {
     const lines = [
       "23 Nov 2026 09:00:00 vedette[redis-master]: starts as master",
       "                _._",
@@ -108,7 +108,7 @@ describe("its text", () => {
     expect(omittedLines).toBe(2);
   });
 
-  it("keeps of a crash report what tells of the server", () => {
+  it("keeps only the crash report sections that describe the server", () => {
     const lines = [
       "=== REDIS BUG REPORT START: Cut & paste starting from here ===",
       formatLineAt("09:00:01", "Redis 7.0.15 crashed by signal: 11, si_code: 0"),
@@ -133,7 +133,7 @@ describe("its text", () => {
     expect(omittedLines).toBe(5);
   });
 
-  it("begins with the first line that is young enough, and goes on from there", () => {
+  it("keeps every line from the first one at or after the start time", () => {
     const noon = new Date(2026, 10, 23, 12).getTime();
     const lines = [
       formatLineAt("11:59:59", "old"),
@@ -146,7 +146,7 @@ describe("its text", () => {
     expect(sanitizeLog(lines, server, noon + 3_600_000, 3_600_000).text).toBe(`${lines[2]}\n${lines[3]}\n`);
   });
 
-  it("takes the log of a companion as it is", () => {
+  it("filters the log of an auxiliary service only by time", () => {
     const lines = [
       'time="2026-11-23T11:00:00Z" level=info msg=a',
       "ts=2026-11-23T12:30:00.1Z msg=b",

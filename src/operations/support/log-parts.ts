@@ -7,11 +7,16 @@ import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 import { toMissingResult, toCollectedFiles, type CollectedFiles } from "./part.ts";
 import { formatBytes } from "../../topology/units.ts";
 
-/** Of each log: the end of it, or with `--since` all from then on as long as there is room. Bytes. */
+/**
+ * How much of each log is included by default, in bytes. With `--since`, `MAX_TAIL_BYTES` applies instead.
+ */
 const DEFAULT_TAIL_BYTES = 1024 ** 2;
 const MAX_TAIL_BYTES = 8 * 1024 ** 2;
 
-/** The end of one log. @param since wall clock ms, -Infinity for the last part */
+/**
+ * Collects the tail of one log for the support bundle.
+ * @param since the earliest time to include (wall-clock ms), or -Infinity for the default tail
+ */
 export async function collectLogFile(ctx: Context, id: NodeId, since: number): Promise<CollectedFiles> {
   const name = `logs/${id}.log`;
   const files = await ctx.runtime.listLogFiles(id);
@@ -37,13 +42,16 @@ export async function collectLogFile(ctx: Context, id: NodeId, since: number): P
 
 interface LogTail {
   bytes: Buffer;
-  /** There is more before it. */
+  /** True if the log has earlier content that is not included. */
   more: boolean;
-  /** Of the newest file: wall clock ms. */
+  /** The modification time of the newest file (wall-clock ms). */
   writtenAt: number | null;
 }
 
-/** The last `most` bytes of these files together, oldest first, from the beginning of a line. */
+/**
+ * Reads the last `maxBytes` of a rotated log, starting at a line boundary. `files` must be ordered oldest
+ * first.
+ */
 async function readLogTail(files: readonly string[], maxBytes: number): Promise<LogTail> {
   const chunks: Buffer[] = [];
   let remainingBytes = maxBytes;
@@ -60,7 +68,10 @@ async function readLogTail(files: readonly string[], maxBytes: number): Promise<
   return { bytes: Buffer.concat(chunks), more: isTruncated, writtenAt: modifiedAt };
 }
 
-/** Null for one that was rotated away since it was listed. */
+/**
+ * Reads the last `maxBytes` of a file, starting at a line boundary. Returns null if log rotation has removed
+ * the file since it was listed.
+ */
 async function readFileTail(
   file: string,
   maxBytes: number,
@@ -72,7 +83,7 @@ async function readFileTail(
       const offset = Math.max(0, size - maxBytes);
       const { buffer, bytesRead } = await handle.read(Buffer.alloc(size - offset), 0, size - offset, offset);
       const bytes = buffer.subarray(0, bytesRead);
-      // Half a line at its beginning might be half a secret, which nobody would know.
+      // Drop a partial first line: it could contain part of a secret, which redaction would not recognize.
       const completeLines = offset === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
       return { bytes: completeLines, more: offset > 0, writtenAt: mtimeMs };
     } finally {
@@ -84,7 +95,7 @@ async function readFileTail(
   }
 }
 
-/** Lines of ours and of libraries that have no time of their own and hold nothing of a user. */
+/** Log lines without a timestamp that are known to contain no user data, such as startup errors. */
 const SAFE_LINE_PATTERNS = [
   /^\*\*\* FATAL CONFIG FILE ERROR/,
   /^Reading the configuration file/,
@@ -95,12 +106,15 @@ const SAFE_LINE_PATTERNS = [
   /^------ .* ------$/,
 ];
 
-/** Parts of a crash report that tell of the server and not of what clients sent. */
+/** The sections of a Redis crash report that describe the server and contain no client data. */
 const SAFE_SECTION_HEADER =
   /^------ (?:STACK TRACE|INFO OUTPUT|MODULES INFO OUTPUT|CONFIG DEBUG OUTPUT|FAST MEMORY TEST)/;
 const SECTION_HEADER = /^------ .* ------$/;
 
-/** In lines with a time, from which on they quote somebody. */
+/**
+ * Patterns for timestamped log lines that quote client data. The first group is kept, and the rest of the
+ * match is removed.
+ */
 const CLIENT_DATA_PATTERNS = [
   /(client->argv\[\d+\]: ).*/,
   /(Object raw string content: ).*/,
@@ -114,14 +128,16 @@ const CLIENT_DATA_PATTERNS = [
 
 interface SanitizedLog {
   text: string;
-  /** Lines of which nothing is in it, because they may hold users' data. */
+  /** The number of lines that were dropped because they may contain user data. */
   omittedLines: number;
 }
 
 /**
- * A log as it may be handed on: Redis and Sentinel write down pieces of what clients sent when they crash or complain.
+ * Returns the recent lines of a log without user data. Redis and Sentinel log fragments of client input in
+ * crash reports and error messages; other logs are only filtered by time.
  *
- * @param since wall clock ms: lines of an earlier time are not wanted; `shift` is added to the times that lines have
+ * @param since starts at the first line with this time or later (wall-clock ms)
+ * @param clockOffsetMs is added to each line's timestamp before the comparison (ms)
  */
 export function sanitizeLog(
   lines: readonly string[],
@@ -146,7 +162,10 @@ function findFirstLineSince(
   return index === -1 ? lines.length : index;
 }
 
-/** Go programs have `time=2026-11-27T19:05:00.123Z level=…`, or `ts=`, or `t=`. */
+/**
+ * Returns the timestamp of a log line (wall-clock ms), or null if it has none. Also understands the Go
+ * formats `time=2026-11-27T19:05:00.123Z`, `ts=` and `t=`.
+ */
 function parseLineTime(node: string, line: string): number | null {
   const parsedTime = parseLogLine(node, line, null).time;
   if (parsedTime !== null) return parsedTime;

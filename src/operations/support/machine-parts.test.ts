@@ -13,7 +13,7 @@ function writeTestFile(path: string, text: string): void {
   writeFileSync(join(dir, path), text, { mode: 0o600 });
 }
 
-it("are notes of Vedette's own, and of everything else its name", () => {
+it("includes the contents of state records and only the names of other files", () => {
   writeTestFile("cluster.json", "{}");
   writeTestFile("run/wanted.json", "{}");
   writeTestFile("run/redis-slave-1.wait", "no majority\n");
@@ -41,11 +41,11 @@ it("are notes of Vedette's own, and of everything else its name", () => {
   expect(listing).toHaveLength(19);
 });
 
-it("are missing where there is no state, or a directory that cannot be entered", () => {
+it("reports the state as missing when the directory does not exist", () => {
   expect(collectStateFiles(join(dir, "none"))).toMatchObject({ parts: [], missing: [{ part: "state" }] });
 });
 
-it("are listed up to a number", () => {
+it("truncates the directory listing at 2,000 entries", () => {
   mkdirSync(join(dir, "many"));
   for (let n = 0; n < 2_100; n += 1) writeTestFile(`many/${n}`, "");
   expect(collectStateFiles(dir).parts[0]?.cut).toBe("the first 2000 of 2101 entries");

@@ -15,7 +15,10 @@ import {
 } from "./part.ts";
 import { tryReadText } from "../../runtimes/file-reads.ts";
 
-/** Files of Linux that tell what Redis lives with. Absent elsewhere: then their value is null. */
+/**
+ * Linux kernel settings and statistics that affect Redis. On other systems, the files are absent and their
+ * values are null.
+ */
 const KERNEL_FILES = {
   overcommitMemory: "/proc/sys/vm/overcommit_memory",
   swappiness: "/proc/sys/vm/swappiness",
@@ -36,13 +39,16 @@ const MEMINFO_FIELDS =
 const PROCESS_STATUS_FIELDS =
   /^(?:State|VmSize|VmRSS|VmSwap|VmPeak|Threads|voluntary_ctxt_switches|nonvoluntary_ctxt_switches):/;
 
-/** The machine on which we are. Its name is not among it. */
+/**
+ * Collects the local host's memory, load, disks, kernel settings and process limits for the support bundle.
+ * Omits the hostname.
+ */
 export async function collectHostFile(
   { topology, runtime }: Context,
   snapshot: Snapshot,
 ): Promise<CollectedFiles> {
   const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.companions];
-  // The pid of a pod is none of this machine, where it may be somebody else's.
+  // A pod's PID does not belong to this host, where the same number may identify an unrelated process.
   const describeProcess = async ({ node, pid }: (typeof processes)[number]) =>
     pid === null || (await runtime.getUsage(node)) === null
       ? { node, pid }
@@ -94,10 +100,14 @@ async function readDiskUsage(dir: string): Promise<unknown> {
     const sizes = { bytes: blocks * bsize, freeBytes: bavail * bsize, files, freeFiles: ffree };
     return { dir, fileSystem: `0x${kind.toString(16)}`, ...sizes };
   } catch {
-    return { dir, fileSystem: null }; // not there, as in a volume of a container
+    return { dir, fileSystem: null }; // The directory does not exist on this host, e.g. in a container volume.
   }
 }
 
+/**
+ * Collects the versions of Vedette, Node.js, the operating system and the runtime's binaries for the support
+ * bundle.
+ */
 export async function collectVersionsFile(
   { runtime }: Context,
   vedetteVersion: string,
@@ -124,6 +134,7 @@ export async function collectVersionsFile(
   }
 }
 
+/** Collects the owner and validity period of each local certificate for the support bundle. */
 export function collectCertificatesFile({ runtime }: Context): CollectedFiles {
   const toIsoString = (time: number) => new Date(time).toISOString();
   const certificates = runtime.readCertificates() ?? [];
@@ -151,11 +162,14 @@ function readTrimmedText(file: string): string | null {
 const MAX_STATE_FILE_BYTES = 256 * 1024;
 const MAX_LISTING_ENTRIES = 2_000;
 
-/** Notes for people, hints and journals; none of them holds a secret or data. */
+/**
+ * Matches the state files that are included in the bundle: state records, hints and journals. None of them
+ * contains secrets or user data.
+ */
 const STATE_FILE_PATTERN =
   /^(?:[\w-]+\.json|run\/[\w-]+\.(?:json|wait|hold|force)|plans\/[\w-]+\.json|docker\/(?:made\.json|run\/[\w-]+\/\w+))$/;
 
-/** The notes that Vedette itself has written down, and the files in its directory. */
+/** Collects Vedette's state records and a listing of the state directory for the support bundle. */
 export function collectStateFiles(stateDir: string): CollectedFiles {
   const missing: MissingBundleFile[] = [];
   const names = listPathsRecursively(stateDir, "", missing);
@@ -166,7 +180,10 @@ export function collectStateFiles(stateDir: string): CollectedFiles {
   return { parts: [createDirectoryListing(stateDir, names), ...parts], missing };
 }
 
-/** Relative, in order. A directory that cannot be entered hides no other. */
+/**
+ * Lists a directory recursively, as sorted paths relative to `stateDir`. Adds an unreadable directory to
+ * `missing` and continues with the others.
+ */
 function listPathsRecursively(stateDir: string, dir: string, missing: MissingBundleFile[]): string[] {
   try {
     const entries = readdirSync(join(stateDir, dir), { withFileTypes: true });
@@ -196,7 +213,10 @@ function readStateFile(stateDir: string, name: string, missing: MissingBundleFil
   return [];
 }
 
-/** Names, sizes and rights: what is missing or belongs to somebody else is the cause of many a failure. */
+/**
+ * Creates a listing of the state directory with permissions, owners and sizes. Missing files and wrong
+ * ownership are common causes of failures.
+ */
 function createDirectoryListing(stateDir: string, names: readonly string[]): BundleFile {
   const shown = names.slice(0, MAX_LISTING_ENTRIES);
   const content = shown.map((name) => `${formatFileStats(join(stateDir, name))}  ${name}\n`).join("");

@@ -1,30 +1,36 @@
 import type { MissingBundleFile, BundleFile } from "./part.ts";
 import { REDACTED, REDACTION_RULES, type RedactionCounts } from "./redact.ts";
 
-/** MANIFEST.json of a support bundle. Fields are added, never renamed or removed, within one `schema`. */
+/**
+ * The `MANIFEST.json` of a support bundle. Within one `schema` version, fields may be added but are never
+ * renamed or removed.
+ */
 export interface SupportBundleManifest {
   schema: 1;
   cluster: string;
-  /** ISO 8601, UTC. */
+  /** The creation time of the bundle (ISO 8601, UTC). */
   madeAt: string;
-  /** From when on logs and history are in it; null without --since. ISO 8601, UTC. */
+  /** The start time of the included logs and history (ISO 8601, UTC), or null without `--since`. */
   since: string | null;
   vedette: string;
   parts: ManifestEntry[];
   missing: MissingBundleFile[];
   redaction: {
-    /** The text that stands in the place of a secret. */
+    /** The text that replaces a secret. */
     marker: string;
-    /** Secrets of this cluster that were looked for by their values. */
+    /** The kinds of cluster secrets that were redacted by value, and the number of each. */
     searched: { what: string; count: number }[];
-    /** So many of them are shorter than 8 characters, and were replaced only where they stand by themselves. */
+    /**
+     * The number of secrets shorter than 8 characters. These were replaced only where they appear as a
+     * separate word.
+     */
     short: number;
-    /** Places whose secrets are not known, since they could not be read: they were looked for by their looks alone. */
+    /** The secret sources that could not be read. Their secrets were redacted only by pattern. */
     unread: MissingBundleFile[];
-    /** The kinds of secrets that were looked for by their looks. */
+    /** The kinds of secrets that were redacted by pattern. */
     looks: string[];
     replaced: RedactionCounts;
-    /** The data that was never meant to be in the bundle. */
+    /** The kinds of data that a bundle excludes by design. */
     leftOut: readonly string[];
   };
 }
@@ -33,9 +39,9 @@ export interface ManifestEntry {
   name: string;
   what: string;
   bytes: number;
-  /** How often something was replaced in it. */
+  /** The number of redactions in the file. */
   replaced: RedactionCounts;
-  /** The content that was cut off or left out of the part; null when nothing was. */
+  /** Describes the content that was truncated or omitted, or null if the file is complete. */
   cut: string | null;
 }
 
@@ -47,6 +53,7 @@ const EXCLUDED_DATA = [
   "environment variables, and the names of machines that are in no configuration",
 ];
 
+/** Builds the manifest of a support bundle and totals the redactions in its files. */
 export function createBundleManifest(
   metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "since" | "vedette">,
   parts: readonly ManifestEntry[],
@@ -70,6 +77,7 @@ export function createBundleManifest(
   };
 }
 
+/** Returns the manifest entry for a bundle file, given its size after redaction and its redaction counts. */
 export function createManifestEntry(
   { name, what, cut }: BundleFile,
   bytes: number,
@@ -78,14 +86,14 @@ export function createManifestEntry(
   return { name, what, bytes, replaced, cut: cut ?? null };
 }
 
-/** The information still in a bundle that its sender may not want others to know. */
+/** Warnings about potentially sensitive information that remains in a support bundle after redaction. */
 export const BUNDLE_PRIVACY_WARNINGS: readonly string[] = [
   "addresses, ports, paths, and the names of the cluster, its users and its clients are in it",
   "logs have what scripts write with redis.log(), and what others than Vedette's own programs print",
   "nothing replaces a look: grep for names and words that nobody else may read",
 ];
 
-/** README.txt: for whoever is handed the bundle. */
+/** Creates the `README.txt` that explains a support bundle to its recipient. */
 export function createBundleReadme(
   metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "vedette">,
 ): BundleFile {

@@ -24,7 +24,7 @@ import {
 } from "./users-data.ts";
 import { toReplyArray } from "../../redis/slow.ts";
 
-/** A node under load has a second for an answer when it is watched, and more here: ms. */
+/** Longer than the one second that monitoring allows, so that a node under load can still reply (ms). */
 const CONNECT_TIMEOUT_MS = 2_000;
 const REPLY_TIMEOUT_MS = 8_000;
 
@@ -32,22 +32,25 @@ interface DiagnosticQuery {
   file: string;
   description: string;
   command: readonly [string, ...string[]];
-  /** The reply as the bundle has it. */
+  /** Converts the reply to the content of the bundle file. */
   format: (reply: unknown, users: readonly string[]) => unknown;
 }
 
-/** How many clients are shown: the pattern is what counts. */
+/** The maximum number of clients in the bundle. A sample is enough to show the usage pattern. */
 const MAX_LISTED_CLIENTS = 2_000;
 
-/** `CONFIG GET *` and its like: names and values in turn. */
+/** Parses a flat list of names and values, such as the reply to `CONFIG GET *`, and redacts the passwords. */
 const formatSettings = (reply: unknown) => redactPasswordSettings(parseKeyValueReply(reply), REDACTED);
 
-/** `SENTINEL MASTERS` and its like: a list of such lists. */
+/** Parses a list of name-value lists, such as the reply to `SENTINEL MASTERS`, and redacts the passwords. */
 const formatSettingsList = (reply: unknown) => toReplyArray(reply).map(formatSettings);
 
 const formatText = (reply: unknown) => String(reply).replaceAll("\r\n", "\n");
 
-/** A script may answer with an error of any name, which is counted under it. */
+/**
+ * Formats an `INFO` reply and redacts custom error names. A script can return an error with any name, and
+ * Redis reports that name as `errorstat_NAME`.
+ */
 function formatInfo(reply: unknown): string {
   return formatText(reply).replace(/^errorstat_(?![A-Z]+:)[^:\n]*/gm, "errorstat_[redacted]");
 }
@@ -132,10 +135,13 @@ const SENTINEL_QUERIES: readonly DiagnosticQuery[] = [
   },
 ];
 
-/** Passwords that nodes have, which may be in no file any more. */
+/** The manifest label for passwords that the nodes report. These may no longer be in any file. */
 const NODE_PASSWORDS_LABEL = "passwords that nodes have";
 
-/** Asks one node everything. A dead one is what is missing then; so is an answer that is an error. */
+/**
+ * Runs all diagnostic queries on one node or Sentinel, and adds the passwords in the replies to `known`. An
+ * unreachable node or an error reply is reported as missing.
+ */
 export function collectNodeFiles(
   ctx: Context,
   node: ClusterNode,
@@ -180,7 +186,10 @@ function findPasswordValues(settings: ReadonlyMap<string, string>): string[] {
   return [...settings].flatMap(([name, value]) => (isPasswordSetting(name) ? value : []));
 }
 
-/** The configuration of a node as Redis or Sentinel has rewritten it: it says what the node would start as. */
+/**
+ * Collects a node's configuration file as Redis or Sentinel last rewrote it, which shows the role that the
+ * node would start with. Adds the file's passwords to `known`.
+ */
 export function collectLiveConfigFile(
   ctx: Context,
   node: ClusterNode,
@@ -195,7 +204,10 @@ export function collectLiveConfigFile(
   });
 }
 
-/** A password in the configuration may be an older one, or one that somebody has set by hand. */
+/**
+ * Returns the passwords in a Redis or Sentinel configuration file. These may be outdated or set manually, and
+ * therefore absent from the secret files.
+ */
 export function findPasswordsInConfig(conf: string): string[] {
   return conf.split("\n").flatMap((line) => {
     const tokens = splitArguments(line.trim()) ?? [];

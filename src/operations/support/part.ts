@@ -2,18 +2,21 @@ import { describeError } from "../../errors.ts";
 
 /** One file of a support bundle. */
 export interface BundleFile {
-  /** Path within the bundle, with `/`. */
+  /** The path within the bundle, with `/` as the separator. */
   name: string;
-  /** For MANIFEST.json: what it holds. */
+  /** Describes the file's content in `MANIFEST.json`. */
   what: string;
   content: string | Buffer;
-  /** The content that was cut off or left out of the part, as a sentence. */
+  /** Describes the content that was truncated or omitted, if any. */
   cut?: string;
 }
 
-/** A part that could not be collected. That is an observation, never a failure. */
+/**
+ * A bundle file that could not be collected. It is listed in the manifest and does not cause the bundle to
+ * fail.
+ */
 export interface MissingBundleFile {
-  /** The file, or the folder, that it would have been. */
+  /** The path that the file or directory would have had. */
   part: string;
   why: string;
 }
@@ -23,19 +26,25 @@ export interface CollectedFiles {
   missing: MissingBundleFile[];
 }
 
+/** Creates a bundle file that contains `value` as indented JSON. */
 export function createJsonBundleFile(name: string, description: string, value: unknown): BundleFile {
   return { name, what: description, content: `${JSON.stringify(value, null, 2)}\n` };
 }
 
+/** Returns a collection result with the given bundle files and nothing missing. */
 export function toCollectedFiles(...files: BundleFile[]): CollectedFiles {
   return { parts: files, missing: [] };
 }
 
+/** Returns a collection result that has no files and reports one path as missing. */
 export function toMissingResult(path: string, reason: string): CollectedFiles {
   return { parts: [], missing: [{ part: path, why: reason }] };
 }
 
-/** The gathered parts; when gathering fails as a whole, why `part` is missing. */
+/**
+ * Runs a collector of bundle files. If it throws, reports the given path as missing, with the error as the
+ * reason.
+ */
 export async function collectOrReportMissing(
   path: string,
   collect: () => Promise<CollectedFiles>,
@@ -47,6 +56,7 @@ export async function collectOrReportMissing(
   }
 }
 
+/** Merges several collection results into one, preserving their order. */
 export function mergeCollectedFiles(results: readonly CollectedFiles[]): CollectedFiles {
   return {
     parts: results.flatMap(({ parts: files }) => files),
@@ -54,7 +64,10 @@ export function mergeCollectedFiles(results: readonly CollectedFiles[]): Collect
   };
 }
 
-/** `vedette-support-mymaster-20261127T190500Z`: the folder within the archive, and its name before `.tar.gz`. */
+/**
+ * Returns a name such as `vedette-support-mymaster-20261127T190500Z`, used for the archive (before `.tar.gz`)
+ * and its top-level directory.
+ */
 export function formatBundleName(cluster: string, now: number): string {
   const timestamp = new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "");
   return `vedette-support-${cluster.replaceAll(/[^A-Za-z0-9._-]/g, "_")}-${timestamp}`;

@@ -14,8 +14,8 @@ const KEY = [
 const redact = (text: string, secrets: readonly string[] = []) =>
   createRedactor(secrets)(text).bytes.toString();
 
-describe("what is known", () => {
-  it("is replaced wherever it stands, in every form", () => {
+describe("redaction by value", () => {
+  it("replaces a secret in any position and any encoding", () => {
     const secret = "pa&ss/wo+rd=1";
     for (const encoded of listSecretEncodings(secret))
       expect(redact(`a ${encoded} b${encoded}c`, listSecretEncodings(secret)), encoded).toBe(
@@ -23,34 +23,34 @@ describe("what is known", () => {
       );
   });
 
-  it("is replaced as a whole when one secret begins with another", () => {
+  it("replaces the entire secret when another secret is its prefix", () => {
     expect(redact(`x ${SECRET}-longer y`, [SECRET, `${SECRET}-longer`])).toBe(`x ${REDACTED} y`);
   });
 
-  it("is replaced only by itself when it is short, so that names survive", () => {
+  it("replaces a short secret only as a separate word, so names are preserved", () => {
     expect(isShortSecret("redis")).toBe(true);
     expect(redact('redis-master redis_exporter "redis" redis, x=redis', ["redis"])).toBe(
       `redis-master redis_exporter "${REDACTED}" ${REDACTED}, x=${REDACTED}`,
     );
   });
 
-  it("may have letters that mean something in a pattern, and others than ASCII", () => {
+  it("replaces secrets that contain regex metacharacters or non-ASCII characters", () => {
     for (const secret of ["a.b*c(d)[e]$^|", "pässwörter", "密码密码密码"])
       expect(redact(`x${secret}y axbbc`, [secret])).toBe(`x${REDACTED}y axbbc`);
   });
 
-  it("leaves bytes that are no text alone", () => {
+  it("preserves binary content", () => {
     const bytes = Buffer.from([0xff, 0xfe, 0x00, 0x0a, 0x80, 0x0d, 0x0a, 0xc3]);
     expect(createRedactor([SECRET])(bytes).bytes).toEqual(bytes);
   });
 
-  it("is counted", () => {
+  it("counts the redactions by value and by pattern", () => {
     const text = `${SECRET} ${SECRET}\nrequirepass x\n${KEY.join("\n")}\n`;
     expect(createRedactor([SECRET])(text).replaced).toEqual({ known: 2, looks: 2 });
   });
 });
 
-describe("what looks like a secret", () => {
+describe("redaction by pattern", () => {
   it.each([
     ["requirepass hunter2", `requirepass ${REDACTED}`],
     ['masterauth "two words"', `masterauth ${REDACTED}`],
@@ -72,9 +72,9 @@ describe("what looks like a secret", () => {
     ['{"api_key":"abc","a":1}', `{"api_key":"${REDACTED}","a":1}`],
     [`cert: "${KEY.join(String.raw`\n`)}", next`, `cert: "${REDACTED}", next`],
     [`  "${"Ab3+".repeat(16)}",`, `  "${REDACTED}",`],
-  ])("%s", (line, expected) => expect(redact(line)).toBe(expected));
+  ])("redacts %s", (line, expected) => expect(redact(line)).toBe(expected));
 
-  it("is a private key over many lines, up to its end or that of the text", () => {
+  it("redacts a multi-line private key up to its footer or the end of the text", () => {
     expect(redact(["before", ...KEY, "after", ""].join("\n"))).toBe(`before\n${REDACTED}\nafter\n`);
     expect(redact(["before", ...KEY.slice(0, -1), ""].join("\n"))).toBe(`before\n${REDACTED}`);
   });
@@ -92,5 +92,5 @@ describe("what looks like a secret", () => {
     "user default off ~* &* +@all",
     "tls-key-file /srv/app/tls/redis-master.key",
     "-----BEGIN CERTIFICATE-----",
-  ])("is not: %s", (line) => expect(redact(line)).toBe(line));
+  ])("does not redact %s", (line) => expect(redact(line)).toBe(line));
 });

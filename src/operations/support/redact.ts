@@ -1,21 +1,21 @@
 import { PASSWORD_SETTING_PATTERN } from "../../topology/owned-directives.ts";
 
 /**
- * Takes secrets out of texts: those that are known, by their values, and what looks like one, wherever it stands and whosoever
- * it is. All patterns see bytes as latin1, so that a log in any encoding comes out as it went in.
+ * Redacts secrets from text: the cluster's known secrets by value, and anything else that resembles a secret
+ * by pattern.
  */
 
 export const REDACTED = "[redacted]";
 
 interface RedactionRule {
-  /** For MANIFEST.json. */
+  /** Describes the rule in `MANIFEST.json`. */
   description: string;
-  /** Finds all of a line, but for private keys. */
+  /** A global pattern that is applied to each line. Only the private key pattern spans lines. */
   pattern: RegExp;
   replacement: string;
 }
 
-/** Names that say that what follows is a secret: `auth_token`, `aws_secret_access_key`. */
+/** Matches key names that indicate a secret value, such as `auth_token` or `aws_secret_access_key`. */
 const SECRET_NAME = `${PASSWORD_SETTING_PATTERN}|[\\w-]{0,60}(?:secret|secret_access_key|token|api_?key|REDISCLI_AUTH)`;
 
 export const REDACTION_RULES: readonly RedactionRule[] = [
@@ -73,7 +73,8 @@ export const REDACTION_RULES: readonly RedactionRule[] = [
     ),
     replacement: `$1"${REDACTED}"`,
   },
-  // The rest of a key whose beginning was cut off, or that came in other packing.
+  // Matches the remaining lines of a private key whose header was truncated or that is embedded in another
+  // format.
   {
     description: "lines of private keys",
     pattern: /^([ \t"']*)[A-Za-z0-9+/]{64}([ \t"',]*)$/g,
@@ -81,18 +82,21 @@ export const REDACTION_RULES: readonly RedactionRule[] = [
   },
 ];
 
-/** Over many lines, or on one, with `\n` in it; up to the end of the text when its own end was cut off. */
+/**
+ * Matches a PEM private key on several lines, or on one line with escaped `\n`. If the footer is missing,
+ * matches up to the end of the text.
+ */
 const PRIVATE_KEY_RULE: RedactionRule = {
   description: "private keys",
   pattern: /-----BEGIN [A-Z0-9 ]*PRIVATE KEY-----[^]*?(?:-----END [A-Z0-9 ]*PRIVATE KEY-----|$)/g,
   replacement: REDACTED,
 };
 
-/** How often something was replaced. */
+/** The number of redactions in a text, by method. */
 export interface RedactionCounts {
-  /** Secrets that this cluster has. */
+  /** Matches of the cluster's known secret values. */
   known: number;
-  /** Text that looks like a secret. */
+  /** Matches of patterns that typically indicate a secret. */
   looks: number;
 }
 
@@ -101,7 +105,13 @@ interface RedactionResult {
   replaced: RedactionCounts;
 }
 
-/** @param secrets that are known: their values, each of one line */
+/**
+ * Returns a function that redacts known secrets by value, and any other text that resembles a secret by
+ * pattern.
+ *
+ * Content is matched as latin1, so the remaining bytes of a log are preserved in any encoding.
+ * @param secrets the known secret values, each a single line
+ */
 export function createRedactor(secrets: readonly string[]): (content: string | Buffer) => RedactionResult {
   const secretsPattern = buildSecretsPattern(secrets);
   return (content) => {
@@ -132,7 +142,7 @@ export function createRedactor(secrets: readonly string[]): (content: string | B
 function buildSecretsPattern(secrets: readonly string[]): RegExp {
   const bytes = secrets.map((each) => Buffer.from(each).toString("latin1"));
   const distinct = [...new Set(bytes)].filter((each) => each !== "");
-  // The longest first: one may be the beginning of another.
+  // Match the longest secret first, because one secret may be a prefix of another.
   const patterns = distinct.sort((a, b) => b.length - a.length).map(buildSecretPattern);
   return new RegExp(patterns.length === 0 ? "(?!)" : patterns.join("|"), "g");
 }
@@ -142,10 +152,13 @@ function buildSecretPattern(value: string): string {
   return isShortSecret(value) ? `(?<![A-Za-z0-9_-])${escaped}(?![A-Za-z0-9_-])` : escaped;
 }
 
-/** Below this length a secret may be part of a common word: `redis` must not blank out every node's name. */
+/**
+ * A secret shorter than this may be part of a common word: the password `redis` must not redact every node
+ * name.
+ */
 const MIN_SUBSTRING_MATCH_LENGTH = 8;
 
-/** Whether a secret is replaced only where it stands by itself. */
+/** Returns true if a secret is so short that it is redacted only where it appears as a separate word. */
 export function isShortSecret(value: string): boolean {
   return value.length < MIN_SUBSTRING_MATCH_LENGTH;
 }

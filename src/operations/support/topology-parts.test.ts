@@ -3,7 +3,7 @@ import { renderConfigTemplate } from "../../topology/commented.ts";
 import { parseYamlDocument } from "../../topology/document.ts";
 import { redactTopologyText } from "./topology-parts.ts";
 
-it("keeps every line and loses secrets and comments", () => {
+it("removes secrets and comments and preserves the remaining text", () => {
   const text = `# old password: hunter2
 name: mymaster # of "prod"
 redis:
@@ -33,7 +33,7 @@ monitoring:
 `);
 });
 
-it("says the same as before to who reads it", () => {
+it("preserves the parsed values and the line count of a file without secrets", () => {
   const text = renderConfigTemplate();
   const redacted = redactTopologyText(text);
   expect(redacted).not.toMatch(/#[^\n]/);
@@ -42,7 +42,7 @@ it("says the same as before to who reads it", () => {
   expect(redacted.split("\n").length).toBe(text.split("\n").length);
 });
 
-it("follows an alias to the secret that it stands for", () => {
+it("redacts the anchored value when a secret is a YAML alias", () => {
   const text =
     "redis: { config: { proc-title-template: &x hunter2 } }\nmonitoring: { alertmanager: { webhook: *x } }\n";
   expect(redactTopologyText(text)).not.toContain("hunter2");

@@ -16,7 +16,7 @@ import {
 } from "./part.ts";
 import { REDACTED } from "./redact.ts";
 
-/** The topology file. */
+/** Collects the configuration file for the support bundle, without comments and secrets. */
 export async function collectTopologyFile({ file }: Topology): Promise<CollectedFiles> {
   const name = "topology/as-written.yaml";
   if (file === null) return toMissingResult(name, "there is no file: the defaults are in force");
@@ -24,7 +24,7 @@ export async function collectTopologyFile({ file }: Topology): Promise<Collected
   return toCollectedFiles({ name, what: "the topology file, without comments and secrets", content });
 }
 
-/** Every value that is in force, with where it comes from. */
+/** Creates the bundle file that lists every effective setting and its origin. */
 export function createResolvedTopologyFile(resolved: ResolvedTopology): BundleFile {
   const topology = withoutSecrets(resolved.topology);
   const config = listEffectiveSettings({ ...resolved, topology });
@@ -47,12 +47,15 @@ function withoutSecrets(topology: Topology): Topology {
   };
 }
 
-/** A command may have a password among its words. */
+/** Redacts a password command, because its arguments may contain a password. */
 function redactPasswordCommand(source: SecretSource | null): SecretSource | null {
   return source?.from === "command" ? { ...source, command: REDACTED } : source;
 }
 
-/** The files that Vedette makes of the topology for nodes and companions. */
+/**
+ * Renders the configuration files of the nodes and auxiliary services for the support bundle. Omits
+ * dashboards and the node start script.
+ */
 export async function collectRenderedFiles(topology: Topology): Promise<BundleFile[]> {
   const files = await renderForRuntime(withoutSecrets(topology));
   const uniqueFiles = files.filter(
@@ -73,7 +76,10 @@ async function renderForRuntime(topology: Topology): Promise<RenderedFile[]> {
   return renderDockerFiles(topology, { script: "", passwordFile: secret, dir: ".", supervisorHost: null });
 }
 
-/** Keys of a topology whose values are secrets or may hold one: a command may have a password among its words. */
+/**
+ * Configuration keys whose values are secrets or may contain one, such as a command with a password in its
+ * arguments.
+ */
 const SECRET_KEYS = new Set(["passwordCommand", "webhook"]);
 
 interface Replacement {
@@ -82,7 +88,10 @@ interface Replacement {
   replacement: string;
 }
 
-/** A topology file as its owner has written it, line by line, without what is secret and without comments. */
+/**
+ * Returns the text of a configuration file with secret values redacted and comments reduced to `#`. Preserves
+ * the remaining formatting.
+ */
 export function redactTopologyText(text: string): string {
   const document = parseDocument(text, { keepSourceTokens: true });
   const secrets = findSecretRanges(document.contents, false, document).map((span) =>
@@ -92,7 +101,7 @@ export function redactTopologyText(text: string): string {
   let output = "";
   let offset = 0;
   for (const { from, to, replacement } of spans) {
-    if (from < offset) continue; // within one that is gone already
+    if (from < offset) continue; // This range is inside one that was already replaced.
     output += text.slice(offset, from) + replacement;
     offset = to;
   }
@@ -122,12 +131,18 @@ function toRedactedRange({ range }: Node): Replacement[] {
   return range ? [{ from: range[0], to: range[1], replacement: `"${REDACTED}"` }] : [];
 }
 
-/** A scalar of several lines has the end of its last one. */
+/**
+ * Shrinks a range so that it excludes trailing whitespace. The range of a multi-line scalar includes its
+ * final newline.
+ */
 function trimRangeEnd({ from, to, replacement }: Replacement, text: string): Replacement {
   return { from, to: from + text.slice(from, to).trimEnd().length, replacement };
 }
 
-/** The lexer gives the text back piece by piece; \x1f says that the next piece is a scalar. */
+/**
+ * Returns the ranges of the comments in a YAML text. The lexer emits the control token `\x1f` before a
+ * scalar, which may itself start with `#`.
+ */
 function findCommentRanges(text: string): Replacement[] {
   const spans: Replacement[] = [];
   let offset = 0;

@@ -10,7 +10,7 @@ import {
   redactDiagnostics,
 } from "./users-data.ts";
 
-describe("slow commands", () => {
+describe("slow log redaction", () => {
   const createSlowlogEntry = (...command: string[]) => [
     7,
     1_700_000_000,
@@ -20,7 +20,7 @@ describe("slow commands", () => {
     "web",
   ];
 
-  it("are names and sizes", () => {
+  it("reduces commands to their names and argument sizes", () => {
     const [set, config] = redactSlowlog([
       createSlowlogEntry("SET", "user:42:email", `${"x".repeat(128)}... (872 more bytes)`),
       createSlowlogEntry("CONFIG", "SET", "requirepass", "hunter2"),
@@ -39,7 +39,7 @@ describe("slow commands", () => {
     expect(JSON.stringify([set, config])).not.toMatch(/email|xxx|hunter2/);
   });
 
-  it("count arguments that the server does not show, and name no word that is no command", () => {
+  it("counts the arguments that Redis omitted and hides text that is not a command name", () => {
     expect(redactSlowlog([createSlowlogEntry("MGET", "a", "... (30 more arguments)")])).toMatchObject([
       { command: "MGET", arguments: 32, argumentBytes: [4, 1] },
     ]);
@@ -50,7 +50,7 @@ describe("slow commands", () => {
   });
 });
 
-it("clients are what is needed of them", () => {
+it("keeps only the allowed CLIENT LIST fields", () => {
   const line =
     "id=3 addr=127.0.0.1:1 laddr=127.0.0.1:2 fd=8 name=web age=9 idle=0 flags=N db=0 cmd=get user=app argv-mem=10 secret=x";
   expect(redactClientList(`${line}\n`)).toEqual([
@@ -71,7 +71,7 @@ it("clients are what is needed of them", () => {
   expect(redactClientList(null)).toEqual([]);
 });
 
-describe("refusals", () => {
+describe("ACL log redaction", () => {
   const users = parseAclUserNames(["user default off", "user app on #abc ~*", "nonsense"]);
   const createAclLogEntry = (reason: string, object: string, username: string) => [
     "count",
@@ -90,7 +90,7 @@ describe("refusals", () => {
     `id=3 addr=10.0.0.9:1 user=${username} cmd=auth`,
   ];
 
-  it("name commands and users, and neither keys nor what somebody typed for a name", () => {
+  it("keeps commands and known users, and hides keys, channels and unknown user names", () => {
     expect(users).toEqual(["default", "app"]);
     const redacted = redactAclLog(
       [
@@ -116,7 +116,7 @@ describe("refusals", () => {
   });
 });
 
-it("the doctor finds the same without names of keys and what was typed for the name of a user", () => {
+it("produces the same doctor findings after key names and unknown user names are removed", () => {
   const cluster = buildDefaultCluster();
   const { topology, snapshot } = cluster;
   const denial = { count: 1, time: FIXTURE_NOW, client: "10.0.0.9:1" };

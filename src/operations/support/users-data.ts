@@ -4,9 +4,15 @@ import type { Topology } from "../../topology/model.ts";
 import { ACL_USERS, getAclUserName } from "../../topology/users.ts";
 import { parseClientInfo, parseClientList, parseKeyValueReply } from "../examine/replies.ts";
 
-/** The nodes' answers without users' data: of a command its name and sizes, of a key nothing. */
+/**
+ * Removes user data from diagnostic replies. Commands are reduced to their name and argument sizes, and key
+ * names are hidden.
+ */
 
-/** Redis shows so much of an argument, and says how much more there was. */
+/**
+ * Matches a slow log argument that Redis truncated, and captures the retained prefix and the number of
+ * omitted bytes.
+ */
 const TRUNCATED_ARGUMENT = /^(.*)\.\.\. \((\d+) more bytes\)$/s;
 const OMITTED_ARGUMENTS = /^\.\.\. \((\d+) more arguments\)$/;
 const CONTAINER_COMMANDS = new Set(
@@ -16,15 +22,18 @@ const CONTAINER_COMMANDS = new Set(
 );
 
 interface RedactedSlowCommand extends Omit<SlowlogEntry, "command"> {
-  /** Its name, with the subcommand where it has one. */
+  /** The command name, including the subcommand if there is one. */
   command: string;
-  /** How many there were, the command's name included. */
+  /** The number of arguments, including the command name. */
   arguments: number;
-  /** Of those that the server shows, in bytes. */
+  /** The size in bytes of each argument that the slow log lists. */
   argumentBytes: number[];
 }
 
-/** `SLOWLOG GET` */
+/**
+ * Parses a `SLOWLOG GET` reply and reduces each command to its name and argument sizes, so that no user data
+ * remains.
+ */
 export function redactSlowlog(reply: unknown): RedactedSlowCommand[] {
   return parseSlowlog(reply).map(({ command, ...rest }) => {
     const omittedCount = Number(OMITTED_ARGUMENTS.exec(command.at(-1) ?? "")?.[1] ?? 0);
@@ -51,7 +60,7 @@ const SAFE_CLIENT_FIELDS = new Set(
   ),
 );
 
-/** `CLIENT LIST`, without what they send. */
+/** Parses a `CLIENT LIST` reply and keeps only the fields that contain no user data. */
 export function redactClientList(reply: unknown): Record<string, string>[] {
   return parseClientList(reply).map(pickSafeClientFields);
 }
@@ -60,19 +69,19 @@ function pickSafeClientFields(fields: Record<string, string>): Record<string, st
   return Object.fromEntries(Object.entries(fields).filter(([name]) => SAFE_CLIENT_FIELDS.has(name)));
 }
 
-/** The users that `ACL LIST` names. */
+/** Returns the user names in an `ACL LIST` reply. */
 export function parseAclUserNames(reply: unknown): string[] {
   return toReplyArray(reply).flatMap((rule) => /^user (\S+)/.exec(String(rule))?.[1] ?? []);
 }
 
-/** Those that Vedette makes. */
+/** Returns the names of the ACL users that Vedette manages, including `default`. */
 export function listManagedUserNames({ security }: Topology): string[] {
   return ["default", ...ACL_USERS.map((user) => getAclUserName(user, security.application))];
 }
 
 /**
- * `ACL LOG`: who was refused what. Keys and channels are users' data, and what came as the name of a user that is none
- * is often a password.
+ * Parses an `ACL LOG` reply and removes sensitive values. Keys and channels are user data, and an unknown
+ * user name is often a password that was sent in the wrong argument.
  */
 export function redactAclLog(reply: unknown, users: readonly string[]): Record<string, unknown>[] {
   const redactUserName = (user: string) => (users.includes(user) ? user : "(no user of this server)");
@@ -93,7 +102,10 @@ export function redactAclLog(reply: unknown, users: readonly string[]): Record<s
   });
 }
 
-/** The doctor's examination without users' data: findings name the biggest key, and who was refused what. */
+/**
+ * Returns a copy of the `vedette doctor` diagnostics without user data. Otherwise, findings would quote big
+ * keys, ACL denials and slow commands.
+ */
 export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Topology): ClusterDiagnostics {
   const users = listManagedUserNames(topology);
   const redactNode = (node: NodeDiagnostics): NodeDiagnostics => ({
@@ -112,13 +124,19 @@ export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Top
   return { ...diagnostics, nodes: diagnostics.nodes.map(redactNode) };
 }
 
-/** The target of a refusal: a command such as `get` or `config|set`, or else a key or a channel. */
+/**
+ * Returns the object of an ACL denial if it is a command, such as `get` or `config|set`. For a key or
+ * channel, returns only its size.
+ */
 function redactDeniedObject(reason: string, target: string): string {
   const isCommand = (reason === "command" || reason === "auth") && target.split("|").every(isCommandName);
   return isCommand ? target : formatSizePlaceholder(target);
 }
 
-/** The text that a client sent as a command may be anything: a name has letters. */
+/**
+ * Returns the text if it resembles a command name, and otherwise only its size. A client can send arbitrary
+ * data as a command.
+ */
 function redactCommandName(command: string): string {
   return isCommandName(command) ? command : formatSizePlaceholder(command);
 }

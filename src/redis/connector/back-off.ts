@@ -1,13 +1,22 @@
-/** A Sentinel that restarts is back within a moment; one that is gone or full is left in peace: ms. */
+/**
+ * The delay starts short because a restarted Sentinel returns quickly, and grows to avoid loading one that is
+ * down or full (ms).
+ */
 const INITIAL_BACKOFF_MS = 250;
 const MAX_BACKOFF_MS = 4_000;
 
-/** How long to wait after so many failures in a row: ms. */
+/**
+ * Returns the retry delay after a number of consecutive failures, in ms. The delay grows exponentially and
+ * has jitter.
+ */
 export function getBackoffMs(failures: number): number {
   return addJitter(Math.min(INITIAL_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS));
 }
 
-/** Between half of it and all: clients that were cut off together would else return together, and be refused together. */
+/**
+ * Returns a random delay between 50% and 100% of `ms`. Without jitter, clients that disconnected together
+ * would reconnect together and be rejected together.
+ */
 export function addJitter(ms: number): number {
   return ms * (0.5 + Math.random() / 2);
 }

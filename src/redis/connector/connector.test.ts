@@ -10,11 +10,11 @@ interface Address {
   port: number;
 }
 
-/** The state from which the fakes answer; a test changes it as it goes. */
+/** The state that the fake nodes and Sentinels report. Tests modify it to simulate a failover. */
 interface FakeClusterState {
   roles: Map<string, "master" | "slave">;
   sentinelViews: { master: Address; epoch: number; promoting?: Address }[];
-  /** Connections of each Sentinel, of a hundred. */
+  /** The number of connected clients that each Sentinel reports, out of a limit of 100. */
   clients: number;
 }
 
@@ -24,7 +24,7 @@ let state: FakeClusterState;
 let nodes: FakeRedis[];
 let sentinels: FakeRedis[];
 let redis: Redis;
-/** Of the first Sentinel: who is master. */
+/** The number of `SENTINEL MASTER` queries that the first Sentinel has received. */
 let masterQueryCount: number;
 const [addressA, addressB] = [() => getNodeAddress(0), () => getNodeAddress(1)];
 
@@ -98,15 +98,15 @@ async function publishPromotion(replica: Address): Promise<void> {
   sentinels[0]?.publish("+failover-state-wait-promotion", message);
 }
 
-describe("the connector", () => {
-  it("goes where the highest epoch is, though two of three tell otherwise", async () => {
+describe("failover connector", () => {
+  it("connects to the master with the highest epoch, even if two of three Sentinels disagree", async () => {
     state.sentinelViews[2] = { master: addressB(), epoch: 2 };
     state.roles.set("1", "master");
     createClient();
     expect(await redis.get("who")).toBe("1");
   });
 
-  it("does not use a node that is no master, whoever names it", async () => {
+  it("does not use a replica, even if the Sentinels report it as master", async () => {
     state.roles.set("0", "slave");
     createClient();
     const reply = redis.get("who");
@@ -118,7 +118,7 @@ describe("the connector", () => {
     expect(await reply).toBe("1");
   });
 
-  it("waits for the chosen replica to be master, and moves then", async () => {
+  it("switches to the selected replica once it becomes master", async () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     await publishPromotion(addressB());
@@ -129,7 +129,7 @@ describe("the connector", () => {
     expect(await waitUntilOnNode(1)).toBe(true);
   });
 
-  it("moves back when the Sentinels go on naming the other, and it is master", async () => {
+  it("switches back when the Sentinels keep reporting the old master and it is still master", async () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     state.roles.set("1", "master");
@@ -138,7 +138,7 @@ describe("the connector", () => {
     expect(await waitUntilOnNode(0)).toBe(true);
   });
 
-  it("stays while a Sentinel is promoting its node, until the others have heard", async () => {
+  it("stays on the promoted replica while the other Sentinels still report the old master", async () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     state.roles.set("1", "master");
@@ -147,20 +147,20 @@ describe("the connector", () => {
     expect(await waitUntilOnNode(1)).toBe(true);
     let closeCount = 0;
     redis.on("close", () => closeCount++);
-    // allow-sleep: several rechecks must pass without a move
+    // allow-sleep: several rechecks must pass without a reconnect
     await new Promise((resolve) => setTimeout(resolve, 400));
     expect(closeCount).toBe(0);
     expect(await redis.get("who")).toBe("1");
   });
 
-  it("leaves a replica that is never promoted", async () => {
+  it("returns to the old master when the selected replica is never promoted", async () => {
     createClient();
     expect(await redis.get("who")).toBe("0");
     await publishPromotion(addressB());
     expect(await waitUntilOnNode(0)).toBe(true);
   });
 
-  it("reaches nodes through a map of addresses", async () => {
+  it("translates node addresses with natMap", async () => {
     state.sentinelViews = state.sentinelViews.map(() => ({
       master: { host: "172.17.0.2", port: 6379 },
       epoch: 1,
@@ -169,7 +169,7 @@ describe("the connector", () => {
     expect(await redis.get("who")).toBe("0");
   });
 
-  it("shares its subscriptions and questions with the others of its process", async () => {
+  it("shares subscriptions and queries between clients in one process", async () => {
     const others = [1, 2, 3, 4].map(() => createClient());
     createClient();
     await Promise.all([...others, redis].map((each) => each.get("who")));
@@ -178,14 +178,14 @@ describe("the connector", () => {
       true,
     );
     expect(countListeners()).toEqual([1, 1, 1]);
-    expect(masterQueryCount).toBeLessThan(others.length); // one question, and another should it be time to ask again
+    expect(masterQueryCount).toBeLessThan(others.length); // One shared query, plus possibly a periodic recheck.
     for (const other of others) other.disconnect();
     state.roles.set("1", "master");
     await publishPromotion(addressB());
     expect(await waitUntilOnNode(1)).toBe(true);
   });
 
-  it("subscribes to no Sentinel that needs its room, and finds the next master by asking", async () => {
+  it("polls for the new master instead of subscribing when the Sentinels are near maxclients", async () => {
     state.clients = 76;
     createClient();
     expect(await redis.get("who")).toBe("0");
@@ -199,7 +199,7 @@ describe("the connector", () => {
     ).toBe(true);
   });
 
-  it("ends its subscriptions with the client, by disconnect and by quit", async () => {
+  it("closes its subscriptions after disconnect() and after quit()", async () => {
     for (const method of ["disconnect", "quit"] as const) {
       createClient();
       await redis.get("who");

@@ -26,36 +26,52 @@ import {
 } from "./sentinel-line.ts";
 import { isSameAddress } from "../../topology/names.ts";
 
-/** A search that lasts longer hands back to ioredis, so that its retries are counted and its commands can expire: ms. */
+/**
+ * The time limit of one master search, in ms. Control then returns to ioredis, so that it counts the retry
+ * and can expire queued commands.
+ */
 const SEARCH_TIMEOUT_MS = 2_000;
-/** A replica is promoted within one of Sentinel's ticks of being chosen; later the Sentinels are asked again: ms. */
+/**
+ * How long to expect a selected replica to become master before querying the Sentinels again, in ms.
+ * Promotion normally follows selection within one Sentinel tick.
+ */
 const EXPECTED_MASTER_TTL_MS = 1_500;
-/** Between two looks at a replica that is being promoted, and between two rounds of questions to the Sentinels: ms. */
+/** The polling intervals for a replica that is being promoted and for the Sentinels, in ms. */
 const ROLE_POLL_INTERVAL_MS = 10;
 const SENTINEL_POLL_INTERVAL_MS = 250;
-/** Sentinels tell of a failover that was asked for within some 0.2 s: ms. */
+/**
+ * The maximum random delay before a reconnecting client queries the Sentinels, in ms. They announce a
+ * requested failover within about 0.2 s.
+ */
 const MAX_QUERY_DELAY_MS = 200;
-/** How many times as long the word of a majority counts that would tell of a change: a line that is dead looks silent. */
+/**
+ * The number of recheck intervals for which a majority's confirmation stays valid while subscribed to a
+ * majority. It must expire, because a dead subscription is indistinguishable from an idle one.
+ */
 const CONFIRMATION_TTL_INTERVALS = 10;
-/** How long the subscriptions outlive a connection that ended, so that the next one misses no event: ms. */
+/**
+ * How long subscriptions stay open after the master connection closes, so that no event is missed before the
+ * reconnect (ms).
+ */
 const SUBSCRIPTION_LINGER_MS = 1_000;
 
 interface MasterConnection {
-  /** As the Sentinels know it. */
+  /** The address that the Sentinels report, before NAT mapping. */
   address: EventAddress;
   socket: Socket;
 }
 
 /**
- * Connects an ioredis client to the master, and drops that connection as soon as another node is to be master.
+ * Connects an ioredis client to the master, and drops that connection as soon as Sentinel selects another
+ * node.
  *
- * `connect` never rejects: ioredis goes to its status `end` for good then. A search without success gives a socket
- * that is closed already, which ioredis takes for a connection that was lost, and tries again.
+ * `connect` never rejects, because ioredis would then enter its `end` status permanently. A failed search
+ * returns a closed socket, which ioredis treats as a lost connection and retries.
  */
 export class FailoverConnector extends AbstractConnector {
   private readonly access: NodeConnectSettings;
   private readonly timeoutMs: number;
-  /** One to each Sentinel while we listen. */
+  /** One subscription per Sentinel; empty while unsubscribed. */
   private subscriptions: readonly SentinelSubscription[] = [];
   private readonly listener: SentinelEventListener = {
     onEvent: (event) => this.handleEvent(event),
@@ -63,18 +79,24 @@ export class FailoverConnector extends AbstractConnector {
   };
   private lingerTimer: NodeJS.Timeout | undefined;
   private recheckTimer: NodeJS.Timeout | undefined;
-  /** The search under way. */
+  /** Aborts the master search that is in progress, if any. */
   private search: AbortController | null = null;
-  /** The node of the open connection, as the Sentinels know it. */
+  /** The address of the connected node, as the Sentinels report it. */
   private currentMaster: EventAddress | null = null;
   private wasConnected = false;
-  /** When the Sentinels were asked last whether it was right: monotonic, ms. */
+  /** When the Sentinels were last queried to verify the connected node (monotonic ms). */
   private lastRecheckAt = -Infinity;
-  /** Whether a majority has said that this node is the master. */
+  /** True if a majority of the Sentinels has confirmed the connected node as master. */
   private isMasterConfirmed = false;
-  /** Not before this moment (monotonic, ms) do Sentinels that name another node count against `current`. */
+  /**
+   * Until this time (monotonic ms), a recheck ignores Sentinels that report a master other than
+   * `FailoverConnector.currentMaster`.
+   */
   private trustedUntil = 0;
-  /** The node that an event named. It is believed for a while, until it answers as master. */
+  /**
+   * The node that is expected to become master, usually from a Sentinel event, and when that expectation
+   * expires (monotonic ms).
+   */
   private expectedMaster: { address: EventAddress; expiresAt: number } | null = null;
   private wake: () => void = () => {};
 
@@ -88,7 +110,10 @@ export class FailoverConnector extends AbstractConnector {
     this.timeoutMs = settings.timeoutMs ?? 1_000;
   }
 
-  /** Called by ioredis with INFO before the connection is used: a replica takes no writes. */
+  /**
+   * Rejects a replica, which cannot accept writes. ioredis calls this with the `INFO` reply before it uses
+   * the connection.
+   */
   override check(info: { role?: string }): boolean {
     return info.role === undefined || info.role === "master";
   }
@@ -99,7 +124,8 @@ export class FailoverConnector extends AbstractConnector {
     this.connecting = true;
     delete this.firstError;
     this.subscribe();
-    // All else that waits here keeps no process alive, but somebody awaits this connection.
+    // Keep the process alive while the caller awaits the connection. All other timers and sockets of the
+    // search are unreferenced.
     const keepAliveTimer = setInterval(() => {}, SEARCH_TIMEOUT_MS);
     try {
       return await this.findMaster(search.signal);
@@ -111,12 +137,15 @@ export class FailoverConnector extends AbstractConnector {
     }
   }
 
-  /** By the user for good, or by ioredis, which connects again then. */
+  /**
+   * Stops the search and disconnects. Called when the user closes the client, and by ioredis before it
+   * reconnects.
+   */
   override disconnect(): void {
     this.search?.abort();
     this.wake();
     this.unsubscribe();
-    // The parent's timer would wait for a `close` that has been.
+    // For a destroyed socket, the parent's timer would wait for a `close` event that has already fired.
     if (this.stream !== undefined && !this.stream.destroyed) super.disconnect();
   }
 
@@ -156,8 +185,9 @@ export class FailoverConnector extends AbstractConnector {
   }
 
   /**
-   * Thousands of clients may lose the same master in the same moment. Those that will be told of the next one leave room in
-   * the Sentinels to whoever has to ask, the one who asks for the failover among them.
+   * Waits for a random time, or until a Sentinel event arrives, before querying the Sentinels. Thousands of
+   * clients may lose the master at once. Subscribed clients will be notified anyway, so they leave the
+   * Sentinels' connection slots to those that must query, including the one that requests the failover.
    */
   private async delayFirstQuery(signal: AbortSignal): Promise<void> {
     if (
@@ -173,7 +203,7 @@ export class FailoverConnector extends AbstractConnector {
     await Promise.race([woken, systemClock.sleep(Math.random() * MAX_QUERY_DELAY_MS)]);
   }
 
-  /** A connection to the master, or why there is none. */
+  /** Tries once to connect to the master. Returns the connection, or the reason for the failure. */
   private async tryConnect(): Promise<MasterConnection | string> {
     const reportedMaster = this.getExpectedMaster() === null ? await this.queryMasterAddress() : null;
     if (typeof reportedMaster === "string") return reportedMaster;
@@ -213,7 +243,7 @@ export class FailoverConnector extends AbstractConnector {
     return socket;
   }
 
-  // --- What the Sentinels tell ---
+  // --- Sentinel events ---
 
   private subscribe(): void {
     clearTimeout(this.lingerTimer);
@@ -243,7 +273,10 @@ export class FailoverConnector extends AbstractConnector {
     else void this.recheck();
   }
 
-  /** Believes that this node is, or is about to be, master; any other is left at once. */
+  /**
+   * Records that a node is, or is about to become, the master. Immediately drops a connection to any other
+   * node.
+   */
   private expectMaster(address: EventAddress): void {
     const previous = this.getExpectedMaster();
     this.expectedMaster = { address, expiresAt: systemClock.monotonic() + EXPECTED_MASTER_TTL_MS };
@@ -257,13 +290,16 @@ export class FailoverConnector extends AbstractConnector {
       : null;
   }
 
-  /** Not politely: a hung master would keep a half-closed connection, and the commands in it, for ever. */
+  /**
+   * Destroys the connection without a graceful close. A hung master would keep a half-closed connection, and
+   * its pending commands, open indefinitely.
+   */
   private dropConnection(): void {
     this.currentMaster = null;
     this.stream.destroy();
   }
 
-  // --- Whether it was right ---
+  // --- Periodic verification of the master ---
 
   private scheduleRecheck(): void {
     clearTimeout(this.recheckTimer);
@@ -276,12 +312,17 @@ export class FailoverConnector extends AbstractConnector {
     this.recheckTimer = setTimeout(onTimer, recheckMs).unref();
   }
 
-  /** Whether whatever a majority decides is told to us; a full Sentinel takes no subscription. */
+  /**
+   * Returns true if a majority of the subscriptions is active, so that any majority decision produces an
+   * event. A Sentinel near its client limit has no subscription.
+   */
   private isSubscribedToMajority(): boolean {
     return this.subscriptions.filter(({ isActive }) => isActive).length > this.subscriptions.length / 2;
   }
 
-  /** Asks whether the connection still goes to the master. */
+  /**
+   * Queries the Sentinels to verify that the connected node is still the master, and switches if it is not.
+   */
   private async recheck(): Promise<void> {
     const { currentMaster } = this;
     if (currentMaster === null) return this.wake();

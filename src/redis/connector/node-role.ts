@@ -7,8 +7,8 @@ import type { NodeConnectSettings } from "./settings.ts";
 import { RequestCoalescer } from "./shared-questions.ts";
 
 /**
- * The role that a node reports for itself. `hidden` when it answers but may not tell (an ACL without ROLE, a wrong password): then
- * only the Sentinels' word is left, and ioredis reports what is wrong with the credentials.
+ * The role that a node reports. `hidden` means that it denied the query (an ACL without `ROLE`, or a wrong
+ * password). The connector then relies on the Sentinels, and ioredis reports any credential error.
  */
 export type ReportedRole = "master" | "replica" | "hidden";
 
@@ -18,10 +18,16 @@ interface RoleQuery {
   timeoutMs: number;
 }
 
-/** Clients look again every few milliseconds until the chosen replica is master. */
+/**
+ * Shared within the process, because every client polls the selected replica every few milliseconds until it
+ * is master.
+ */
 const roleQueries = new RequestCoalescer(fetchRole, "under-way");
 
-/** Throws RedisError when the node does not answer. */
+/**
+ * Queries a node's role. Concurrent identical queries share one request.
+ * @throws `RedisError` if the node is unreachable
+ */
 export function queryNodeRole(
   address: EventAddress,
   access: NodeConnectSettings,
@@ -43,7 +49,10 @@ async function fetchRole({ address, access, timeoutMs }: RoleQuery): Promise<Rep
   }
 }
 
-/** A socket that is connected, through TLS if there is any. Rejects with the system's error or after the deadline. */
+/**
+ * Opens a TCP or TLS socket to a node and resolves when it is connected. Rejects on a socket error or
+ * timeout.
+ */
 export function openNodeSocket(
   address: EventAddress,
   access: NodeConnectSettings,
@@ -53,7 +62,7 @@ export function openNodeSocket(
   const socket =
     access.tls === null ? connectPlain({ host, port }) : connectTls({ ...access.tls, host, port });
   return new Promise((resolve, reject) => {
-    // Stays for good: an error between now and the moment in which ioredis listens must not be uncaught.
+    // Never remove this listener: an error that occurs before ioredis adds its own would be uncaught.
     socket.on("error", reject);
     socket.setTimeout(timeoutMs, () => {
       socket.destroy(new Error(`connecting to ${host}:${port} timed out after ${timeoutMs} ms`));

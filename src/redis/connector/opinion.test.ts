@@ -19,54 +19,58 @@ const createView = (
   promoting,
 });
 
-describe("the master according to the Sentinels", () => {
+describe("master selection from Sentinel views", () => {
   it.each<[string, SentinelMasterView[], typeof A | null]>([
-    ["nobody answers", [], null],
-    ["all agree", [createView(A, 1), createView(A, 1), createView(A, 1)], A],
-    ["two are at an older epoch", [createView(A, 1), createView(A, 1), createView(B, 2)], B],
-    ["they differ at one epoch: most votes", [createView(A, 2), createView(B, 2), createView(B, 2)], B],
-    ["they are even: the first of the list", [createView(B, 2), createView(A, 2)], B],
-    ["one that tells no epoch does not overrule", [createView(B, -1), createView(A, 0)], A],
-    ["one that tells no epoch is better than nobody", [createView(B, -1)], B],
-  ])("when %s", (_, views, expected) => {
+    ["no Sentinel replies (none)", [], null],
+    ["all Sentinels agree", [createView(A, 1), createView(A, 1), createView(A, 1)], A],
+    ["two Sentinels have an older epoch", [createView(A, 1), createView(A, 1), createView(B, 2)], B],
+    [
+      "Sentinels disagree at the same epoch (most votes)",
+      [createView(A, 2), createView(B, 2), createView(B, 2)],
+      B,
+    ],
+    ["the votes are tied (first view)", [createView(B, 2), createView(A, 2)], B],
+    ["only one of two Sentinels reports an epoch", [createView(B, -1), createView(A, 0)], A],
+    ["the only reply has no epoch", [createView(B, -1)], B],
+  ])("selects the expected master when %s", (_, views, expected) => {
     expect(chooseMasterByEpoch(views)).toEqual(expected);
   });
 
-  it("knows the replica that a leader promotes", () => {
+  it("finds the replica that a failover leader is promoting", () => {
     expect(findPromotingReplica([createView(A, 1), createView(A, 1, B)])).toEqual(B);
     expect(findPromotingReplica([createView(A, 1)])).toBeNull();
   });
 
   it.each<[string, SentinelMasterView[], boolean]>([
-    ["a majority of all at the newest epoch", [createView(B, 2), createView(B, 2)], true],
-    ["one of three", [createView(B, 2)], false],
-    ["two of three, one of them behind", [createView(B, 2), createView(B, 1)], false],
+    ["a majority at the highest epoch", [createView(B, 2), createView(B, 2)], true],
+    ["one of three Sentinels", [createView(B, 2)], false],
+    ["two of three Sentinels, one with an older epoch", [createView(B, 2), createView(B, 1)], false],
     [
-      "two that are overruled by a newer epoch",
+      "two Sentinels that are superseded by a higher epoch",
       [createView(B, 2), createView(B, 2), createView(A, 3)],
       false,
     ],
-    ["nobody", [], false],
-  ])("confirms a master by %s", (_, views, expected) => {
+    ["no replies", [], false],
+  ])("decides whether the master is confirmed, given %s", (_, views, expected) => {
     expect(isConfirmedByMajority(B, views, 3)).toBe(expected);
   });
 });
 
-describe("the replies of a Sentinel", () => {
+describe("conversion of Sentinel replies to a view", () => {
   const master = { host: "10.0.0.1", port: 6379, configEpoch: 3 };
   const full = { ...createMasterDefaults(), ...master };
 
-  it("count the address of GET-MASTER-ADDR-BY-NAME first: a leader is ahead there", () => {
+  it("prefers the address from GET-MASTER-ADDR-BY-NAME, which a leader updates first", () => {
     expect(toSentinelMasterView(full, B, [])).toEqual(createView(B, 3));
     expect(toSentinelMasterView(full, null, [])).toEqual(createView(A, 3));
   });
 
-  it("are an opinion without SENTINEL MASTER, which an ACL may forbid", () => {
+  it("builds a view without SENTINEL MASTER, which an ACL may deny", () => {
     expect(toSentinelMasterView(null, B, [])).toEqual(createView(B, -1));
     expect(toSentinelMasterView(null, null, [])).toBeNull();
   });
 
-  it("show the replica under promotion by its flag", () => {
+  it("identifies the replica that is being promoted by its flag", () => {
     const replica = {
       ...B,
       runId: null,

@@ -13,16 +13,19 @@ import { withConnection, type ConnectOptions } from "../client.ts";
 import { RequestCoalescer } from "./shared-questions.ts";
 import { isSameAddress } from "../../topology/names.ts";
 
-/** The answer of one Sentinel. */
+/** One Sentinel's view of the master. */
 export interface SentinelMasterView {
   master: EventAddress;
-  /** -1 when it did not tell. */
+  /** The config epoch, or -1 if the Sentinel did not report it. */
   epoch: number;
-  /** The replica that it promotes right now, as the leader of a failover. */
+  /** The replica that this Sentinel is currently promoting as failover leader, if any. */
   promoting: EventAddress | null;
 }
 
-/** One Sentinel's three replies as an opinion; null when it names no master. */
+/**
+ * Combines a Sentinel's `MASTER`, `GET-MASTER-ADDR-BY-NAME` and `REPLICAS` replies into its view of the
+ * master. Returns null if it reports no master.
+ */
 export function toSentinelMasterView(
   master: SentinelMaster | null,
   addressByName: EventAddress | null,
@@ -30,7 +33,8 @@ export function toSentinelMasterView(
 ): SentinelMasterView | null {
   const monitoredAddress =
     master?.host && master.port !== null ? { host: master.host, port: master.port } : null;
-  // GET-MASTER-ADDR-BY-NAME is ahead: a leader gives the promoted replica there while the other still shows the old.
+  // Prefer `GET-MASTER-ADDR-BY-NAME`: on the leader, it returns the promoted replica while `SENTINEL MASTER`
+  // still shows the old master.
   const address = addressByName ?? monitoredAddress;
   if (address === null) return null;
   const promoted = replicas.find(({ flags }) => flags.includes("promoted"));
@@ -42,8 +46,9 @@ export function toSentinelMasterView(
 }
 
 /**
- * The master according to the Sentinels: the highest config epoch wins, since a Sentinel that was away tells an older
- * decision in good faith. Among equals the most votes win, then the order in which the Sentinels are listed.
+ * Returns the master that the Sentinels report, or null without any view. The highest config epoch wins,
+ * because a Sentinel that was disconnected reports an outdated master. Ties are broken by vote count, then by
+ * the order of the views.
  */
 export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): EventAddress | null {
   const highestEpoch = Math.max(...views.map(({ epoch }) => epoch));
@@ -54,12 +59,14 @@ export function chooseMasterByEpoch(views: readonly SentinelMasterView[]): Event
   return latest.find((view) => countVotes(view) === maxVotes)?.master ?? null;
 }
 
-/** The replica that a leading Sentinel promotes right now. */
+/** Returns the replica that a failover leader is currently promoting, or null. */
 export function findPromotingReplica(views: readonly SentinelMasterView[]): EventAddress | null {
   return views.find(({ promoting }) => promoting !== null)?.promoting ?? null;
 }
 
-/** Whether more than half of all `count` Sentinels name this address at the newest epoch that anyone tells. */
+/**
+ * Returns true if more than half of all Sentinels report `address` as master at the highest reported epoch.
+ */
 export function isConfirmedByMajority(
   address: EventAddress,
   views: readonly SentinelMasterView[],
@@ -70,15 +77,22 @@ export function isConfirmedByMajority(
   return agreeing.length > sentinelCount / 2;
 }
 
-/** Once a majority has answered, the others get this much longer: ms. A hung one must not delay, a fresh one count. */
+/**
+ * How long to wait for the remaining Sentinels after a majority has replied, in ms. A hung Sentinel must not
+ * delay the result, but one with a newer epoch should be counted.
+ */
 const GRACE_MS = 30;
 
-/** The Sentinels' answers, and why some gave none. */
+/** The views of the Sentinels that replied, and an error message for each one that failed. */
 export interface SentinelQueryResults {
   opinions: SentinelMasterView[];
   failures: string[];
 }
 
+/**
+ * Returns the connection options for each configured Sentinel. These connections do not keep the process
+ * alive.
+ */
 export function listSentinelConnectOptions(settings: SentinelSettings): ConnectOptions[] {
   const { sentinelTls, sentinelUsername, sentinelPassword, timeoutMs = 1_000 } = settings;
   return settings.sentinels.map(({ host, port = 26_379 }) => ({
@@ -92,7 +106,10 @@ export function listSentinelConnectOptions(settings: SentinelSettings): ConnectO
   }));
 }
 
-/** Asks all Sentinels at once. Resolves when all have answered or failed, or soon after a majority has answered. */
+/**
+ * Queries all Sentinels for the master in parallel. Resolves when all have replied or failed, or shortly
+ * after a majority has replied.
+ */
 export async function querySentinelViews(settings: SentinelSettings): Promise<SentinelQueryResults> {
   const results: SentinelQueryResults = { opinions: [], failures: [] };
   const targets = listSentinelConnectOptions(settings);
@@ -118,7 +135,10 @@ interface SentinelQuery {
   name: string;
 }
 
-/** A caller that asks later may know more, and asks anew. */
+/**
+ * Only simultaneous queries are shared. A later caller may be reacting to a newer event and needs a fresh
+ * reply.
+ */
 const sentinelQueries = new RequestCoalescer(fetchSentinelView, "at-once");
 
 function fetchSentinelView({ options, name }: SentinelQuery): Promise<SentinelMasterView | null> {

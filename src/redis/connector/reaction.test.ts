@@ -5,7 +5,7 @@ import { FAILOVER_EVENT_CHANNELS, getEventReaction, type SentinelEventReaction }
 const REPLICA = { host: "10.0.0.2", port: 6380 };
 const REPLICA_MESSAGE = "slave 10.0.0.2:6380 10.0.0.2 6380 @ mymaster 10.0.0.1 6379";
 
-describe("what an event means for a client", () => {
+describe("client reactions to Sentinel events", () => {
   it.each<[string, string, SentinelEventReaction | null]>([
     ["+failover-state-send-slaveof-noone", REPLICA_MESSAGE, { do: "await", replica: REPLICA }],
     ["+failover-state-wait-promotion", REPLICA_MESSAGE, { do: "await", replica: REPLICA }],
@@ -19,11 +19,11 @@ describe("what an event means for a client", () => {
     ["+failover-state-wait-promotion", "nonsense", null],
     ["+sdown", "master mymaster 10.0.0.1 6379", null],
     ["+slave", REPLICA_MESSAGE, null],
-  ])("%s %s", (channel, message, expected) => {
+  ])("returns the expected reaction to %s %s", (channel, message, expected) => {
     expect(getEventReaction(parseSentinelEvent(channel, message), "mymaster")).toEqual(expected);
   });
 
-  it("is known for every channel that is subscribed to", () => {
+  it("defines a reaction for every subscribed channel", () => {
     const messages = [
       REPLICA_MESSAGE,
       "master mymaster 10.0.0.1 6379",

@@ -1,22 +1,22 @@
 import type { EventAddress, SentinelEvent } from "../events.ts";
 
-/** The meaning of a Sentinel's event for a client. */
+/** The action that a client takes in response to a Sentinel event. */
 export type SentinelEventReaction =
-  /** Sentinel has chosen this replica: the old master's days are over, watch it become master. */
+  /** Sentinel has selected this replica. Leave the old master and wait for the promotion. */
   | { do: "await"; replica: EventAddress }
-  /** Sentinel names this master. */
+  /** Sentinel reports a new master. Connect to it. */
   | { do: "move"; master: EventAddress }
-  /** The replica was not promoted in time: its failover is off. */
+  /** The failover was aborted because the replica was not promoted in time. Stop waiting for it. */
   | { do: "forget" }
-  /** Something was decided that this event does not name: ask. */
+  /** The master may have changed, but the event does not include its address. Query the Sentinels. */
   | { do: "ask" };
 
 /**
- * The events to subscribe to, so that an ACL of these channels is enough.
+ * The Sentinel channels that the connector subscribes to. An ACL needs to allow only these.
  *
- * `+failover-state-send-slaveof-noone` comes one of Sentinel's ticks (up to 0.1 s) before the replica detaches. Who
- * leaves the old master then has its last writes replicated; who waits for `+switch-master`, 0.9 s after the
- * promotion, goes on writing what a live old master will lose.
+ * `+failover-state-send-slaveof-noone` arrives one Sentinel tick (up to 0.1 s) before the replica detaches.
+ * If a client leaves the old master then, its last writes are still replicated. If it waits for
+ * `+switch-master`, 0.9 s after the promotion, it keeps sending writes that a live old master will lose.
  */
 export const FAILOVER_EVENT_CHANNELS = [
   "+failover-state-send-slaveof-noone",
@@ -28,7 +28,10 @@ export const FAILOVER_EVENT_CHANNELS = [
   "-failover-abort-slave-timeout",
 ] as const;
 
-/** The reaction to an event, if it is about the master of this name. */
+/**
+ * Returns the client's reaction to a Sentinel event, or null if the event is irrelevant or concerns another
+ * master.
+ */
 export function getEventReaction(event: SentinelEvent, masterName: string): SentinelEventReaction | null {
   if (event.kind === "switch-master")
     return event.name === masterName ? { do: "move", master: event.to } : null;

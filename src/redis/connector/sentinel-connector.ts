@@ -6,22 +6,25 @@ import { FailoverConnector } from "./connector.ts";
 import type { SentinelSettings } from "./settings.ts";
 import type { ConnectionCredentials } from "../access.ts";
 
-/** The options to spread into those of an ioredis client. */
+/** The options that `sentinelConnector` returns. Merge them into the options of an ioredis client. */
 export type FollowingOptions = Required<Pick<RedisOptions, "Connector" | "retryStrategy">>;
 
-/** Waits between attempts: ms. A search itself lasts up to two seconds, so there is no need to back off further. */
+/**
+ * The retry delay increment, in ms. The maximum delay is small because each master search already lasts up to
+ * two seconds.
+ */
 const RETRY_STEP_MS = 20;
 const MAX_RETRY_DELAY_MS = 200;
 
 /**
- * Makes an ioredis client follow the master through every failover:
+ * Returns ioredis options that keep a client connected to the current master across failovers:
  * `new Redis({ ...sentinelConnector({ sentinels, name }), password, tls })`.
  *
- * It leaves the old master when Sentinel has chosen the next one and is connected to that one in the moment of its
- * promotion, some 0.9 s before `+switch-master`. What concerns the nodes (`username`, `password`, `tls`, `db`) are
- * ioredis' own options.
+ * The client leaves the old master when Sentinel selects a replica, and connects to that replica as soon as
+ * it is promoted, about 0.9 s before `+switch-master`. Configure access to the nodes with the usual ioredis
+ * options (`username`, `password`, `tls`, `db`).
  *
- * @throws UsageError without a Sentinel or the master's name
+ * @throws `UsageError` if no Sentinel or no master name is given
  */
 export function sentinelConnector(settings: SentinelSettings): FollowingOptions {
   if (settings.sentinels.length === 0) throw new UsageError("sentinelConnector: no Sentinel is given");
@@ -37,14 +40,17 @@ export function sentinelConnector(settings: SentinelSettings): FollowingOptions 
   };
 }
 
-/** The options that ioredis takes to follow the master of a cluster, secrets included. */
+/** The complete ioredis options for connecting to a cluster's current master, including credentials. */
 export type ClientOptions = FollowingOptions & {
   username?: string;
   password?: string;
   tls?: ConnectionOptions;
 };
 
-/** The same way in at nodes and at Sentinels. */
+/**
+ * Returns ioredis options that track the current master and use the same credentials and TLS settings for
+ * nodes and Sentinels.
+ */
 export function createClientOptions(
   cluster: SentinelSettings,
   { username, password, tls }: ConnectionCredentials,

@@ -7,20 +7,26 @@ import { getBackoffMs } from "./back-off.ts";
 import { FAILOVER_EVENT_CHANNELS } from "./reaction.ts";
 
 /**
- * Of its `maxclients`: a Sentinel that has more keeps the rest for those who ask and hang up. Subscriptions that fill
- * it lock out other clients, the nodes that start, and the Sentinels themselves.
+ * The fraction of a Sentinel's `maxclients` above which the connector does not subscribe. The rest is
+ * reserved for short queries: if subscriptions used every slot, they would lock out other clients, starting
+ * nodes and the other Sentinels.
  */
 const MAX_CLIENT_USAGE_RATIO = 0.75;
 
 export interface SentinelEventListener {
   onEvent: (event: SentinelEvent) => void;
-  /** The Sentinel listens to us again after it did not: events may have been missed. */
+  /**
+   * Called when the subscription is established after an interruption or a failed attempt. Events may have
+   * been missed.
+   */
   onResubscribe: () => void;
 }
 
 const activeSubscriptions: SentinelSubscription[] = [];
 
-/** This process's line to a Sentinel; the same for all that reach it in the same way. */
+/**
+ * Returns the process-wide subscription to a Sentinel. Callers with identical connection options share one.
+ */
 export function getSentinelSubscription(options: ConnectOptions): SentinelSubscription {
   const existing = activeSubscriptions.find((subscription) =>
     isDeepStrictEqual(subscription.options, options),
@@ -28,11 +34,14 @@ export function getSentinelSubscription(options: ConnectOptions): SentinelSubscr
   return existing ?? new SentinelSubscription(options);
 }
 
-/** One subscription to one Sentinel, made again whenever it ends, as long as anybody listens. Keeps no process alive. */
+/**
+ * A subscription to one Sentinel's failover events. It reconnects for as long as it has listeners, and does
+ * not keep the process alive.
+ */
 export class SentinelSubscription {
   private readonly listeners = new Set<SentinelEventListener>();
   private stopController: AbortController | null = null;
-  /** Whether events arrive now. */
+  /** True while the subscription is established and receives events. */
   isActive = false;
 
   constructor(readonly options: ConnectOptions) {}
@@ -54,7 +63,8 @@ export class SentinelSubscription {
 
   private async keepSubscribed(signal: AbortSignal): Promise<void> {
     for (let mayHaveMissedEvents = false, failures = 0; !signal.aborted; mayHaveMissedEvents = true) {
-      // Down, hung, full or refusing us: the other Sentinels tell us, and whoever asks them all says why.
+      // Ignore the failure if this Sentinel is down, hung, full or denies access. The others still deliver
+      // events, and the master query reports the cause.
       const wasSubscribed = await this.subscribeUntilClosed(signal, mayHaveMissedEvents).catch(() => false);
       failures = wasSubscribed ? 0 : failures + 1;
       if (!signal.aborted)
@@ -62,7 +72,10 @@ export class SentinelSubscription {
     }
   }
 
-  /** Resolves when the subscription has ended; with false when there was none, since the Sentinel needs its room. */
+  /**
+   * Subscribes once and resolves to true when the connection closes. Resolves to false without subscribing if
+   * the Sentinel is near its client limit.
+   */
   private async subscribeUntilClosed(signal: AbortSignal, mayHaveMissedEvents: boolean): Promise<boolean> {
     const connection = await connect({ ...this.options, signal });
     const close = () => connection.close();
@@ -89,9 +102,12 @@ export class SentinelSubscription {
   }
 }
 
-/** Counts ourselves, so that of many who come at once only as many stay as there is room for. */
+/**
+ * Returns true if a Sentinel is too close to `maxclients` for another subscriber. The count includes this
+ * connection, so clients that connect simultaneously cannot overshoot the limit.
+ */
 async function isNearClientLimit(connection: RedisConnection): Promise<boolean> {
-  // An error is a value here: a user who may not ask is no reason to go without events.
+  // An error reply is returned as a value, so a user without permission for `INFO` can still subscribe.
   const [text] = await connection.callPipelined([["INFO", "clients"]]);
   const { connected, max } = getClientsInfo(parseInfo(typeof text === "string" ? text : ""));
   return connected !== null && max !== null && connected > max * MAX_CLIENT_USAGE_RATIO;

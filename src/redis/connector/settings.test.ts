@@ -3,8 +3,8 @@ import { describe, expect, it } from "vitest";
 import { sentinelConnector } from "./sentinel-connector.ts";
 import { parseNodeConnectSettings, applyNatMap } from "./settings.ts";
 
-describe("how nodes are reached", () => {
-  it("follows ioredis' own options", () => {
+describe("node connection settings", () => {
+  it("reads credentials, TLS and the disconnect timeout from the ioredis options", () => {
     const access = { username: null, password: null, tls: null, disconnectTimeoutMs: 2_000 };
     expect(parseNodeConnectSettings({})).toEqual(access);
     expect(parseNodeConnectSettings(undefined)).toEqual(access);
@@ -20,7 +20,7 @@ describe("how nodes are reached", () => {
     expect(parseNodeConnectSettings({ tls: true }).tls).toEqual({});
   });
 
-  it("goes through a map of addresses", () => {
+  it("translates addresses with an object or function natMap", () => {
     const inner = { host: "172.17.0.2", port: 6379 };
     const outer = { host: "127.0.0.1", port: 7001 };
     expect(applyNatMap(inner, undefined)).toEqual(inner);
@@ -32,12 +32,12 @@ describe("how nodes are reached", () => {
 });
 
 describe("sentinelConnector", () => {
-  it("refuses what cannot work", () => {
+  it("throws without Sentinels or without a master name", () => {
     expect(() => sentinelConnector({ sentinels: [], name: "mymaster" })).toThrow("no Sentinel is given");
     expect(() => sentinelConnector({ sentinels: [{ host: "h" }], name: "" })).toThrow("no name");
   });
 
-  it("is never at its end while nobody answers, and says why", async () => {
+  it("keeps retrying and reports the cause while no Sentinel is reachable", async () => {
     const sentinels = [{ host: "127.0.0.1", port: 1 }];
     const redis = new Redis({
       ...sentinelConnector({ sentinels, name: "mymaster" }),
@@ -50,10 +50,10 @@ describe("sentinelConnector", () => {
     );
     expect(await write).toMatchObject({ name: "MaxRetriesPerRequestError" });
     expect(redis.status).not.toBe("end");
-    redis.disconnect(); // between two attempts ioredis emits no `end`
+    redis.disconnect(); // ioredis does not emit `end` between two attempts.
   });
 
-  it("survives a reconnect that is asked for in the middle of its search", async () => {
+  it("survives a reconnect request during the master search", async () => {
     const sentinels = [{ host: "127.0.0.1", port: 1 }];
     const redis = new Redis(sentinelConnector({ sentinels, name: "mymaster" }));
     redis.on("error", () => {});

@@ -1,21 +1,33 @@
 import type { ConnectionOptions } from "node:tls";
 import type { EventAddress } from "../events.ts";
 
-/** The settings that `sentinelConnector` needs; all that concerns the Redis nodes themselves stays ioredis' own options. */
+/**
+ * The settings of `sentinelConnector`. Access to the Redis nodes is configured with the usual ioredis
+ * options.
+ */
 export interface SentinelSettings {
-  /** Where the Sentinels listen; the port is 26379 unless told otherwise. All of them, not one as a seed. */
+  /** The addresses of all Sentinels; the connector does not discover others. The port defaults to 26379. */
   sentinels: readonly { host: string; port?: number }[];
-  /** The master's name, as Sentinel knows it. */
+  /** The master name that the Sentinels monitor. */
   name: string;
   sentinelUsername?: string;
   sentinelPassword?: string;
-  /** Options of node:tls for the Sentinels, or true for the system's authorities. The nodes have ioredis' `tls`. */
+  /**
+   * The `node:tls` options for the Sentinels, or true to trust the system's CAs. The nodes use the ioredis
+   * `tls` option.
+   */
   sentinelTls?: ConnectionOptions | boolean;
-  /** From the addresses that the Sentinels tell, `host:port`, to those under which this client reaches the nodes. */
+  /**
+   * Maps the `host:port` addresses that the Sentinels report to the addresses at which this client can reach
+   * the nodes.
+   */
   natMap?: NatMap;
-  /** How long one node or Sentinel may take to answer: ms; 1000. */
+  /** The reply timeout for a node or Sentinel, in ms. Defaults to 1000. */
   timeoutMs?: number;
-  /** How long after a move that no majority has confirmed yet the Sentinels are asked again: ms; 3000. */
+  /**
+   * The interval at which the Sentinels are queried again until a majority confirms the master, in ms.
+   * Defaults to 3000.
+   */
   recheckMs?: number;
 }
 
@@ -23,7 +35,7 @@ export type NatMap =
   | Readonly<Record<string, { host: string; port: number }>>
   | ((address: string) => { host: string; port: number } | null | undefined);
 
-/** How nodes are reached, from the options of the Redis instance. */
+/** The settings for connecting to nodes, taken from the ioredis client's options. */
 export interface NodeConnectSettings {
   username: string | null;
   password: string | null;
@@ -33,7 +45,10 @@ export interface NodeConnectSettings {
 
 const DISCONNECT_TIMEOUT_MS = 2_000;
 
-/** The options that ioredis hands to a connector are those of its user, with its defaults filled in. */
+/**
+ * Extracts the node connection settings from the options that ioredis passes to a connector (the user's
+ * options plus defaults).
+ */
 export function parseNodeConnectSettings(options: unknown): NodeConnectSettings {
   const fields: Record<string, unknown> =
     typeof options === "object" && options !== null ? { ...options } : {};
@@ -46,7 +61,10 @@ export function parseNodeConnectSettings(options: unknown): NodeConnectSettings 
   };
 }
 
-/** Where this client finds the node that the Sentinels know under `address`. */
+/**
+ * Translates an address that the Sentinels report to the one at which this client can reach the node. An
+ * unmapped address is returned unchanged.
+ */
 export function applyNatMap(address: EventAddress, natMap: NatMap | undefined): EventAddress {
   const key = `${address.host}:${address.port}`;
   const mapped = typeof natMap === "function" ? natMap(key) : natMap?.[key];

@@ -5,7 +5,7 @@ import { RequestCoalescer } from "./shared-questions.ts";
 it.each([
   ["at-once", ["1", "1", "2", "3"]],
   ["under-way", ["1", "1", "2", "1"]],
-] as const)("those who ask the same %s share an answer", async (mode, expected) => {
+] as const)("shares one result between identical requests in %s mode", async (mode, expected) => {
   let executionCount = 0;
   const release: (() => void)[] = [];
   const coalescer = new RequestCoalescer<{ who: string }, string>(async () => {

@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 
 /**
- * Lets those in this process who ask the same thing at the same time share one answer: a failover makes all clients ask at
- * once, which would fill a Sentinel or the new master.
+ * Coalesces identical concurrent requests in this process into one. During a failover, all clients query at
+ * once, which could exhaust the connection slots of a Sentinel or the new master.
  */
 export class RequestCoalescer<Query, Result> {
   private readonly inFlight = new Set<{ query: Query; result: Promise<Result> }>();
 
   /**
-   * @param shared `at-once`: by those who ask in the same moment, so that nobody gets an answer that was given before the
-   * question; `under-way`: by whoever asks until it is there
+   * @param mode `at-once` shares a result only within one event loop iteration, so no caller gets a result
+   *   that predates its request; `under-way` shares it until the request settles
    */
   constructor(
     private readonly execute: (query: Query) => Promise<Result>,

@@ -7,12 +7,12 @@ import { renderRedisCliSnippet, renderUrlSnippet } from "./shell.ts";
 import { renderRedisPySnippet } from "./redis-py.ts";
 
 interface ClientSnippet {
-  /** As `--client` takes it. */
+  /** The value for `--client`. */
   name: string;
   description: string;
-  /** Of its code, as Markdown names it. */
+  /** The language of the snippet, as a Markdown code fence names it. */
   language: string;
-  /** Code to paste. */
+  /** Renders connection code that the user can paste into an application. */
   render: (cluster: ClientConnectionConfig) => string;
 }
 

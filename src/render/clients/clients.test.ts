@@ -25,48 +25,48 @@ const CLUSTERS: Record<string, ClientConnectionConfig> = {
 };
 const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
 
-describe.each(Object.entries(CLUSTERS))("for a cluster that is %s", (variant, cluster) => {
-  it("the code is as it was looked at", async () => {
+describe.each(Object.entries(CLUSTERS))("client snippets for a %s cluster", (variant, cluster) => {
+  it("matches the golden file", async () => {
     const text = CLIENT_SNIPPETS.map(({ name, render }) => `=== ${name}\n${render(cluster)}\n`).join("\n");
     await expect(text).toMatchFileSnapshot(getGoldenPath(`clients-${variant}`));
   });
 
   it.each(CLIENT_SNIPPETS.filter(({ language }) => language === "js"))(
-    "$name has code that parses",
+    "renders valid JavaScript for $name",
     ({ render }) => {
       expect(() => transformSync(render(cluster), { format: "esm" })).not.toThrow();
     },
   );
 
   it.each(CLIENT_SNIPPETS.filter(({ language }) => language === "sh"))(
-    "$name has code that parses",
+    "renders valid shell syntax for $name",
     ({ render }) => {
       expect(execFileSync("sh", ["-n"], { input: render(cluster), encoding: "utf8" })).toBe("");
     },
   );
 
-  it.skipIf(spawnSync("python3", ["--version"]).status !== 0)("redis-py has code that parses", () => {
+  it.skipIf(spawnSync("python3", ["--version"]).status !== 0)("renders valid Python for redis-py", () => {
     const python = CLIENT_SNIPPETS.find(({ name }) => name === "redis-py")?.render(cluster) ?? "";
     const parse = "import ast, sys; ast.parse(sys.stdin.read())";
     expect(execFileSync("python3", ["-c", parse], { input: python, encoding: "utf8" })).toBe("");
   });
 });
 
-describe("a client is told", () => {
-  it("nothing of users, certificates and translation where there are none", () => {
+describe("client connection settings", () => {
+  it("omits authentication, TLS and NAT mapping when none is configured", () => {
     expect(createClientConfig("")).toMatchObject({ name: "mymaster", auth: null, tls: null, nat: [] });
     for (const { render } of CLIENT_SNIPPETS)
       expect(render(createClientConfig(""))).not.toMatch(/password|tls|ssl|nat\b/i);
   });
 
-  it("how to get the authority's certificate from Kubernetes", () => {
+  it("shows how to fetch the CA certificate from Kubernetes", () => {
     const cluster = createClientConfig("name: cache\nruntime: kubernetes\nsecurity: on");
     expect(cluster.tls).toEqual({ ca: "ca.crt", client: null, secret: "cache-tls" });
     for (const { name, render } of CLIENT_SNIPPETS)
       expect(render(cluster), name).toContain("kubectl get secret cache-tls -o jsonpath='{.data.ca\\.crt}'");
   });
 
-  it("its own variable where the topology names one, and where the password is", () => {
+  it("uses the configured password variable and names the password's source", () => {
     expect(
       createClientConfig("security: { auth: acl, passwordEnv: SHOP, application: { name: web } }").auth,
     ).toEqual({
@@ -83,12 +83,12 @@ describe("a client is told", () => {
     });
   });
 
-  it("a certificate only where nodes ask for one", () => {
+  it("includes a client certificate only when the nodes require one", () => {
     expect(createClientConfig("security: { auth: acl, tls: on }").tls?.client).toBeNull();
     expect(createClientConfig(SECURED_YAML).tls?.client?.cert).toBe("/srv/shop/.vedette/shop/tls/client.crt");
   });
 
-  it("to wait for as long as this cluster's failover takes, and no answer for longer than finding a hang", () => {
+  it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
     expect(createClientConfig("").timeouts).toEqual({ connect: 1_000, answer: 2_000, failover: 10_000 });
     expect(createClientConfig("failover: fast").timeouts).toEqual({
       connect: 1_000,
@@ -99,7 +99,7 @@ describe("a client is told", () => {
     expect(countRetriesForDuration(1_000)).toBe(4);
   });
 
-  it("addresses with colons in brackets where there is one string for host and port", () => {
+  it("puts an IPv6 address in brackets in a URL", () => {
     const cluster = { ...createClientConfig(""), master: { host: "fd00::1", port: 6379 } };
     expect(CLIENT_SNIPPETS.find(({ name }) => name === "url")?.render(cluster)).toContain(
       "redis://[fd00::1]:6379/0",

@@ -8,60 +8,72 @@ import {
 import { getUsersSecretName } from "../kubernetes/objects.ts";
 import { shellQuoteIfNeeded } from "../shell-word.ts";
 
-/** A place that clients connect to. */
+/** A host and port that clients connect to. */
 export interface Address {
   host: string;
   port: number;
 }
 
-/** All that a client must be told, whatever its language. */
+/** The settings that a client needs to connect to the cluster, independent of its language. */
 export interface ClientConnectionConfig {
-  /** The master's name for Sentinel. */
+  /** The master name that the Sentinels monitor. */
   name: string;
-  /** Where the client reaches the Sentinels. */
+  /** The addresses at which the client reaches the Sentinels. */
   sentinels: Address[];
-  /** Where it reaches the present master; null while nobody can name one. */
+  /** The address at which the client reaches the current master, or null if no master is known. */
   master: Address | null;
-  /** Each address that Sentinels tell of nodes and each other, with the one to use in its place; empty where that is the same. */
+  /**
+   * Maps each address that the Sentinels advertise to the one that the client must use. Empty if they are all
+   * the same.
+   */
   nat: { told: Address; use: Address }[];
-  /** The same at nodes and Sentinels; null where nobody asks. */
+  /** The credentials for both nodes and Sentinels; null without authentication. */
   auth: ClientCredentials | null;
-  /** Absolute paths on this machine, or with `secret` the name in that Secret of Kubernetes; null for plain text. */
+  /**
+   * The TLS files, as absolute local paths or, if `secret` is set, as keys of that Kubernetes Secret. Null
+   * for plaintext.
+   */
   tls: { ca: string; client: { cert: string; key: string } | null; secret?: string } | null;
   timeouts: ClientTimeouts;
 }
 
 export interface ClientCredentials {
-  /** Null where there is one password for all. */
+  /** Null if the cluster uses a single shared password instead of ACL users. */
   username: string | null;
   /** The environment variable that holds the password. */
   variable: string;
-  /** Where it is to be had, for people. */
+  /** A human-readable description of where the password is stored. */
   from: string;
-  /** The command that prints it in a shell; null where the variable has it already. */
+  /** A shell command that prints the password; null if the variable already holds it. */
   command: string | null;
 }
 
-/** How long a client waits before it does something about it: ms. */
+/** The recommended client timeouts, in ms. */
 export interface ClientTimeouts {
-  /** For a connection. */
+  /** The timeout for opening a connection. */
   connect: number;
-  /** For an answer; what is silent for longer is frozen or unreachable. */
+  /** The timeout for a reply. A server that takes longer is treated as frozen or unreachable. */
   answer: number;
-  /** For a command in all, a failover included. */
+  /** The total timeout for a command, including a failover. */
   failover: number;
 }
 
-/** Where somebody stands decides which addresses to give him. */
+/** The addresses that a client must use, which depend on where in the network it runs. */
 export type ClientAddresses = Pick<ClientConnectionConfig, "sentinels" | "master" | "nat">;
 
 const PASSWORD_VARIABLE = "REDIS_PASSWORD";
 const CONNECT_TIMEOUT_MS = 1_000;
-/** A slow command takes so long on a busy server, and would not be cut off by a client that waits a tenth of it. */
+/** The maximum reply timeout, in ms. It is long enough for a slow command on a busy server. */
 const MAX_REPLY_TIMEOUT_MS = 2_000;
-/** From the verdict of the Sentinels to a new master that takes writes, with a margin. */
+/**
+ * The time from the Sentinels marking the master down until a new master accepts writes, with a margin (ms).
+ */
 const PROMOTION_MS = 5_000;
 
+/**
+ * Returns the connection settings for clients: the given addresses, plus credentials, TLS files and timeouts
+ * from the topology.
+ */
 export function buildClientConnectionConfig(
   topology: Topology,
   addresses: ClientAddresses,
@@ -80,7 +92,9 @@ export function buildClientConnectionConfig(
   };
 }
 
-/** The standpoint that the topology alone gives, for a cluster that has just begun. */
+/**
+ * Returns the client addresses from the topology alone, assuming that the initial master is still the master.
+ */
 export function getInitialClientAddresses(topology: Topology): ClientAddresses {
   const nodes = [...topology.redis.nodes, ...topology.sentinel.nodes];
   const needsNat = nodes.some(({ host, port, reach }) => host !== reach.host || port !== reach.port);

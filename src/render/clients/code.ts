@@ -1,27 +1,28 @@
 import type { Address, ClientConnectionConfig, ClientCredentials } from "./cluster.ts";
 
-/** The key by which a client that is told `host:port` looks an address up; as Sentinel writes it. */
+/** Returns the `host:port` key of an advertised address in a client's NAT map, in Sentinel's format. */
 export function formatNatMapKey({ host, port }: Address): string {
   return `${host}:${port}`;
 }
 
-/** A string of JavaScript, Python, Java and Go alike. */
+/** Returns a string literal that is valid in JavaScript, Python, Java and Go. */
 export function toStringLiteral(text: string): string {
   return JSON.stringify(text);
 }
 
 type SnippetPart = string | readonly string[] | null;
 
-/** The lines that are there. */
+/** Flattens lines and arrays of lines into one array, and drops null entries. */
 export function flattenLines(...parts: readonly SnippetPart[]): string[] {
   return parts.flatMap((part) => part ?? []);
 }
 
-/** The same as one text. */
+/** Joins lines and arrays of lines with newlines, and drops null entries. */
 export function joinSnippetLines(...parts: readonly SnippetPart[]): string {
   return flattenLines(...parts).join("\n");
 }
 
+/** Adds a prefix to each non-empty line of a text. */
 export function indentLines(text: string, prefix: string): string {
   return text
     .split("\n")
@@ -29,23 +30,29 @@ export function indentLines(text: string, prefix: string): string {
     .join("\n");
 }
 
-/** Seconds without a needless fraction. */
+/** Formats milliseconds as a number of seconds, without trailing zeros. */
 export function formatAsSeconds(ms: number): string {
   return String(ms / 1_000);
 }
 
-/** The shell line to type before a client is started; null where nothing is to be done. */
+/** Returns the shell command that exports the password before a client starts, or null if none is needed. */
 export function formatPasswordExport(auth: ClientCredentials | null): string | null {
   return auth?.command == null ? null : `export ${auth.variable}="$(${auth.command})"`;
 }
 
-/** The shell line to type for the authority's certificate; null where it lies on this machine. */
+/**
+ * Returns the shell command that fetches the CA certificate from Kubernetes, or null if there is no Secret to
+ * fetch it from.
+ */
 export function formatCaFetchCommand(tls: ClientConnectionConfig["tls"]): string | null {
   if (tls?.secret === undefined) return null;
   return `kubectl get secret ${tls.secret} -o jsonpath='{.data.ca\\.crt}' | base64 -d >${tls.ca}`;
 }
 
-/** Where the password and the certificates come from, as a comment at the top. */
+/**
+ * Returns the comment lines at the top of a snippet that explain where to get the password and CA
+ * certificate, or null if neither is needed.
+ */
 export function renderPrerequisiteComment(
   { auth, tls }: ClientConnectionConfig,
   commentPrefix: string,
@@ -62,7 +69,10 @@ export function renderPrerequisiteComment(
   return commentLines.length === 0 ? null : [...commentLines, ""];
 }
 
-/** Where a client backs off from 0.1 s, twice as long each time and at most a second: how often it has to try. */
+/**
+ * Returns how many retries a client needs to cover `ms`, with a backoff that starts at 0.1 s and doubles up
+ * to 1 s.
+ */
 export function countRetriesForDuration(ms: number): number {
   const INITIAL_DELAYS_MS = [100, 200, 400, 800];
   const initialTotalMs = INITIAL_DELAYS_MS.reduce((sum, delayMs) => sum + delayMs, 0);

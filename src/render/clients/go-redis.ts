@@ -7,6 +7,7 @@ import {
 } from "./code.ts";
 import type { ClientConnectionConfig } from "./cluster.ts";
 
+/** Renders Go code that connects to the cluster through Sentinel with go-redis. */
 export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, tls, nat, auth } = cluster;
   const hasNat = nat.length > 0;
@@ -105,7 +106,7 @@ function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls
 
 function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
   const keys = nat.map(({ told: advertised }) => `${toStringLiteral(formatHostPort(advertised))}:`);
-  // As gofmt has it.
+  // Align the values as gofmt does.
   const width = Math.max(...keys.map((key) => key.length));
   return joinSnippetLines(
     "// From the address that Sentinels tell to the one to use from here.",
@@ -118,7 +119,10 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
   );
 }
 
-/** A dialer of one's own must encrypt by itself. */
+/**
+ * Renders a dialer that applies the NAT map. go-redis does not add TLS to a custom dialer, so the dialer does
+ * that itself.
+ */
 function renderDialer({ tls, timeouts }: ClientConnectionConfig): string {
   return joinSnippetLines(
     `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connect)}}`,

@@ -8,6 +8,7 @@ import {
 } from "./code.ts";
 import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
+/** Renders JavaScript code that connects to the cluster through Sentinel with ioredis. */
 export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts } = cluster;
   return joinSnippetLines(
@@ -43,6 +44,7 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
   );
 }
 
+/** Renders JavaScript code that connects to the cluster through Sentinel with node-redis. */
 export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts } = cluster;
   return joinSnippetLines(
@@ -83,13 +85,13 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
   );
 }
 
-/** As an array of JavaScript, indented as a property of an object. */
+/** Renders addresses as a JavaScript array, indented for use as an object property. */
 function renderAddressArray(addresses: readonly Address[]): string {
   const items = addresses.map(({ host, port }) => `    { host: ${toStringLiteral(host)}, port: ${port} },`);
   return ["[", ...items, "  ]"].join("\n");
 }
 
-/** `const tls = {…}`, for nodes and Sentinels. */
+/** Renders the `const tls = {…}` declaration for both nodes and Sentinels, or returns null without TLS. */
 function renderTlsOptions({ tls }: ClientConnectionConfig): string | null {
   if (tls === null) return null;
   const files = Object.entries({
@@ -103,7 +105,7 @@ function renderTlsOptions({ tls }: ClientConnectionConfig): string | null {
   );
 }
 
-/** The property of that name: from what Sentinels tell to what is to be used. */
+/** Renders the NAT map as an object property with the given name, or returns null if no mapping is needed. */
 function renderNatProperty(property: string, { nat }: ClientConnectionConfig): string | null {
   if (nat.length === 0) return null;
   const entries = nat.map(

@@ -1,6 +1,7 @@
 import { joinSnippetLines, renderPrerequisiteComment, toStringLiteral, formatNatMapKey } from "./code.ts";
 import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
+/** Renders Java code that connects to the cluster through Sentinel with Jedis. */
 export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, tls, nat } = cluster;
   const mapper =
@@ -84,7 +85,7 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
   ];
 }
 
-/** Jedis itself does not try again. */
+/** Renders a helper that retries a command during a failover, because Jedis does not retry by itself. */
 function renderRetryHelper(ms: number): string {
   return `  /** patiently(() -> REDIS.set("order:1", "paid")): waits for a failover; may be executed twice. */
   public static <T> T patiently(Supplier<T> command) throws InterruptedException {

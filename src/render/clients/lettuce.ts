@@ -7,6 +7,7 @@ import {
 } from "./code.ts";
 import type { ClientConnectionConfig, ClientCredentials } from "./cluster.ts";
 
+/** Renders Java code that connects to the cluster through Sentinel with Lettuce. */
 export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, tls, nat } = cluster;
   const hasNat = nat.length > 0;
@@ -82,7 +83,9 @@ function listImports({ tls, nat }: ClientConnectionConfig): string[] {
   );
 }
 
-/** Calls on a builder of a URI: the same for nodes and Sentinels. */
+/**
+ * Returns the `RedisURI` builder calls for authentication and TLS, which apply to both nodes and Sentinels.
+ */
 function renderAccessCalls({ auth, tls }: ClientConnectionConfig): string[] {
   return flattenLines(auth === null ? null : renderAuthCall(auth), tls === null ? null : ".withSsl(true)");
 }

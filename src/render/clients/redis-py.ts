@@ -8,6 +8,7 @@ import {
 } from "./code.ts";
 import type { Address, ClientConnectionConfig } from "./cluster.ts";
 
+/** Renders Python code that connects to the cluster through Sentinel with redis-py. */
 export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, timeouts, nat } = cluster;
   const hasNat = nat.length > 0;
@@ -62,7 +63,7 @@ function renderAccessOptions({ auth, tls }: ClientConnectionConfig): string[] {
   ];
 }
 
-/** redis-py has no map of its own. */
+/** Renders a `Sentinel` subclass that applies the NAT map, because redis-py has no option for one. */
 function renderNatSubclass(nat: ClientConnectionConfig["nat"]): string {
   return joinSnippetLines(
     "",

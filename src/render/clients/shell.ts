@@ -3,6 +3,10 @@ import type { ClientConnectionConfig } from "./cluster.ts";
 import { shellQuote } from "../shell-word.ts";
 import { formatHostPort } from "../../topology/names.ts";
 
+/**
+ * Renders shell functions that find the master through Sentinel and run `redis-cli` against it, retrying
+ * during a failover.
+ */
 export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, nat, timeouts, auth } = cluster;
   const printAddress = nat.length === 0 ? 'echo "$1 $2"' : 'translated "$1" "$2"';
@@ -57,7 +61,7 @@ function listAccessArgs({ auth, tls }: ClientConnectionConfig): string[] {
   ];
 }
 
-/** As a POSIX shell takes it; plain where that is the same. */
+/** Quotes a value for a POSIX shell, only if it contains special characters. */
 function quoteIfNeeded(text: string): string {
   return /^[\w./:@-]+$/.test(text) ? text : shellQuote(text);
 }
@@ -78,7 +82,7 @@ function renderNatFunction(nat: ClientConnectionConfig["nat"]): string {
   );
 }
 
-/** Lines of an environment file or a shell. */
+/** Renders the Sentinel and master URLs as variable assignments for an environment file or a shell. */
 export function renderUrlSnippet(cluster: ClientConnectionConfig): string {
   const { name, sentinels, master, auth, tls } = cluster;
   const tlsSuffix = tls === null ? "" : "s";

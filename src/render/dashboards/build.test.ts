@@ -24,8 +24,8 @@ const RENDERED_DASHBOARDS = renderDashboards().map(
   ({ file, json }) => [file, JSON.parse(json) as DashboardJson] as const,
 );
 
-describe("the dashboards", () => {
-  it("keep their names: links and bookmarks are made of them", () => {
+describe("generated dashboards", () => {
+  it("keeps UIDs, titles and file names stable for links and bookmarks", () => {
     expect(RENDERED_DASHBOARDS.map(([file, { uid, title }]) => [uid, title, file])).toEqual([
       ["vedette-overview", "Redis Cluster Monitoring", "redis-cluster.json"],
       ["vedette-node", "Redis Node", "redis-node.json"],
@@ -33,15 +33,15 @@ describe("the dashboards", () => {
     ]);
   });
 
-  it("are the same each time, for people who compare versions", () => {
+  it("renders deterministic, consistently formatted JSON", () => {
     expect(renderDashboards()).toEqual(renderDashboards());
     for (const { json } of renderDashboards())
       expect(json).toBe(`${JSON.stringify(JSON.parse(json), null, 2)}\n`);
   });
 });
 
-describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
-  it("has panels of different names and numbers that do not overlap", () => {
+describe.each(RENDERED_DASHBOARDS)("dashboard %s", (_, dashboard) => {
+  it("has panels with unique titles and IDs that do not overlap", () => {
     for (const key of ["title", "id"] as const)
       expect(new Set(dashboard.panels.map((panel) => panel[key])).size).toBe(dashboard.panels.length);
     const cells = dashboard.panels.flatMap(({ gridPos: { x, y, w, h } }) => {
@@ -51,7 +51,7 @@ describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
     expect(new Set(cells).size).toBe(cells.length);
   });
 
-  it("tells the queries of a panel apart, and shows the present as the present", () => {
+  it("gives each query a unique refId and uses instant queries for stats, gauges and tables", () => {
     for (const { type, targets = [] } of dashboard.panels) {
       expect(new Set(targets.map(({ refId }) => refId)).size).toBe(targets.length);
       const isInstantPanel = ["stat", "gauge", "table"].includes(type);
@@ -59,7 +59,7 @@ describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
     }
   });
 
-  it("shows every move of the master", () => {
+  it("annotates every master change", () => {
     expect(dashboard.annotations.list).toMatchObject([
       {
         enable: true,
@@ -72,7 +72,7 @@ describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
     ]);
   });
 
-  it("leads to the others in plain sight, and looks at the last hour", () => {
+  it("shows links to the other dashboards and defaults to the last hour", () => {
     expect(dashboard.links).toMatchObject([
       { type: "dashboards", tags: ["vedette"], includeVars: true, keepTime: true },
     ]);
@@ -86,8 +86,8 @@ describe.each(RENDERED_DASHBOARDS)("%s", (_, dashboard) => {
   });
 });
 
-describe("the variables", () => {
-  it("choose a source, a cluster, and one node or several Sentinels", () => {
+describe("dashboard variables", () => {
+  it("offers a data source, a cluster, and one node or several Sentinels", () => {
     const [overview, node, sentinels] = RENDERED_DASHBOARDS.map(([, { templating }]) => templating.list);
     expect(overview?.map(({ name, query }) => [name, query])).toEqual([
       ["datasource", "prometheus"],
@@ -108,13 +108,13 @@ describe("the variables", () => {
   });
 });
 
-describe("every rule", () => {
+describe("alerting and recording rules", () => {
   const { topology } = loadTopology(null, "/srv/app");
   const { monitoring } = topology;
   if (monitoring === null) throw new Error("monitoring is on by default");
   const rules = [...buildAlertRules(topology, monitoring), ...buildRecordingRules(monitoring)];
 
-  it("asks what can be asked", () => {
+  it("uses valid PromQL in every rule", () => {
     for (const { expr } of rules) {
       let broken = false;
       parser.parse(expr).iterate({ enter: ({ type }) => void (broken ||= type.isError) });

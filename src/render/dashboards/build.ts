@@ -18,7 +18,7 @@ import type { DashboardDefinition, NodeVariableOptions, PanelDefinition, Dashboa
 
 const TAGS = ["redis", "vedette"];
 
-/** The dashboards as Grafana reads them: made with Grafana's own SDK, so that their shape is checked by its types. */
+/** Renders every dashboard as Grafana JSON. Uses Grafana's SDK, whose types check the structure. */
 export function renderDashboards(): { file: string; json: string }[] {
   return DASHBOARD_DEFINITIONS.map((definition) => ({
     file: definition.file,
@@ -26,7 +26,10 @@ export function renderDashboards(): { file: string; json: string }[] {
   }));
 }
 
-/** The SDK puts links and annotations into a menu where nobody would look for them, and has no way to say otherwise. */
+/**
+ * A JSON replacer that keeps links and annotations visible. The SDK moves them into the controls menu and has
+ * no option to prevent that.
+ */
 function omitMenuPlacement(key: string, value: unknown): unknown {
   return key === "placement" && value === "inControlsMenu" ? undefined : value;
 }
@@ -53,8 +56,9 @@ function buildDashboard(definition: DashboardDefinition): Dashboard {
 }
 
 /**
- * Every move of the master is a line in every panel, at the moment of which the steward tells. Grafana's Prometheus
- * data source reads these settings beside the query, not in a `target`.
+ * Returns the annotation that marks each master change in every panel, at the time that the supervisor
+ * reports. Grafana's Prometheus data source reads these settings from the annotation itself, not from a
+ * `target`.
  */
 function createMasterChangeAnnotation(): AnnotationQueryBuilder {
   return new AnnotationQueryBuilder()
@@ -70,7 +74,7 @@ function createMasterChangeAnnotation(): AnnotationQueryBuilder {
     .tagKeys("kind,from,to");
 }
 
-/** To all dashboards of ours, of the same cluster and the same time. */
+/** Returns links to all Vedette dashboards that keep the selected cluster and time range. */
 function createDashboardLinks(): DashboardLinkBuilder {
   return new DashboardLinkBuilder("Redis")
     .type(DashboardLinkType.Dashboards)
@@ -88,7 +92,7 @@ function createVariables(
   if (nodeVariable === null) return [source, cluster];
   const instances = `label_values(redis_up{job="${nodeVariable.job}",cluster="$cluster"}, instance)`;
   const node = createQueryVariable("node", nodeVariable.isMultiSelect ? "Sentinel" : "Node", instances);
-  // Without a choice of its own a dashboard that is opened for the first time would show the first Sentinel alone.
+  // Select "All" by default. Otherwise, a newly opened dashboard would show only the first Sentinel.
   if (nodeVariable.isMultiSelect) {
     node
       .multi(true)
@@ -116,7 +120,10 @@ interface PlacedPanel {
   position: GridPos;
 }
 
-/** Rows below each other; in each, panels from left to right, and on to the next line where one does not fit. */
+/**
+ * Assigns grid positions. Rows are stacked vertically, and each row's panels run from left to right and wrap
+ * when they do not fit.
+ */
 function layOutRows(
   rows: readonly DashboardRow[],
 ): { title: string; position: GridPos; panels: PlacedPanel[] }[] {

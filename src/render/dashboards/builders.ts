@@ -35,7 +35,7 @@ import type { PanelValueMapping, PanelDefinition, PanelKind, PanelQuery, PanelTh
 
 export const PROMETHEUS_DATA_SOURCE: DataSourceRef = { type: "prometheus", uid: "${datasource}" };
 
-/** The methods that the builders of all kinds have in common; the SDK has no type for it. */
+/** The methods that all of the Grafana SDK's panel builders share. The SDK has no type for them. */
 interface CommonPanelBuilder {
   build(): GrafanaPanel;
   id(id: number): this;
@@ -58,6 +58,7 @@ const BUILDERS: Record<PanelKind, (panel: PanelDefinition) => CommonPanelBuilder
   table: createTableBuilder,
 };
 
+/** Converts a panel definition to a Grafana SDK builder with the given ID and grid position. */
 export function createPanelBuilder(
   panel: PanelDefinition,
   id: number,
@@ -83,7 +84,8 @@ function createQueryTarget({ expr, legend }: PanelQuery, i: number, kind: PanelK
     .refId(String.fromCodePoint(65 + i))
     .expr(expr);
   if (legend !== undefined) target.legendFormat(legend);
-  // Over a range the last value of a series that has ended would stand beside those that go on: two masters.
+  // Other panels need an instant query. A range query would also show the last value of a stale series, such
+  // as a former master.
   if (kind === "timeseries" || kind === "stateTimeline") return target.range();
   return target.instant().format(kind === "table" ? PromQueryFormat.Table : PromQueryFormat.TimeSeries);
 }
@@ -134,7 +136,10 @@ function createStateTimelineBuilder(): CommonPanelBuilder {
     .tooltip(new VizTooltipOptionsBuilder().mode(TooltipDisplayMode.Single));
 }
 
-/** Only the columns that tell something: every series has a time, a value and labels of the scrape as well. */
+/**
+ * Creates a table that shows only the listed columns, and hides the time, value and scrape labels that every
+ * series has.
+ */
 function createTableBuilder({ columns = {} }: PanelDefinition): CommonPanelBuilder {
   const names = Object.keys(columns);
   const indexByName = Object.fromEntries(names.map((name, i) => [name, i]));

@@ -7,7 +7,7 @@ const PANELS = DASHBOARD_DEFINITIONS.flatMap(({ title, panels }) =>
   panels.map((panel) => [title, panel.title, panel] as const),
 );
 
-/** Whether Prometheus' own grammar finds an error in it. */
+/** Returns true if Prometheus's grammar finds a syntax error in the expression. */
 function hasSyntaxError(expr: string): boolean {
   let broken = false;
   parser.parse(expr).iterate({
@@ -18,16 +18,16 @@ function hasSyntaxError(expr: string): boolean {
   return broken;
 }
 
-describe.each(PANELS)("%s, %s", (_, __, panel) => {
+describe.each(PANELS)("dashboard %s, panel %s", (_, __, panel) => {
   const exprs = panel.queries.map(({ expr }) => expr);
 
-  it("asks what can be asked", () => {
+  it("uses valid PromQL", () => {
     expect(exprs.length).toBeGreaterThan(0);
     for (const expr of exprs)
       expect([expr, hasSyntaxError(substituteDashboardVariables(expr, VALUES))]).toEqual([expr, false]);
   });
 
-  it("asks of the chosen cluster alone", () => {
+  it("restricts every selector to the selected cluster", () => {
     for (const expr of exprs) {
       const selectors = expr.match(/\{[^{}]*\}/g) ?? [];
       expect(selectors.length).toBeGreaterThan(0);
@@ -35,16 +35,16 @@ describe.each(PANELS)("%s, %s", (_, __, panel) => {
     }
   });
 
-  it("takes no node for a master because it once was", () => {
+  it("does not infer a role from a node name or a static role label", () => {
     for (const expr of exprs) {
       expect(expr.replaceAll(/redis_instance_info\{[^}]*\}/g, "")).not.toMatch(/\brole\s*=/);
       expect(expr).not.toMatch(/redis-(?:master|slave)/);
     }
   });
 
-  it("tells what it means, and in what it counts", () => {
+  it("has a description and a unit or value mapping", () => {
     expect(panel.description).toMatch(/^[A-Z0-9].{20,}\.$/);
-    // docs/monitoring.md has the descriptions in a table.
+    // The descriptions appear in a Markdown table in docs/monitoring.md.
     expect(panel.description).not.toContain("|");
     expect(panel.unit !== "" || panel.mapping !== undefined).toBe(true);
     if (panel.kind === "stateTimeline") expect(panel.mapping).toBeDefined();
@@ -52,15 +52,15 @@ describe.each(PANELS)("%s, %s", (_, __, panel) => {
   });
 });
 
-describe("a broken expression", () => {
+describe("PromQL syntax check", () => {
   it.each(["sum by (cluster (up)", 'redis_up{job="redis"', "rate(redis_up[$__rate_interval])", "up or"])(
-    "is found: %s",
+    "detects the syntax error in %s",
     (expr) => expect(hasSyntaxError(expr)).toBe(true),
   );
 });
 
-describe("filledIn", () => {
-  it("puts in every form of a variable, and leaves what is none", () => {
+describe("dashboard variable substitution", () => {
+  it("substitutes every variable syntax and keeps other placeholders", () => {
     const selector = '{a="$cluster", b="${cluster}", c=~"$node", d=~"${node:regex}"}';
     expect(substituteDashboardVariables(selector, VALUES)).toBe(
       '{a="shop", b="shop", c=~"redis-master", d=~"redis-master"}',
@@ -70,15 +70,15 @@ describe("filledIn", () => {
     );
   });
 
-  it("leaves no variable of Grafana's in any panel", () => {
+  it("leaves no Grafana variable in any panel query", () => {
     for (const [, , { queries }] of PANELS)
       for (const { expr } of queries)
         expect(substituteDashboardVariables(expr, VALUES)).not.toMatch(/\$(?!1\b)/);
   });
 });
 
-describe("the catalog", () => {
-  it("has every panel once, and says of which a healthy cluster may have nothing", () => {
+describe("dashboard catalog", () => {
+  it("has unique panel titles and marks the panels that may be empty on a healthy cluster", () => {
     expect(new Set(PANELS.map(([dashboard, title]) => `${dashboard}/${title}`)).size).toBe(PANELS.length);
     expect(
       PANELS.filter(([, , { noDataText }]) => noDataText !== undefined).map(([, title]) => title),

@@ -3,7 +3,7 @@ import { OVERVIEW_DASHBOARD } from "./overview.ts";
 import type { DashboardDefinition, PanelDefinition } from "./panel.ts";
 import { SENTINELS_DASHBOARD } from "./sentinels.ts";
 
-/** Every dashboard, with its panels also in one list. */
+/** All dashboard definitions, each with a flat list of its panels. */
 export const DASHBOARD_DEFINITIONS: readonly (DashboardDefinition & {
   panels: readonly PanelDefinition[];
 })[] = [OVERVIEW_DASHBOARD, NODE_DASHBOARD, SENTINELS_DASHBOARD].map((dashboard) => ({
@@ -12,8 +12,9 @@ export const DASHBOARD_DEFINITIONS: readonly (DashboardDefinition & {
 }));
 
 /**
- * An expression as Grafana would send it, for a node (a regular expression) and a span such as `1m`. Whatever is no
- * variable of ours stays, such as the `$1` of label_replace.
+ * Substitutes the dashboard variables in a PromQL expression, as Grafana would. `node` is a regular
+ * expression, and `interval` is a duration such as `1m`. Other placeholders, such as `$1` in `label_replace`,
+ * are kept.
  */
 export function substituteDashboardVariables(
   expr: string,

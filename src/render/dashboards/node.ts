@@ -18,7 +18,7 @@ import {
   buildRoleExpr,
 } from "./selectors.ts";
 
-/** The selector of the steward's metrics about a node. */
+/** The label selector for the supervisor's metrics about the selected node. */
 const SUPERVISOR_NODE_SELECTOR = '{job="vedette", cluster="$cluster", node=~"$node"}';
 
 const STATE_ROW: DashboardRow = {
@@ -210,7 +210,7 @@ const USAGE_ROW: DashboardRow = {
   ],
 };
 
-/** One node, whatever its role is at the time. */
+/** The Grafana dashboard for a single Redis node, regardless of its current role. */
 export const NODE_DASHBOARD: DashboardDefinition = {
   uid: "vedette-node",
   title: "Redis Node",

@@ -228,7 +228,7 @@ const MEMORY_ROW: DashboardRow = {
   ],
 };
 
-/** The whole cluster on one page. */
+/** The Grafana dashboard that shows the entire cluster on one page. */
 export const OVERVIEW_DASHBOARD: DashboardDefinition = {
   uid: "vedette-overview",
   title: "Redis Cluster Monitoring",

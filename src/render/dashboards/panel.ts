@@ -5,34 +5,34 @@ export interface PanelQuery {
   legend?: string;
 }
 
-/** The display name of a value, and its colour. */
+/** Maps a metric value to its display text and color. */
 export type PanelValueMapping = Readonly<Record<string, { text: string; color: string }>>;
 
-/** From this value on; the first one, without a value, is where everything starts. */
+/** A color that applies from a value upward. The first threshold has a null value and sets the base color. */
 export type PanelThreshold = readonly [from: number | null, color: string];
 
-/** A panel as plain data: what is asked, and what it tells people. */
+/** The definition of a Grafana panel as plain data: its queries, description and display options. */
 export interface PanelDefinition {
   title: string;
   kind: PanelKind;
-  /** The panel's meaning, and what to do when it looks bad. */
+  /** Explains the panel and what to do when it shows a problem. */
   description: string;
-  /** Grafana's name of a unit. */
+  /** The ID of a Grafana unit, such as `bytes`. */
   unit: string;
   queries: readonly PanelQuery[];
-  /** Of 24 columns. */
+  /** The width in grid columns, out of 24. */
   width: number;
-  /** In Grafana's grid units of about 30 pixels. */
+  /** The height in Grafana's grid units of about 30 pixels. */
   height: number;
   mapping?: PanelValueMapping;
   thresholds?: readonly PanelThreshold[];
-  /** The text that a stat shows large: the value, or the name of the series whose value is beside the point. */
+  /** Selects the text of a stat panel: the value, the series name (if the value is irrelevant), or both. */
   textMode?: "value" | "name" | "value_and_name";
-  /** Of a gauge, and of a graph of which nothing can be above it. */
+  /** The maximum of a gauge, or of a graph whose values have an upper bound. */
   max?: number;
-  /** The labels that a table shows, in their order, and what its headings call them. */
+  /** Maps the labels that a table shows to their column headings, in display order. */
   columns?: Readonly<Record<string, string>>;
-  /** Why a healthy and busy cluster may have no such series; none when it always has. */
+  /** The text to show when the panel has no data. Set only if a healthy, busy cluster may lack the series. */
   noDataText?: string;
 }
 
@@ -41,7 +41,10 @@ export interface DashboardRow {
   panels: readonly PanelDefinition[];
 }
 
-/** The variable `node`: of which job it offers the instances, and whether several may be chosen. */
+/**
+ * Configures a dashboard's `node` variable: the job whose instances it lists, and whether several can be
+ * selected.
+ */
 export interface NodeVariableOptions {
   job: "redis" | "redis-sentinel";
   isMultiSelect: boolean;
@@ -52,7 +55,7 @@ export interface DashboardDefinition {
   title: string;
   file: string;
   description: string;
-  /** Null: the board is about the whole cluster. */
+  /** The dashboard's `node` variable, or null if the dashboard covers the entire cluster. */
   nodeVariable: NodeVariableOptions | null;
   rows: readonly DashboardRow[];
 }
@@ -60,7 +63,7 @@ export interface DashboardDefinition {
 type PanelDefaults = Pick<PanelDefinition, "unit" | "width" | "height">;
 type PanelOptions = Omit<PanelDefinition, "kind" | keyof PanelDefaults> & Partial<PanelDefaults>;
 
-/** Makes panels of a kind, with what holds for them where nothing else is said. */
+/** Returns a function that creates panels of one kind with the given defaults. */
 function createPanelFactory(
   kind: PanelKind,
   defaults: PanelDefaults & Partial<PanelDefinition>,
@@ -75,7 +78,7 @@ const USAGE_THRESHOLDS = [
 ] as const;
 
 export const createStatPanel = createPanelFactory("stat", { unit: "none", width: 4, height: 4 });
-/** How much of a limit is used. */
+/** Creates a gauge panel that shows the used fraction of a limit. */
 export const createUsageGauge = createPanelFactory("gauge", {
   unit: "percentunit",
   width: 5,
@@ -95,6 +98,7 @@ export const createStateTimelinePanel = createPanelFactory("stateTimeline", {
 });
 export const createTablePanel = createPanelFactory("table", { unit: "none", width: 12, height: 7 });
 
+/** Creates a panel query from a PromQL expression and an optional legend format. */
 export function createPanelQuery(expr: string, legend?: string): PanelQuery {
   return legend === undefined ? { expr } : { expr, legend };
 }

@@ -17,7 +17,7 @@ import {
   SUPERVISOR_SELECTOR,
 } from "./selectors.ts";
 
-/** The rows that tell how safe the data is: of the whole cluster, and of one node. */
+/** Dashboard rows about data durability, for the entire cluster and for a single node. */
 
 export const CLUSTER_REPLICATION_ROW: DashboardRow = {
   title: "Replication",
@@ -78,12 +78,15 @@ export const CLUSTER_PERSISTENCE_ROW: DashboardRow = {
   ],
 };
 
-/** -1: there is none, which is also worth knowing. */
+/** The age of the last successful backup in seconds, or -1 if there is none. */
 const BACKUP_AGE_EXPR =
   `(time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds${SUPERVISOR_SELECTOR}))` +
   ` or max by (cluster) (vedette_build_info${SUPERVISOR_SELECTOR}) * 0 - 1`;
 
-/** Exact, which a quantile of the few moves that there are would not be. */
+/**
+ * Returns the PromQL for a histogram's mean. Unlike a quantile, it is exact even with very few master
+ * changes.
+ */
 const buildMeanExpr = (metric: string) =>
   `sum by (cluster, phase) (${metric}_sum${SUPERVISOR_SELECTOR}) / (sum by (cluster, phase) (${metric}_count${SUPERVISOR_SELECTOR}) > 0)`;
 
@@ -173,16 +176,19 @@ export const NODE_PERSISTENCE_ROW: DashboardRow = {
   ],
 };
 
-/** A metric that only a replica reports, and 0 while the node is master. */
+/** Returns the PromQL for a metric that only replicas report, with 0 while the node is master. */
 const buildReplicaMetricExpr = (metric: string) =>
   `max by (cluster, instance) (${metric}${REDIS_NODE_SELECTOR}) or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) * 0`;
 
-/** 1 linked, 0 not, 2 while it is master itself. */
+/** The state of the replication link: 1 for up, 0 for down, and 2 while the node is master. */
 const LINK_STATE_EXPR =
   `max by (cluster, instance) (redis_master_link_up${REDIS_NODE_SELECTOR})` +
   ` or max by (cluster, instance) (redis:is_master{${NODE_MATCHERS}} == 1) + 1`;
 
-/** Of this node as the master's replica: the master's series have the node's name as `replica`. */
+/**
+ * The selected node's replication lag in bytes. The master reports it, with the node's name in the `replica`
+ * label.
+ */
 const NODE_LAG_EXPR =
   `max by (cluster, replica) (redis:replication_lag_bytes{${CLUSTER_MATCHER}, replica=~"$node"})` +
   ` or max by (cluster, replica) (label_replace(redis:is_master{${NODE_MATCHERS}} == 1, "replica", "$1", "instance", "(.+)")) * 0`;
@@ -250,7 +256,7 @@ export const NODE_REPLICATION_ROW: DashboardRow = {
   ],
 };
 
-/** Whether what Redis holds reaches the disk. `data` selects the nodes. */
+/** Creates a panel that shows whether RDB and AOF writes succeed on the selected nodes. */
 function createSaveStatusPanel(
   selector: string,
   height: number,
@@ -270,7 +276,7 @@ function createSaveStatusPanel(
   });
 }
 
-/** Panels on the data that a crash would lose without an append-only file. */
+/** Creates the panels that show how much data a crash would lose without an append-only file. */
 function createUnsavedDataPanels(
   selector: string,
   width: number,

@@ -1,6 +1,6 @@
 import type { PanelValueMapping } from "./panel.ts";
 
-/** Label matchers: of the chosen cluster, and of the chosen node in it. */
+/** PromQL label matchers for the selected cluster, and for the selected node in it. */
 export const CLUSTER_MATCHER = 'cluster="$cluster"';
 export const NODE_MATCHERS = 'cluster="$cluster", instance=~"$node"';
 
@@ -9,24 +9,28 @@ export const REDIS_NODE_SELECTOR = `{job="redis", ${NODE_MATCHERS}}`;
 export const SENTINEL_SELECTOR = `{job="redis-sentinel", ${CLUSTER_MATCHER}}`;
 export const SUPERVISOR_SELECTOR = `{job="vedette", ${CLUSTER_MATCHER}}`;
 
-/** Only of the node that is master at that moment. */
+/** Restricts a PromQL expression to the node that is master at the time of each sample. */
 export function restrictToMaster(expr: string): string {
   return `${expr} and on (cluster, instance) redis:is_master{${CLUSTER_MATCHER}} == 1`;
 }
 
+/** Returns the PromQL for a counter's per-second rate over Grafana's `$__rate_interval`. */
 export function buildRateExpr(metric: string, selector: string): string {
   return `rate(${metric}${selector}[$__rate_interval])`;
 }
 
-/** An empty table could also mean that nobody answered: when there is nothing to tell, one row says so. */
+/**
+ * Adds a "none" row to a table query when it has no results but the source metric exists. An empty table
+ * could otherwise also mean that no data was scraped.
+ */
 export function withNoneRow(expr: string, label: string, sourceExpr: string): string {
   const none = `label_replace(max by (cluster) (${sourceExpr}) * 0, "${label}", "none", "", "")`;
   return `${expr} or (${none} unless on (cluster) ${expr})`;
 }
 
 /**
- * 1 master, 0 replica, -1 no answer from the node, -2 none from its exporter. Each part is brought to the same labels:
- * otherwise a node would have a line of its own for each state.
+ * Returns the PromQL for a node's role: 1 for master, 0 for replica, -1 if the node is down, and -2 if its
+ * exporter is down. All parts are reduced to the same labels, so that each node is a single series.
  */
 export function buildRoleExpr(matchers: string): string {
   return (
@@ -36,7 +40,7 @@ export function buildRoleExpr(matchers: string): string {
   );
 }
 
-/** 1 well, 0 failing, -1 switched off. */
+/** Returns the PromQL for the AOF status: 1 for healthy, 0 for failing, and -1 for disabled. */
 export function buildAofStatusExpr(selector: string): string {
   return (
     `redis_aof_last_write_status${selector} * redis_aof_last_bgrewrite_status${selector} * redis_aof_enabled${selector}` +
@@ -44,7 +48,10 @@ export function buildAofStatusExpr(selector: string): string {
   );
 }
 
-/** db0 also while it is empty, every other database only with keys in it: the exporter tells of all 16. */
+/**
+ * Returns the PromQL for a per-database key count, limited to db0 and non-empty databases. The exporter
+ * reports all 16.
+ */
 export function buildKeyCountExpr(metric: string, matchers: string): string {
   return `(${metric}{job="redis", ${matchers}} > 0 or ${metric}{job="redis", ${matchers}, db="db0"})`;
 }

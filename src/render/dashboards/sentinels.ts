@@ -184,7 +184,7 @@ const HEALTH_ROW: DashboardRow = {
   ],
 };
 
-/** The dashboard of what each Sentinel sees, and whether they agree. */
+/** The Grafana dashboard that shows each Sentinel's view of the cluster and whether the Sentinels agree. */
 export const SENTINELS_DASHBOARD: DashboardDefinition = {
   uid: "vedette-sentinels",
   title: "Redis Sentinels",

@@ -4,7 +4,10 @@ import { ALERT_TEMPLATES, REPLICATION_ALERTS } from "../alert-rules.ts";
 import { toPrometheusAlertRule } from "../prometheus.ts";
 import { formatPromDuration, createRuleWindows } from "../rule-spans.ts";
 
-/** Content that is in a template of Helm under a condition alone: `if`, `with` and so on, without braces. */
+/**
+ * Content that a Helm template renders only within a block. `condition` is the block's opening action without
+ * braces, such as `if …` or `with …`.
+ */
 export class HelmBlock {
   constructor(
     readonly condition: string,
@@ -12,13 +15,19 @@ export class HelmBlock {
   ) {}
 }
 
-/** Expressions of Helm have texts in backquotes: they stand within quotes. */
+/**
+ * Wraps text as a Helm expression. Use backquotes for strings in it, because the expression ends up inside a
+ * quoted YAML string.
+ */
 const toHelmExpression = (text: string) => `{{ ${text} }}` as never;
 
-/** The alerts as the chart's values have them, where a topology's would be. */
+/**
+ * Returns the Helm chart's alert rules, which read their settings from the chart's values instead of a
+ * topology.
+ */
 export function buildChartAlertRules(monitoring: MonitoringSettings): HelmBlock[] {
   return ALERT_NAMES.flatMap((alert) => {
-    // A cache has no backup that anybody would miss.
+    // This alert has a second variant for a cache, which does not need backups.
     const variants = alert === "VedetteBackupOld" ? [true, false] : [true];
     return variants.map((retainsKeys) => {
       const conditions = [

@@ -5,9 +5,12 @@ import { NODE_SIZES } from "../../topology/profiles.ts";
 import { getNodeResources } from "./nodes.ts";
 import { listPasswordSecretKeys } from "./objects.ts";
 
-/** The Helm chart's knowledge of topologies: the defaults that hold where its values say nothing, and what they may say. */
+/** Derives the Helm chart's default values and its values schema from Vedette's configuration schema. */
 
-/** @param topologyOf of a topology file with these keys */
+/**
+ * Renders `_defaults.tpl`, which holds the defaults for settings that the chart's values omit.
+ * @param resolveTopology resolves a configuration with the given keys to a topology
+ */
 export function renderChartDefaults(resolveTopology: (keys: Record<string, unknown>) => Topology): string {
   const { redis, sentinel, docker, kubernetes, security } = resolveTopology({});
   const { exporter } = docker.images;
@@ -22,7 +25,7 @@ export function renderChartDefaults(resolveTopology: (keys: Record<string, unkno
     resources: Object.fromEntries(
       NODE_SIZES.map((size) => [size, getNodeResources(resolveTopology({ size }), "redis")]),
     ),
-    passwords: listPasswordSecretKeys({ security }).slice(1), // the first is the application's, which may have another name
+    passwords: listPasswordSecretKeys({ security }).slice(1), // Skip the application's key, whose name is configurable.
   };
   return `{{- define "vedette.defaults" }}\n${JSON.stringify(defaults, null, 2)}\n{{- end }}\n`;
 }
@@ -37,7 +40,10 @@ const STRING_SCHEMA = { type: "string" };
 const OBJECT_SCHEMA = { type: "object" };
 const OBJECT_LIST_SCHEMA = { type: "array", items: OBJECT_SCHEMA };
 
-/** The schema of what values.yaml may say, for Helm, which refuses others before it touches anything, and for editors. */
+/**
+ * Returns the JSON Schema for the chart's `values.yaml`. Helm uses it to reject invalid values before it
+ * changes anything, and editors use it for completion.
+ */
 export function buildChartValuesSchema(): JsonSchema {
   const { properties = {}, $defs } = removeLookaheadPatterns(createConfigJsonSchema()) as JsonSchema;
   const {
@@ -61,7 +67,7 @@ export function buildChartValuesSchema(): JsonSchema {
   return {
     $schema: "http://json-schema.org/draft-07/schema#",
     ...createObjectSchema({
-      global: OBJECT_SCHEMA, // Helm gives it to each chart that is part of another one
+      global: OBJECT_SCHEMA, // Helm passes `global` to every subchart.
       fullnameOverride: STRING_SCHEMA,
       engine: { enum: ["redis", "valkey"] },
       image: createObjectSchema({ registry: STRING_SCHEMA, repository: STRING_SCHEMA, tag: STRING_SCHEMA }),
@@ -118,7 +124,10 @@ export function buildChartValuesSchema(): JsonSchema {
   };
 }
 
-/** Of what has values of its own, or no meaning in a pod: there is one place for each thing. */
+/**
+ * Configuration keys that `config` must not contain, because they have a dedicated chart value or do not
+ * apply in a pod.
+ */
 const EXCLUDED_CONFIG_KEYS =
   "name naming runtime programs docker size stateDir bind announce proxy console".split(" ");
 
@@ -126,12 +135,15 @@ function createObjectSchema(properties: Record<string, JsonSchema>): JsonSchema 
   return { type: "object", properties, additionalProperties: false };
 }
 
-/** The mapping among the ways to write a section that may also be `on`. */
+/** Returns the mapping variant of a section's schema, for a section that can also be written as `on`. */
 function getMappingVariant(section: JsonSchema): JsonSchema {
   return section.anyOf?.find((each) => each.anyOf !== undefined) ?? section;
 }
 
-/** Helm checks with Go's regular expressions, which cannot look ahead. */
+/**
+ * Removes the patterns that use negative lookahead. Helm validates with Go's regular expressions, which do
+ * not support it.
+ */
 function removeLookaheadPatterns(schema: unknown): unknown {
   return JSON.parse(
     JSON.stringify(schema, (key, value: unknown) =>

@@ -12,7 +12,7 @@ function createTopology(keys: Record<string, unknown>) {
   return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
 }
 
-it("has templates made of what `vedette up` makes", async () => {
+it("keeps the chart's templates in sync with the objects that `vedette up` creates", async () => {
   for (const [path, text] of renderChartFiles(createTopology({ monitoring: "on" })))
     await expect(text).toMatchFileSnapshot(`${CHART_DIR}/${path}`);
   await expect(renderChartDefaults(createTopology)).toMatchFileSnapshot(
@@ -20,12 +20,12 @@ it("has templates made of what `vedette up` makes", async () => {
   );
 });
 
-it("is of this version", () => {
+it("has the same chart version and appVersion as package.json", () => {
   const { version } = JSON.parse(readFileSync("package.json", "utf8")) as { version: string };
   expect(parse(readFileSync("chart/Chart.yaml", "utf8"))).toMatchObject({ version, appVersion: version });
 });
 
-it("says what its values may be", async () => {
+it("keeps values.schema.json in sync with the generated schema", async () => {
   const text = `${JSON.stringify(buildChartValuesSchema(), null, 2)}\n`;
   await expect(text).toMatchFileSnapshot(`${CHART_DIR}/values.schema.json`);
 });

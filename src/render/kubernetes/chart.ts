@@ -13,19 +13,19 @@ import { BOOTSTRAP_FILE, TOPOLOGY_FILE } from "./places.ts";
 import { TLS_VOLUME_NAME } from "./pod.ts";
 
 /**
- * The templates of the Helm chart: what `vedette up` makes, with Helm's expressions in place of what a topology says. So nobody keeps a
- * second description of the objects in step.
+ * Generates the Helm chart's templates from the objects that `vedette up` creates, with Helm expressions in
+ * place of topology values. This avoids maintaining a second description of the objects.
  *
- * Helm knows the values as `$v`, which chart/templates/_values.tpl makes.
+ * The templates read their values from `$v`, which `chart/templates/_values.tpl` defines.
  */
 
-/** A value that is not text in the objects, such as a number. */
+/** Returns a Helm expression for a value that is not a string, such as a number. */
 const toJsonExpression = (expression: string) => `{{ toJson ${expression} }}` as never;
 
-/** Stands for all keys of a mapping. */
+/** A placeholder key that is replaced by all entries of a mapping from the chart's values. */
 const MERGE_KEY = "...";
 
-/** A topology that says `$v` everywhere. */
+/** Returns a topology whose configurable values are Helm expressions that read from `$v`. */
 function toTemplateTopology(topology: Topology): Topology {
   const { redis, sentinel, docker, kubernetes, security } = topology;
   const secret = { name: "{{ $v.tlsSecret }}", from: "user" } as const;
@@ -62,7 +62,10 @@ function toTemplateTopology(topology: Topology): Topology {
   };
 }
 
-/** The parts that are there only where the values say so, or once for each node. `named` stands for whatever has that name. */
+/**
+ * Maps text patterns to the Helm `if` or `range` block that must enclose the matching object or entry.
+ * `named X` matches any entry with the name X.
+ */
 const BLOCK_RULES: [RegExp, string][] = [
   [/\$v\.storageClass/, "if $v.storageClass"],
   [/\$v\.environmentSecret/, "if $v.environmentSecret"],
@@ -75,7 +78,9 @@ const BLOCK_RULES: [RegExp, string][] = [
   [/-entrance$/, "if $v.networkPolicy"],
 ];
 
-/** Path in the chart → text. */
+/**
+ * Renders the Helm chart's generated templates and dashboards, as a map from chart-relative path to content.
+ */
 export function renderChartFiles(topology: Topology): Map<string, string> {
   const parts = Array.from({ length: BUNDLE_PART_COUNT }, () => "");
   const bundle = { parts, id: "", scripts: [] };
@@ -86,7 +91,7 @@ export function renderChartFiles(topology: Topology): Map<string, string> {
     bundle,
     "{{ $v.budgets }}",
   )) {
-    if (/-vedette-\d+$/.test(object.metadata.name ?? "")) continue; // too large for a release
+    if (/-vedette-\d+$/.test(object.metadata.name ?? "")) continue; // Too large to store in a Helm release.
     const name = `templates/${object.kind.toLowerCase()}.yaml`;
     files.set(name, (files.get(name) ?? TEMPLATE_HEADER) + renderObjectTemplate(object, topology));
   }
@@ -108,7 +113,7 @@ function renderObjectTemplate(object: KubernetesObject, topology: Topology): str
     ...renderEntries(toTemplateObject(object, topology), "", condition === undefined ? [] : [condition]),
   ]
     .join("\n")
-    .replaceAll(/\n *\{\{- end \}\}\n *\{\{- if not \$v\.vedetteImage \}\}/g, "") // one after the other
+    .replaceAll(/\n *\{\{- end \}\}\n *\{\{- if not \$v\.vedetteImage \}\}/g, "") // Merge adjacent blocks that have the same condition.
     .replace('managed-by: "vedette"', 'managed-by: "{{ $.Release.Service }}"');
   return condition === undefined ? `${text}\n` : `{{- ${condition} }}\n${text}\n{{- end }}\n`;
 }
@@ -117,7 +122,7 @@ function findBlockCondition(text: string): string | undefined {
   return BLOCK_RULES.find(([marker]) => marker.test(text))?.[1];
 }
 
-/** With expressions in place of what the renderer has worked out. */
+/** Returns a Kubernetes object with Helm expressions in place of the values that the renderer computed. */
 function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): object {
   if (object.kind === "PrometheusRule" && monitoring !== null) return withAlerts(object, monitoring);
   if (object.kind === "StatefulSet" || object.kind === "Deployment") return toTemplateWorkload(object);
@@ -135,7 +140,11 @@ function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): o
   return { ...object, data: Object.fromEntries(files) as object };
 }
 
-/** The nodes' Services outlive a release as its disks do, for a certificate names their addresses; the next one is checked against its topology file. */
+/**
+ * Annotates an object so that Helm keeps it on uninstall, like the volumes. The nodes' Services are kept
+ * because certificates contain their addresses. The configuration's ConfigMap is kept so that the next
+ * release can be checked against it.
+ */
 function withKeepPolicy(object: KubernetesObject): object {
   return { ...object, metadata: { ...object.metadata, annotations: { "helm.sh/resource-policy": "keep" } } };
 }
@@ -153,7 +162,10 @@ interface PrometheusRule extends KubernetesObject {
   spec: { groups: { name: string; rules: unknown[] }[] };
 }
 
-/** With as many pods as there are nodes, and what follows from the nodes' directives. */
+/**
+ * Returns a workload whose replica count, pod annotations and termination grace period are read from the
+ * chart's values.
+ */
 function toTemplateWorkload(object: KubernetesObject): object {
   const { spec, ...workload } = object as StatefulSet;
   const component = workload.metadata?.labels?.["app.kubernetes.io/component"] ?? "";
@@ -183,9 +195,10 @@ function toTemplateWorkload(object: KubernetesObject): object {
 }
 
 /**
- * The lines of a mapping or a list. An entry with nothing but a text that is not always there is put under its condition as a whole.
+ * Renders a mapping or list as YAML template lines. If an entry's only content is a conditional value, the
+ * entire entry is wrapped in that condition.
  *
- * @param held conditions further out
+ * @param activeConditions the conditions of the enclosing blocks
  */
 function renderEntries(value: object, indent: string, activeConditions: readonly string[]): string[] {
   return Object.entries(value).flatMap(([key, child]: [string, unknown]) => {
@@ -198,7 +211,7 @@ function renderEntries(value: object, indent: string, activeConditions: readonly
     const condition =
       child instanceof HelmBlock ? child.condition : findBlockCondition(getConditionMarker(content));
     const head = Array.isArray(value) ? "-" : `${key}:`;
-    // A part that is there once for each node is an entry of a list, not the list.
+    // A `range` block repeats an item of a list, not the list itself.
     const isList = Array.isArray(content) && condition?.startsWith("range") === true;
     if (condition === undefined || isList || activeConditions.includes(condition))
       return renderEntry(head, content, indent, activeConditions);
@@ -224,7 +237,10 @@ function isLeaf(value: unknown): value is string | number | boolean | null | und
   return typeof value !== "object" || value === null || Object.keys(value).length === 0;
 }
 
-/** Texts are in quotes: whatever comes in their place stays one. What Prometheus fills in later is no business of Helm's. */
+/**
+ * Renders a scalar or empty value. Strings are quoted so that any substituted value stays a string.
+ * Prometheus's own template expressions are escaped so that Helm ignores them.
+ */
 function renderLeaf(value: unknown): string {
   if (typeof value === "string" && value.startsWith("{{ toJson ")) return value;
   return JSON.stringify(value).replaceAll(/\{\{(?= \$(?:labels|value)\b)/g, "{{`{{`}}");
@@ -239,7 +255,10 @@ function getConditionMarker(value: unknown): string {
   return children.length === 1 ? getConditionMarker(children[0]) : "";
 }
 
-/** The one way into a cluster's pods that is open to whoever comes: to figures. */
+/**
+ * Returns true for the NetworkPolicy rule that opens the metrics ports. It is the only ingress rule without a
+ * source restriction.
+ */
 function isMetricsIngressRule(value: unknown): boolean {
   return typeof value === "object" && value !== null && Object.keys(value).join() === "ports";
 }

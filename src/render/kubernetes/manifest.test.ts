@@ -24,7 +24,7 @@ const getConfigFingerprint = (text?: string, bundle?: typeof BUNDLE) =>
     "vedette.io/configuration"
   ];
 
-test("makes an address for each node before the pods, which are told of those that are there", () => {
+test("creates each node's Service before the pods, which see only existing Services", () => {
   const objects = buildObjects("redis: { replicas: 2 }\n").map(
     ({ kind, metadata }) => `${kind} ${metadata.name}`,
   );
@@ -34,7 +34,7 @@ test("makes an address for each node before the pods, which are told of those th
   expect(getStatefulSet(buildObjects("redis: { replicas: 2 }\n"), "cache-redis").spec?.replicas).toBe(3);
 });
 
-test("replaces pods for what their servers start with, and for nothing else", () => {
+test("changes the pod fingerprint only when the server configuration or start scripts change", () => {
   const before = getConfigFingerprint();
   expect(getConfigFingerprint("redis: { config: { maxmemory: 1gb } }\n")).not.toBe(before);
   expect(getConfigFingerprint("", { ...BUNDLE, scripts: ["#!/bin/sh\n# another\n"] })).not.toBe(before);
@@ -48,18 +48,18 @@ test.each([
   "lostWrites: { maxSize: 1mb }",
   "slo: { writeGap: 1s }",
   "supervise: { restarts: 1 }",
-])("has servers start the same with another %s, on which the Helm chart relies", (text) => {
+])("keeps the pod fingerprint when %s is set, which the Helm chart relies on", (text) => {
   expect(getConfigFingerprint(`${text}\n`)).toBe(getConfigFingerprint());
 });
 
-test("replaces the steward, which reads the topology when it begins, for every change of it", () => {
+test("replaces the supervisor pod on every configuration change", () => {
   const getAnnotations = (text?: string) =>
     getStatefulSet(buildObjects(text), "cache-steward").spec?.template.metadata?.annotations;
   expect(getAnnotations("production: true\n")).not.toEqual(getAnnotations());
   expect(getAnnotations()).toEqual(getAnnotations());
 });
 
-test("has the steward alone get what leads to a bucket, and everybody the certificate", () => {
+test("gives the bucket credentials only to the supervisor and mounts the certificate in every container", () => {
   const objects = buildObjects("security: on\nkubernetes: { environmentSecret: bucket, tlsSecret: ours }\n");
   const pods = ["redis", "sentinel", "steward"].map(
     (name) => getStatefulSet(objects, `cache-${name}`).spec?.template.spec,
@@ -76,18 +76,18 @@ test("has the steward alone get what leads to a bucket, and everybody the certif
   }
 });
 
-test("has no password in what may be kept in Git", () => {
+test("renders no Secret, so the manifest can be stored in Git", () => {
   expect(buildObjects().filter(({ kind }) => kind === "Secret")).toEqual([]);
 });
 
-test("is YAML with one object a document", () => {
+test("serializes each object as a separate YAML document", () => {
   const objects = buildObjects();
   const documents = parseAllDocuments(formatManifest(objects));
   if (!Array.isArray(documents)) throw new Error("it is empty");
   expect(documents.map((each) => each.toJS() as unknown)).toEqual(JSON.parse(JSON.stringify(objects)));
 });
 
-test.each(["redis", "sentinel"])("keeps %s pods apart from one another, by machine and by zone", (kind) => {
+test.each(["redis", "sentinel"])("sets anti-affinity for %s pods by host and by zone", (kind) => {
   const { template, selector } = getStatefulSet(buildObjects(), `cache-${kind}`).spec ?? {};
   const rules = template?.spec?.affinity?.podAntiAffinity?.preferredDuringSchedulingIgnoredDuringExecution;
   expect(rules?.map(({ podAffinityTerm }) => podAffinityTerm)).toEqual([
@@ -96,7 +96,7 @@ test.each(["redis", "sentinel"])("keeps %s pods apart from one another, by machi
   ]);
 });
 
-test("never ends a data node for starting late, and has it ready only by its own word", () => {
+test("never kills a Redis pod for a slow start, and uses its own readiness check", () => {
   const [server] = getStatefulSet(buildObjects(), "cache-redis").spec?.template.spec?.containers ?? [];
   expect(server?.startupProbe?.failureThreshold).toBe(2 ** 31 - 1);
   expect(server?.readinessProbe?.exec?.command?.at(-1)).toMatch(/\/ready$/);

@@ -24,26 +24,30 @@ import {
 import { TOPOLOGY_FILE } from "./places.ts";
 import { listBundleConfigMapNames } from "./pod.ts";
 
-/** As many whatever its size, so that others can name them: one holds a megabyte. */
+/**
+ * The number of ConfigMaps that hold the Vedette bundle, each limited to 1 MB. It is fixed so that other
+ * objects can refer to them by name.
+ */
 export const BUNDLE_PART_COUNT = 4;
 
-/** Vedette as it goes to the cluster: an archive in parts, each of which a ConfigMap holds. */
+/** The Vedette bundle that is deployed to Kubernetes: an archive split into parts, one per ConfigMap. */
 export interface VedetteBundle {
-  /** Base64. */
+  /** The parts of the archive, Base64-encoded. */
   parts: readonly string[];
-  /** Changes with it. */
+  /** An ID that changes whenever the bundle's content changes. */
   id: string;
-  /** The texts of those that run beside servers: assets/node-start.sh and pod.sh. */
+  /** The contents of the scripts that run in the server pods: `assets/node-start.sh` and `pod.sh`. */
   scripts: readonly string[];
 }
 
 /**
- * All that makes a cluster on Kubernetes but its passwords, in the order in which it is to be made: a pod is told of the Services
- * that are there when it begins.
+ * Returns all Kubernetes objects of a cluster except its password Secrets, in creation order. Services
+ * precede pods, because a pod's environment lists only the Services that exist when it starts.
  *
- * @param file the text of the topology file
- * @param budgets the version of PodDisruptionBudget that the server has: `policy/v1`, before 1.21 `policy/v1beta1`
- * @param more what pods find beside the topology file, by name
+ * @param configText the contents of the configuration file
+ * @param pdbApiVersion the server's PodDisruptionBudget API version: `policy/v1`, or `policy/v1beta1` before
+ *   Kubernetes 1.21
+ * @param extraFiles additional files to mount next to the configuration file, by name
  */
 export function buildKubernetesObjects(
   topology: Topology,
@@ -79,7 +83,10 @@ export function buildKubernetesObjects(
   return objects as KubernetesObject[];
 }
 
-/** The Services: the one that clients ask for the master, those that lead there and to replicas, and the one that StatefulSets have to have. */
+/**
+ * Returns the cluster-wide Services: one each for the master, the replicas and the Sentinels, and the
+ * headless Service that StatefulSets require.
+ */
 function createSharedServices(topology: Topology): Service[] {
   const [{ port }] = topology.sentinel.nodes;
   const [redis] = topology.redis.nodes;
@@ -103,7 +110,10 @@ function createSharedServices(topology: Topology): Service[] {
   ];
 }
 
-/** The pods that may come in: the cluster's own, and those that its clients' owners have marked. */
+/**
+ * Returns the NetworkPolicy that allows ingress from the cluster's own pods and from pods with the client
+ * label.
+ */
 function createIngressPolicy(topology: Topology): NetworkPolicy {
   const [[redis], [sentinel]] = [topology.redis.nodes, topology.sentinel.nodes];
   const { monitoring } = topology;
@@ -122,7 +132,7 @@ function createIngressPolicy(topology: Topology): NetworkPolicy {
           from: [{ podSelector: { matchLabels: clientLabel } }],
           ports: toTcpPorts(redis.port, sentinel.port),
         },
-        // Nobody knows where Prometheus runs, and figures are no secrets.
+        // Allow any source on the metrics ports: Prometheus may run anywhere, and metrics are not secret.
         ...(monitoring === null
           ? []
           : [{ ports: toTcpPorts(monitoring.exporterPort, monitoring.stewardPort) }]),
@@ -131,10 +141,10 @@ function createIngressPolicy(topology: Topology): NetworkPolicy {
   };
 }
 
-/** Machines are emptied one node at a time. */
+/** Returns a PodDisruptionBudget that lets a drain evict only one pod of a component at a time. */
 function createDisruptionBudget(topology: Topology, kind: PodComponent, apiVersion: string) {
   return {
-    apiVersion, // before 1.21 another one, of the same shape
+    apiVersion, // `policy/v1beta1` before Kubernetes 1.21, with the same structure.
     kind: "PodDisruptionBudget",
     metadata: buildObjectMetadata(topology, kind, kind),
     spec: { maxUnavailable: 1, selector: { matchLabels: getSelectorLabels(topology, kind) } },

@@ -22,19 +22,19 @@ function getSidecars(objects: ReturnType<typeof buildObjects>, component: string
   return (statefulSet as StatefulSet).spec?.template.spec?.containers.slice(1) ?? [];
 }
 
-test("nothing is made for a Prometheus unless it is asked for", () => {
+test("creates no monitoring objects or sidecars by default", () => {
   const objects = buildObjects("");
   expect(objects.filter(({ kind }) => ["PodMonitor", "PrometheusRule"].includes(kind))).toEqual([]);
   expect(getSidecars(objects, "redis")).toEqual([]);
 });
 
-test("an exporter beside each node, and what Prometheus' operator and Grafana look for", async () => {
+test("adds an exporter sidecar to each node, Prometheus Operator objects and Grafana dashboards", async () => {
   const objects = buildObjects("monitoring: on\nkubernetes: { networkPolicy: on }\n");
   for (const component of ["redis", "sentinel"]) {
     const [exporter] = getSidecars(objects, component);
     const port = component === "redis" ? 6379 : 26379;
     expect(exporter).toMatchObject({ name: "exporter", ports: [{ containerPort: 9121 }] });
-    // The password is read there, and stands in no object.
+    // The password is read inside the container and appears in no object.
     expect(exporter?.command?.join(" ")).toMatch(
       new RegExp(`/run/secrets/exporter_password[^]*127\\.0\\.0\\.1:${port}"`),
     );
@@ -53,14 +53,19 @@ test("an exporter beside each node, and what Prometheus' operator and Grafana lo
 test.each([
   ["without a password", "security: off", {}, "redis://127.0.0.1:6379"],
   [
-    "as its user",
+    "as its ACL user",
     "security: { auth: acl }",
     { password: "a b" },
     "redis://exporter:%61%20%62@127.0.0.1:6379",
   ],
-  ["with the one password", "security: { auth: password }", { password: "x" }, "redis://:%78@127.0.0.1:6379"],
-  ["by TLS", "security: on", { password: "x", ca: "" }, "rediss://exporter:%78@127.0.0.1:6379"],
-])("the exporter asks its node %s", (_, text, files, address) => {
+  [
+    "with the shared password",
+    "security: { auth: password }",
+    { password: "x" },
+    "redis://:%78@127.0.0.1:6379",
+  ],
+  ["over TLS", "security: on", { password: "x", ca: "" }, "rediss://exporter:%78@127.0.0.1:6379"],
+])("connects the exporter to its node %s", (_, text, files, address) => {
   const [exporter] = getSidecars(buildObjects(`monitoring: on\n${text}\n`), "redis");
   const dir = mkdtempSync(join(tmpdir(), "vedette-exporter-"));
   for (const [name, content] of Object.entries(files)) writeFileSync(join(dir, name), content);

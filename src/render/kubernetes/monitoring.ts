@@ -17,12 +17,15 @@ import {
   type KubernetesObject,
 } from "./objects.ts";
 
-/** The parts that an existing Prometheus and Grafana need: neither is made. */
+/** Integrates a cluster on Kubernetes with an existing Prometheus and Grafana. Vedette deploys neither. */
 
 export const EXPORTER_SIDECAR_NAME = "exporter";
 const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexOf("/"));
 
-/** Beside each node, in its pod: nobody else needs a way in or a password for it. */
+/**
+ * Returns the exporter sidecar for a Redis or Sentinel pod, or nothing if monitoring is off. As a sidecar, it
+ * is the only monitoring component that needs access to the node and a password.
+ */
 export function createExporterSidecars(topology: Topology, kind: ClusterNode["kind"]): Container[] {
   const { monitoring, security, docker } = topology;
   if (monitoring === null) return [];
@@ -31,7 +34,8 @@ export function createExporterSidecars(topology: Topology, kind: ClusterNode["ki
     listen: `:${monitoring.exporterPort}`,
     tls: security.tls === null ? null : CONTAINER_TLS_FILES,
   };
-  // Whether there is a password it finds out itself: so the container is the same with and without.
+  // Always use the ACL arguments. The start command detects whether a password exists, so the container is
+  // identical with and without authentication.
   const aclTopology = { ...topology, security: { ...security, auth: "acl" as const } };
   return [
     {
@@ -55,7 +59,10 @@ export function createExporterSidecars(topology: Topology, kind: ClusterNode["ki
   ];
 }
 
-/** It reads its password when it begins: after `vedette rotate password` it has to begin anew. */
+/**
+ * A marker file with the exporter's start time. The exporter reads its password only at startup, so the
+ * liveness probe restarts it after `vedette rotate password`.
+ */
 const START_MARKER_FILE = "/tmp/exporter-begun";
 const PASSWORD_UNCHANGED_TEST = `[ ! ${EXPORTER_SECRET.file} -nt ${START_MARKER_FILE} ]`;
 
@@ -70,7 +77,10 @@ function buildStartCommand({ security }: Topology, port: number): string {
   ].join("; ");
 }
 
-/** With the exporter's password alone, where there are any. */
+/**
+ * Returns the pod volume that exposes only the exporter's password, or nothing if monitoring is off. The
+ * Secret is optional.
+ */
 export function createExporterVolumes(topology: Topology): Volume[] {
   if (topology.monitoring === null) return [];
   const path = EXPORTER_SECRET.file.slice(SECRET_DIR.length + 1);
@@ -85,10 +95,16 @@ export function createExporterVolumes(topology: Topology): Volume[] {
   return [{ name: EXPORTER_SIDECAR_NAME, secret }];
 }
 
-/** The group in which Prometheus' operator has its objects: not every Kubernetes knows it. */
+/**
+ * The API version of the Prometheus Operator's custom resources, which not every Kubernetes cluster has
+ * installed.
+ */
 export const PROMETHEUS_OPERATOR_API = "monitoring.coreos.com/v1";
 
-/** The targets that Prometheus' operator is to ask and the rules it is to work out, and the dashboards as charts of Grafana look for them. */
+/**
+ * Returns the PodMonitor and PrometheusRule for the Prometheus Operator, and the dashboard ConfigMaps with
+ * the label that Grafana's Helm charts discover.
+ */
 export function createMonitoringObjects(topology: Topology): (KubernetesObject | ConfigMap)[] {
   const { monitoring } = topology;
   if (monitoring === null) return [];
@@ -104,18 +120,21 @@ export function createMonitoringObjects(topology: Topology): (KubernetesObject |
     ...renderDashboards().map(({ file, json }) =>
       buildConfigMap(
         { ...buildObjectMetadata(topology, `dashboard-${file.replace(/\.json$/, "")}`), labels },
-        { data: { [file]: JSON.stringify(JSON.parse(json)) } }, // people read it in Grafana
+        { data: { [file]: JSON.stringify(JSON.parse(json)) } }, // Minified, because it is viewed only in Grafana.
       ),
     ),
   ];
 }
 
-/** Where the source labels match, the target label gets the replacement. */
+/** Returns a relabeling rule that sets `targetLabel` to `replacement` if the source labels match `regex`. */
 function createRelabelRule(sourceLabels: string[], regex: string, targetLabel: string, replacement: string) {
   return { sourceLabels, regex, targetLabel, replacement };
 }
 
-/** With the labels that rules and dashboards ask for: they are the same wherever a cluster runs. */
+/**
+ * Returns the PodMonitor. It relabels targets so that rules and dashboards see the same labels in every
+ * runtime.
+ */
 function createPodMonitor(topology: Topology): KubernetesObject {
   const component = "__meta_kubernetes_pod_label_app_kubernetes_io_component";
   const relabelings = [
@@ -131,7 +150,8 @@ function createPodMonitor(topology: Topology): KubernetesObject {
     createRelabelRule([component], "steward", "instance", "steward"),
     { targetLabel: "cluster", replacement: topology.name },
   ];
-  // Redis tells others by their addresses, which Kubernetes has given.
+  // Redis identifies other nodes by the addresses that Kubernetes assigned, so these labels hold addresses
+  // instead of names.
   const metricRelabelings = [
     createRelabelRule(["slave_ip", "slave_port"], "(.+);(.+)", "replica", "$1:$2"),
     createRelabelRule(["master_address"], "(.+)", "master_node", "$1"),

@@ -16,16 +16,20 @@ import {
 import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "./places.ts";
 import { DELAYED_STOP_LIFECYCLE, buildPodTemplate } from "./pod.ts";
 
-/** A Sentinel writes some kilobytes. */
+/** Size of a Sentinel's volume. A Sentinel writes only a few kilobytes. */
 const SENTINEL_VOLUME_SIZE = "64Mi";
 
-/** s. Whoever keeps no append-only file saves all of it when it ends. */
+/**
+ * Termination grace periods of data nodes, in seconds. A node without AOF needs longer, because it saves its
+ * whole data set on shutdown.
+ */
 const AOF_GRACE_PERIOD_SECONDS = 120;
 const RDB_GRACE_PERIOD_SECONDS = 1200;
 
 /**
- * An address of its own for each node, which outlives its pods: Sentinels and replicas remember addresses. It leads there
- * whether or not the node is ready, since it is by this address that it gets ready.
+ * Renders one Service per node. Sentinels and replicas persist addresses, so each node needs one that
+ * outlives its pods. The Service also routes to a pod that is not ready, because the node needs this address
+ * to become ready.
  */
 export function renderNodeServices(topology: Topology): Service[] {
   return listAllNodes(topology).map(({ id, kind, port }) =>
@@ -38,11 +42,12 @@ export function renderNodeServices(topology: Topology): Service[] {
 }
 
 /**
- * The data nodes, or the Sentinels. None of them has a role of its own: who is master is asked at each start. They start side by side, and are
- * replaced one by one, each when the one before is ready.
+ * Renders the StatefulSet of the data nodes or of the Sentinels. No pod has a fixed role: a node queries the
+ * current master at every start. Pods start in parallel and are replaced one at a time, each after the
+ * previous one is ready.
  *
- * @param parts how many parts Vedette's program comes in
- * @param scripts the texts of those that run in its pods
+ * @param partCount the number of ConfigMaps that hold the Vedette bundle
+ * @param scripts the contents of the scripts that run in the pods
  */
 export function renderNodeStatefulSet(
   topology: Topology,
@@ -81,14 +86,16 @@ function renderServerContainer(topology: Topology, kind: ClusterNode["kind"]): C
     image: topology.docker.images.redis,
     ...buildPodScriptCommand("serve"),
     ports: [{ name: kind, containerPort: port, protocol: "TCP" }],
-    // A node that waits for the Sentinels starts late, or not at all until a person decides: that is no reason to end it.
+    // A node that waits for the Sentinels may start late, or only after an operator intervenes. Kubernetes
+    // must not kill it for that.
     startupProbe: { tcpSocket: { port }, periodSeconds: 1, failureThreshold: 2_147_483_647 },
     readinessProbe:
       kind === "redis"
         ? { exec: { command: ["test", "-e", `${POD_NODE}/ready`] }, periodSeconds: 5, timeoutSeconds: 5 }
         : { tcpSocket: { port }, periodSeconds: 5 },
-    // A busy server answers that it is busy. One that says nothing has long been replaced by the Sentinels, and to start it anew on a machine that
-    // is merely overloaded would make that worse: so nobody hurries.
+    // The liveness probe is deliberately slow. A busy server still replies (`BUSY`). The Sentinels have long
+    // since replaced an unresponsive one, and restarting it on a host that is only overloaded would add to
+    // the load.
     livenessProbe: {
       exec: buildPodScriptCommand("started"),
       periodSeconds: 60,
@@ -105,6 +112,7 @@ function buildPodScriptCommand(subcommand: string) {
   return { command: ["sh", `${POD_BUNDLE_DIR}/assets/pod.sh`, POD_NODE, subcommand] };
 }
 
+/** Returns the resource requests and limits for the container of a data node or Sentinel. */
 export function getNodeResources(
   { docker, kubernetes, redis }: Topology,
   kind: ClusterNode["kind"],
@@ -122,7 +130,10 @@ export function getNodeResources(
   };
 }
 
-/** Changes when nodes would start otherwise than they did: then, and not with every new Vedette, they are replaced. */
+/**
+ * Returns a hash of everything that affects how nodes start. Their pods are replaced when the hash changes,
+ * not with every Vedette upgrade.
+ */
 function hashStartupConfig(
   topology: Topology,
   kind: ClusterNode["kind"],

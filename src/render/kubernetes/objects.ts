@@ -15,31 +15,35 @@ import type { Topology } from "../../topology/model.ts";
 import { getSecretFilePath } from "../../topology/security.ts";
 import { ACL_USERS } from "../../topology/users.ts";
 
-/** The parts that all objects of a cluster have in common. */
+/** Labels, metadata and builders shared by all Kubernetes objects of a cluster. */
 
-/** As `kubectl get` takes it, and as Kubernetes has it: an object that can be sent to it. */
+/** The fields that every object sent to the Kubernetes API has. */
 export interface KubernetesObject {
   apiVersion: string;
   kind: string;
   metadata: ObjectMeta;
 }
 
-/** The kind of a pod: a data node, a Sentinel, the steward's, or the guide's, which leads Services while there is no steward. */
+/**
+ * The kind of a pod: data node, Sentinel, supervisor, or role labeler (which keeps Services up to date while
+ * no supervisor runs).
+ */
 export type PodComponent = "redis" | "sentinel" | "steward" | "guide";
 
 const NAME_LABEL = "app.kubernetes.io/name";
-/** Has the name of the cluster. */
+/** The label whose value is the cluster name. */
 export const INSTANCE_LABEL = "app.kubernetes.io/instance";
 const COMPONENT_LABEL = "app.kubernetes.io/component";
 
-/** Selects what is this of any cluster, as kubectl takes it. */
+/** Returns a kubectl label selector that matches the component in every Vedette cluster. */
 export function formatComponentSelector(component: PodComponent): string {
   return `${NAME_LABEL}=vedette,${COMPONENT_LABEL}=${component}`;
 }
 
 /**
- * The labels that everybody uses (kubernetes.io/docs, "Recommended Labels"). Not redis for a name: a chart's release of the same name would be
- * taken for ours.
+ * Returns the standard labels of a cluster or component (kubernetes.io/docs, "Recommended Labels"). The name
+ * is `vedette`, not `redis`, so that a Redis chart's release with the same name is not mistaken for this
+ * cluster.
  */
 export function getSelectorLabels({ name }: Topology, component?: PodComponent): Record<string, string> {
   return {
@@ -49,18 +53,25 @@ export function getSelectorLabels({ name }: Topology, component?: PodComponent):
   };
 }
 
-/** The same as kubectl and the interface of Kubernetes take them. */
+/** Formats the labels of a cluster or component as a label selector for kubectl and the Kubernetes API. */
 export function formatLabelSelector(topology: Topology, component?: PodComponent): string {
   const labels = Object.entries(getSelectorLabels(topology, component));
   return labels.map(([label, value]) => `${label}=${value}`).join(",");
 }
 
-/** With those that the topology adds: for whatever is not selected by them, and may have others tomorrow. */
+/**
+ * Returns the standard labels plus the custom ones from `kubernetes.labels`. Custom labels can change, so do
+ * not use the result in a selector.
+ */
 export function getObjectLabels(topology: Topology, component?: PodComponent): Record<string, string> {
   return { ...topology.kubernetes.labels, ...getSelectorLabels(topology, component) };
 }
 
-/** @param what behind the cluster's name; none for what is the cluster's as a whole */
+/**
+ * Builds the name and labels of a Kubernetes object.
+ *
+ * @param suffix the suffix after the cluster name; empty for an object that represents the whole cluster
+ */
 export function buildObjectMetadata(
   topology: Topology,
   suffix: string,
@@ -72,20 +83,22 @@ export function buildObjectMetadata(
   };
 }
 
+/** Builds a Service object. */
 export function buildService(meta: ObjectMeta, spec: ServiceSpec): Service {
   return { apiVersion: "v1", kind: "Service", metadata: meta, spec };
 }
 
+/** Builds a ConfigMap object. */
 export function buildConfigMap(meta: ObjectMeta, content: Pick<ConfigMap, "data" | "binaryData">): ConfigMap {
   return { apiVersion: "v1", kind: "ConfigMap", metadata: meta, ...content };
 }
 
-/** The only port of a Service, the same in its pods. */
+/** Builds the port list of a Service that has a single port, with the same target port. */
 export function buildServicePorts(name: string, port: number): ServicePort[] {
   return [{ name, port, targetPort: port, protocol: "TCP" }];
 }
 
-/** The disk of each pod of a StatefulSet. */
+/** Builds the volume claim template for the pods of a StatefulSet. */
 export function buildVolumeClaim(
   topology: Topology,
   component: PodComponent,
@@ -94,7 +107,7 @@ export function buildVolumeClaim(
 ): PersistentVolumeClaim {
   const { storageClass } = topology.kubernetes;
   return {
-    // Kubernetes adds both, and what compares by Git would see a change.
+    // Kubernetes adds `apiVersion` and `kind`, so GitOps tools would report drift if they were omitted.
     apiVersion: "v1",
     kind: "PersistentVolumeClaim",
     metadata: { name, labels: getSelectorLabels(topology, component) },
@@ -106,20 +119,28 @@ export function buildVolumeClaim(
   };
 }
 
-/** The Secret with the passwords of a cluster's users, one key for each. */
+/** Returns the name of the Secret that holds the cluster's passwords, one key per user. */
 export function getUsersSecretName({ name, kubernetes }: Topology): string {
   return kubernetes.usersSecret ?? getKubernetesObjectName(name, "users");
 }
 
-/** The label with a data node's present role, which the steward keeps true: Services select by it. */
+/**
+ * The label that holds a data node's current role. The supervisor keeps it up to date, and Services select on
+ * it.
+ */
 export const ROLE_LABEL = "vedette.io/role";
 
-/** Changes with any of these texts. As an annotation of a pod it has Kubernetes replace the pod then. */
+/**
+ * Returns a short hash of the texts. Used as a pod annotation, it makes Kubernetes replace the pod when one
+ * of them changes.
+ */
 export function computeFingerprint(...texts: readonly string[]): string {
   return createHash("sha256").update(texts.join("\0")).digest("hex").slice(0, 16);
 }
 
-/** The names of the keys of the Secret with the passwords: the same as the files of a state directory. */
+/**
+ * Returns the keys of the password Secret. They match the names of the password files in a state directory.
+ */
 export function listPasswordSecretKeys({ security }: Pick<Topology, "security">): string[] {
   const { auth, password } = security;
   if (auth === "off") return [];
@@ -129,16 +150,19 @@ export function listPasswordSecretKeys({ security }: Pick<Topology, "security">)
     : [applicationKey, ...ACL_USERS.filter((user) => user !== "application")];
 }
 
-/** The name of the port at which the steward tells its figures. */
+/** The name of the port on which the supervisor serves metrics. */
 export const METRICS_PORT_NAME = "figures";
 
-/** Of the steward's container, which tells what it sees of the whole cluster. */
+/**
+ * Builds the metrics port of the supervisor's container, which exports metrics for the whole cluster. Returns
+ * no port if monitoring is disabled.
+ */
 export function buildMetricsPort({ monitoring }: Topology): Pick<Container, "ports"> {
   if (monitoring === null) return {};
   return { ports: [{ name: METRICS_PORT_NAME, containerPort: monitoring.stewardPort, protocol: "TCP" }] };
 }
 
-/** As `kubectl apply` reads them. */
+/** Formats objects as multi-document YAML for `kubectl apply`. */
 export function formatManifest(objects: readonly KubernetesObject[]): string {
   return objects
     .map((each) => `---\n${stringify(each, { lineWidth: 0, aliasDuplicateObjects: false })}`)

@@ -1,26 +1,42 @@
 import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../topology/container-view.ts";
 
-/** Where things are in the containers of a pod. */
+/** Paths inside the containers of a pod. */
 
-/** Vedette's program and the scripts that start and end nodes; in an image of ours, too. */
+/**
+ * The directory with the Vedette bundle and the scripts that start and stop nodes. A Vedette image uses the
+ * same path.
+ */
 export const POD_BUNDLE_DIR = "/vedette";
-/** The same in the first container, which puts it there. */
+/** The path at which the init container mounts the bundle volume in order to fill it. */
 export const POD_INIT_BUNDLE_DIR = "/shared";
-/** The parts of that program, and the topology file. */
+/** The directory with the packed parts of the Vedette bundle and the configuration file. */
 export const POD_BUNDLE_PARTS_DIR = "/parts";
-/** One file for each user, with his password. */
+/** The directory with one password file per user. */
 export const POD_SECRETS_DIR = "/secrets";
-/** The state that Vedette keeps: in the steward's pod for good, in others until the node starts. */
+/**
+ * Vedette's state directory. It is persistent in the supervisor's pod. Other pods keep it only until the node
+ * starts.
+ */
 export const POD_STATE_DIR = "/state";
 export { CONTAINER_DATA_DIR as POD_DATA, CONTAINER_NODE_DIR as POD_NODE };
 
-/** Kubernetes writes into it, and the steward empties it again and again: no clocks are compared, and no port has to be open. */
+/**
+ * The supervisor's liveness file. The probe writes to it and the supervisor periodically truncates it, which
+ * needs neither a clock comparison nor an open port.
+ */
 export const POD_LIVENESS_FILE = "/tmp/steward.alive";
 
-/** Files that commands name, a directory for each command: dumps and reports on the steward's disk; passwords and keys on none that outlives its pod. */
+/**
+ * Directories for the files that commands upload or download, with one subdirectory per command. Dumps and
+ * reports go on the supervisor's persistent volume. Passwords and keys go on a volume that is deleted with
+ * the pod.
+ */
 export const POD_UPLOADS_DIR = `${POD_STATE_DIR}/visitors`;
 export const POD_SECRET_UPLOADS_DIR = "/tmp/visitors";
 
 export const TOPOLOGY_FILE = "vedette.yaml";
-/** Beside it: until when a cluster counts as one that has never held data (assets/node-start.sh, `newborn`), in seconds since 1970. */
+/**
+ * The file next to `vedette.yaml` that holds the end of the bootstrap period, in Unix seconds. Until then the
+ * cluster is assumed never to have held data (see `newborn` in assets/node-start.sh).
+ */
 export const BOOTSTRAP_FILE = "newborn";

@@ -12,39 +12,48 @@ import {
   POD_STATE_DIR,
 } from "./places.ts";
 
-/** The parts that the pods of nodes and of the steward have in common. */
+/** The pod template that the nodes and the supervisor share. */
 
-/** Whose pods have a volume of that name speak TLS. */
+/** The name of the certificate volume. A pod that has this volume uses TLS. */
 export const TLS_VOLUME_NAME = "tls";
 
-/** The ConfigMaps with Vedette's program: one holds a megabyte at most. */
+/**
+ * Returns the names of the ConfigMaps that hold the Vedette bundle. The bundle is split because a ConfigMap
+ * holds at most 1 MB.
+ */
 export function listBundleConfigMapNames(topology: Topology, count: number): string[] {
   return Array.from({ length: count }, (_, part) =>
     getKubernetesObjectName(topology.name, `vedette-${part}`),
   );
 }
 
-/** Of each container: nobody needs more than his own files and sockets. */
+/** The security context of every container. No container needs more than its own files and sockets. */
 export const RESTRICTED_SECURITY_CONTEXT: SecurityContext = {
   allowPrivilegeEscalation: false,
   capabilities: { drop: ["ALL"] },
   readOnlyRootFilesystem: true,
 };
 
-/** A drain ends all pods of a machine at once. Sentinels and the steward stay until a master beside them has handed over, for which it needs them. */
+/**
+ * Delays the shutdown of Sentinels and the supervisor. A drain terminates all pods on a Kubernetes node at
+ * once, and a master on that node needs them for its switchover on shutdown.
+ */
 export const DELAYED_STOP_LIFECYCLE: NonNullable<Container["lifecycle"]> = {
   preStop: { exec: { command: ["sleep", "3"] } },
 };
 
 const [USER, GROUP] = SERVER_USER.split(":").map(Number);
 
-/** The settings that the pods of one component have for themselves. */
+/** The pod settings that are specific to one component. */
 interface ComponentPodSpec extends Partial<PodSpec> {
   containers: Container[];
   persistentMounts: VolumeMount[];
 }
 
-/** Of a StatefulSet or a Deployment: by what it knows its pods, and what they are. Other annotations have them replaced. */
+/**
+ * Builds the selector and pod template of a StatefulSet or Deployment. Changing `annotations` makes
+ * Kubernetes replace the pods.
+ */
 export function buildPodTemplate(
   topology: Topology,
   component: PodComponent,
@@ -59,10 +68,11 @@ export function buildPodTemplate(
 }
 
 /**
- * A pod whose first container unpacks Vedette and has it prepare what the others need.
+ * Builds a pod spec whose init container unpacks Vedette and runs it to prepare the files that the other
+ * containers need.
  *
- * No image of ours is needed, and so no registry that has it: the program comes with the cluster's own objects, and is the one that
- * brought it up.
+ * This requires no Vedette image or registry: the bundle ships in the cluster's own objects, and is the
+ * version that deployed the cluster.
  */
 function buildPodSpec(
   topology: Topology,
@@ -71,16 +81,18 @@ function buildPodSpec(
   { containers, persistentMounts, ...componentSpec }: ComponentPodSpec,
 ): PodSpec {
   return {
-    // Else every Service of the namespace comes as seven variables; those of nodes are what tells their addresses.
+    // Service links add seven environment variables for each Service in the namespace. They are needed
+    // because they provide the nodes' addresses.
     enableServiceLinks: true,
     automountServiceAccountToken: false,
-    // The pause container reaps what the start script leaves behind, and pids tell one process from the next.
+    // In a shared namespace the pause container reaps the start script's orphans, and a restarted process
+    // gets a different PID.
     shareProcessNamespace: true,
     securityContext: {
       runAsNonRoot: true,
       ...(USER !== undefined && { runAsUser: USER }),
       ...(GROUP !== undefined && { runAsGroup: GROUP, fsGroup: GROUP }),
-      // Else each start goes through all files of the data.
+      // Otherwise every pod start would walk all data files to set their group.
       fsGroupChangePolicy: "OnRootMismatch",
       seccompProfile: { type: "RuntimeDefault" },
     },
@@ -104,7 +116,7 @@ function buildPodSpec(
   };
 }
 
-/** The program comes in parts, unless the image has it. */
+/** Unpacks the bundle from its ConfigMap parts, or copies it from the image if there are no parts. */
 const UNPACK_SCRIPT = `if [ -e ${POD_BUNDLE_PARTS_DIR}/program-0 ]; then cat ${POD_BUNDLE_PARTS_DIR}/program-* | tar -xz -C ${POD_INIT_BUNDLE_DIR}; else cp -R ${POD_BUNDLE_DIR}/. ${POD_INIT_BUNDLE_DIR}; fi`;
 
 function buildInitContainer(topology: Topology, persistentMounts: VolumeMount[]): Container {
@@ -115,7 +127,7 @@ function buildInitContainer(topology: Topology, persistentMounts: VolumeMount[])
     image: vedetteImage ?? image,
     command: ["sh", "-c", `${UNPACK_SCRIPT} && exec node ${POD_INIT_BUNDLE_DIR}/dist/pod.js`],
     securityContext: RESTRICTED_SECURITY_CONTEXT,
-    // A namespace with a quota takes no container without them.
+    // A namespace with a resource quota rejects containers without requests and limits.
     resources: { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "512Mi" } },
     volumeMounts: [
       ...persistentMounts,
@@ -128,7 +140,10 @@ function buildInitContainer(topology: Topology, persistentMounts: VolumeMount[])
   };
 }
 
-/** Kubernetes brings a new one there without anybody's doing. */
+/**
+ * Builds the mount of the TLS Secret. Kubernetes updates the mounted files automatically when the certificate
+ * is renewed.
+ */
 function buildTlsMounts({ security }: Topology): VolumeMount[] {
   return security.tls === null
     ? []
@@ -156,7 +171,10 @@ function buildVolumes(topology: Topology, partCount: number): Volume[] {
   ];
 }
 
-/** On other machines than these, where there are as many; a cluster that shares one is better than none. */
+/**
+ * Builds an anti-affinity that keeps a pod off the hosts and zones of the component's pods. It is only a
+ * preference, because sharing a host is better than not being scheduled.
+ */
 export function buildAntiAffinity(
   topology: Topology,
   component: PodComponent,

@@ -20,42 +20,54 @@ import {
 } from "./places.ts";
 import { buildAntiAffinity, DELAYED_STOP_LIFECYCLE, buildPodTemplate } from "./pod.ts";
 
-/** The steward's pod, in which commands run as well: nobody else has to reach the nodes, or know a password. */
+/**
+ * The name of the supervisor's pod and container. Commands also run in this pod, so no other client needs
+ * access to the nodes or their passwords.
+ */
 export const SUPERVISOR_COMPONENT = "steward";
 
-/** Of a container that asks Kubernetes. */
+/** Passes the pod's namespace to a container that calls the Kubernetes API. */
 const NAMESPACE_ENV_VAR: EnvVar = {
   name: "VEDETTE_NAMESPACE",
   valueFrom: { fieldRef: { fieldPath: "metadata.namespace" } },
 };
 
-/** The ConfigMap with the cluster's notes. The steward makes it, as it does its Lease: whoever applies objects from Git must not own them. */
+/**
+ * The name suffix of the ConfigMap with the cluster's state records. The supervisor creates it, like its
+ * Lease, because a GitOps tool must not own either.
+ */
 export const STATE_CONFIG_MAP_SUFFIX = "notes";
 
-/** Tells the steward's pod from the one before it, which had the same name. */
+/** Passes the pod UID, which distinguishes the supervisor's pod from its predecessor with the same name. */
 export const POD_UID_ENV_VAR = {
   name: "VEDETTE_POD",
   valueFrom: { fieldRef: { fieldPath: "metadata.uid" } },
 } satisfies EnvVar;
 
-/** Without the file it is a Vedette from before this probe, as a chart may find one. */
+/**
+ * Succeeds if the supervisor has truncated the liveness file since the last probe. A missing file also
+ * passes: a chart may run a Vedette version that predates this probe.
+ */
 const LIVENESS_SCRIPT = '[ ! -e "$0" ] || { [ ! -s "$0" ] && echo asked >"$0"; }';
 
-/** The steward's rights in Kubernetes: to ask how pods are and what they have said, to run a command in those of the cluster's nodes, and to have them end. */
+/**
+ * Renders the supervisor's RBAC objects. The supervisor may read pod status and logs, run commands in the
+ * pods of the cluster's nodes, and delete those pods.
+ */
 export function renderSupervisorRbac(topology: Topology): [ServiceAccount, Role, RoleBinding] {
   const nodes = listAllNodes(topology).map(({ id }) => getKubernetesObjectName(topology.name, id));
   return renderRbac(topology, "steward", [
     { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
     { apiGroups: [""], resources: ["pods/log"], verbs: ["get"] },
     { apiGroups: [""], resources: ["pods"], resourceNames: nodes, verbs: ["delete", "patch"] },
-    // `vedette rotate password` has new ones outlive every pod.
+    // `vedette rotate password` stores the new passwords in the Secret so that they outlive the pods.
     {
       apiGroups: [""],
       resources: ["secrets"],
       resourceNames: [getUsersSecretName(topology)],
       verbs: ["patch"],
     },
-    // Which verb it is depends on the version of Kubernetes.
+    // The required verb depends on the Kubernetes version.
     { apiGroups: [""], resources: ["pods/exec"], resourceNames: nodes, verbs: ["get", "create"] },
     {
       apiGroups: ["coordination.k8s.io"],
@@ -72,7 +84,9 @@ export function renderSupervisorRbac(topology: Topology): [ServiceAccount, Role,
   ]);
 }
 
-/** An account of its own for the pods of a component, which may do this and nothing else. */
+/**
+ * Renders a dedicated ServiceAccount for a component, with a Role and RoleBinding that grant only `rules`.
+ */
 function renderRbac(
   topology: Topology,
   component: PodComponent,
@@ -95,10 +109,12 @@ function renderRbac(
 }
 
 /**
- * One: a StatefulSet replaces its pod when the one before is known to be gone. Where a person says so wrongly, a Lease decides.
+ * Renders the supervisor's single-replica StatefulSet, which replaces its pod only after the previous one is
+ * known to be gone. If an operator force-deletes a pod that still runs, a Lease decides which supervisor is
+ * active.
  *
- * @param program tells one version of Vedette from another
- * @param file the text of the topology file, which the pod reads when it begins
+ * @param bundleVersion a value that identifies the Vedette version
+ * @param configText the contents of the configuration file, which the pod reads at startup
  */
 export function renderSupervisorStatefulSet(
   topology: Topology,
@@ -126,7 +142,7 @@ export function renderSupervisorStatefulSet(
         containers: [
           {
             name: SUPERVISOR_COMPONENT,
-            // With Redis' own programs beside it: commands load backups, and talk to nodes.
+            // Use the Redis image, because commands need its binaries to load backups and connect to nodes.
             image: topology.docker.images.redis,
             workingDir: POD_STATE_DIR,
             command: [
@@ -140,7 +156,8 @@ export function renderSupervisorStatefulSet(
             ],
             env: [NAMESPACE_ENV_VAR, POD_UID_ENV_VAR, { name: "HOME", value: POD_STATE_DIR }],
             ...(environmentSecret !== null && { envFrom: [{ secretRef: { name: environmentSecret } }] }),
-            // Its Lease has run out long before: one that is merely slow would have ended by itself.
+            // The probe fails long after the Lease has expired, so a supervisor that is only slow would
+            // already have exited by itself.
             livenessProbe: {
               exec: { command: ["sh", "-c", LIVENESS_SCRIPT, POD_LIVENESS_FILE] },
               periodSeconds: 20,
@@ -159,13 +176,20 @@ export function renderSupervisorStatefulSet(
 }
 
 /**
- * The guide stands in for the steward while its machine is lost: it has Services lead to the master, and commands that only look are carried out
- * beside it. The same machine may have had the master, and Kubernetes begins no other steward as long as that one might still run: clients
- * that know a Service alone would be led to a dead master for good, and nobody could ask what is wrong. It also tells Sentinels and
- * replicas whom the Sentinels have promoted then, as the steward would.
+ * The name of the role labeler, which covers for the supervisor while the supervisor's host is lost. It keeps
+ * the Services pointing at the master, and read-only commands run in its pod.
+ *
+ * The lost host may also have run the master, and Kubernetes starts no new supervisor while the old one might
+ * still be running. Without the role labeler, clients that only know a Service would be routed to a dead
+ * master indefinitely, and operators could not query the status. Like the supervisor, it also propagates the
+ * Sentinels' failover decision to Sentinels and replicas.
  */
 export const ROLE_LABELER_COMPONENT = "guide";
 
+/**
+ * Renders the role labeler's RBAC objects. The role labeler may read pods and their logs, and patch the pods
+ * of data nodes.
+ */
 export function renderRoleLabelerRbac(topology: Topology): [ServiceAccount, Role, RoleBinding] {
   const nodes = topology.redis.nodes.map(({ id }) => getKubernetesObjectName(topology.name, id));
   return renderRbac(topology, ROLE_LABELER_COMPONENT, [
@@ -175,7 +199,10 @@ export function renderRoleLabelerRbac(topology: Topology): [ServiceAccount, Role
   ]);
 }
 
-/** It decides nothing and keeps nothing, so that there may be two of it for a while: Kubernetes begins another one elsewhere. */
+/**
+ * Renders the role labeler's Deployment. The role labeler is stateless and makes no decisions, so Kubernetes
+ * can safely start a replacement while the old pod may still be running.
+ */
 export function renderRoleLabelerDeployment(
   topology: Topology,
   partCount: number,

@@ -6,10 +6,10 @@ import { FILE_HEAD_BYTES } from "../data-format.ts";
 import type { FileContents, NodeDisk } from "../node-files.ts";
 import { nullIfNotFound, type DockerEngine } from "./engine.ts";
 
-/** The owner of files that we put into a volume: the server's user in the official images. */
+/** The owner of files that Vedette writes to a volume: the server's user in the official images. */
 export const SERVER_FILE_OWNER = { uid: 999, gid: 999 };
 
-/** The disk of a node whose container this is, running or not. */
+/** Returns access to the disk of a node's container, which may be running or stopped. */
 export function createContainerDisk(engine: DockerEngine, container: string): NodeDisk {
   return {
     readFiles: (dir, names) => readFiles(engine, container, dir, names),
@@ -19,7 +19,7 @@ export function createContainerDisk(engine: DockerEngine, container: string): No
   };
 }
 
-/** Of the files of a directory in a container, running or not: those in `names`, with what they hold. */
+/** Reads the files in `names` that exist in a directory of a running or stopped container. */
 async function readFiles(
   engine: DockerEngine,
   container: string,
@@ -43,11 +43,12 @@ async function hasContent(engine: DockerEngine, container: string, path: string)
 async function readHead(engine: DockerEngine, container: string, path: string): Promise<string> {
   const file = await openContainerFile(engine, container, path);
   if (file === null) return "";
-  for await (const chunk of file) return (chunk as Buffer).toString("latin1", 0, FILE_HEAD_BYTES); // ends the stream
+  // returning closes the stream
+  for await (const chunk of file) return (chunk as Buffer).toString("latin1", 0, FILE_HEAD_BYTES);
   return "";
 }
 
-/** One file of a container, running or not, as a stream; null when it is not there. */
+/** Opens a file in a running or stopped container as a stream. Returns null if it does not exist. */
 export async function openContainerFile(
   engine: DockerEngine,
   container: string,
@@ -56,18 +57,20 @@ export async function openContainerFile(
   const files = iterateFiles(engine, container, path);
   const { value, done } = await files.next();
   if (done === true) return null;
-  // The generator goes on, and so ends the engine's answer, once the entry was read to its end or given up.
+  // Finish the generator, which closes the engine's response, once the entry is fully read or abandoned.
   const entry = Readable.from(value.entry as AsyncIterable<Buffer>, { objectMode: false });
   entry.once("close", () => void files.return(undefined));
   return entry;
 }
 
-/** One file as it comes by: its bytes are there until the next one is asked for. */
+/** A file in a tar stream. Its content is readable only until the next entry is requested. */
 interface TarEntry extends AsyncIterable<unknown> {
   header: { size?: number | undefined };
 }
 
-/** A file by itself comes as one entry, a directory as one for each file; nothing there, none. */
+/**
+ * Yields one entry for a file, one entry per file for a directory, and nothing if the path does not exist.
+ */
 async function* iterateFiles(
   engine: DockerEngine,
   container: string,
@@ -87,15 +90,15 @@ async function* iterateFiles(
       entry.resume();
     }
   } finally {
-    tar.destroy(); // a reader that has seen enough leaves the rest, which may be gigabytes
+    tar.destroy(); // the reader may stop early, and the rest can be gigabytes
   }
 }
 
 /**
- * Puts files into a directory of a container, running or not: each appears whole. The directory above must exist. Names may be paths
- * below it.
+ * Writes files to a directory of a running or stopped container, each atomically. The parent directory must
+ * exist. Names may be relative paths.
  *
- * A file cannot be taken away so; an empty one counts as none.
+ * The archive API cannot delete files, so an empty file is treated as missing.
  */
 export async function writeContainerFiles(
   engine: DockerEngine,

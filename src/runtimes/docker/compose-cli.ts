@@ -2,13 +2,13 @@ import { execFile, spawnSync } from "node:child_process";
 import { getErrorCode, VedetteError } from "../../errors.ts";
 import { getHelperEnv } from "../state/environment.ts";
 
-/** How Compose is called here. */
+/** The command that invokes Docker Compose on this host. */
 interface ComposeCli {
   program: string;
   args: string[];
 }
 
-/** Compose 2 is a plugin of `docker`; docker-compose 1.29 and 2 are programs of their own. */
+/** Compose 2 can be a `docker` plugin. `docker-compose` 1.29 and 2 are standalone binaries. */
 const COMPOSE_CANDIDATES: ComposeCli[] = [
   { program: "docker", args: ["compose"] },
   { program: "docker-compose", args: [] },
@@ -33,7 +33,9 @@ interface ProjectLocation {
   files: readonly string[];
 }
 
-/** Creates the containers of these services, and network and volumes they need; starts none. */
+/**
+ * Creates the containers of these Compose services, with their network and volumes, without starting them.
+ */
 export async function createComposeServices(
   socket: string,
   { name, dir, files }: ProjectLocation,
@@ -52,7 +54,7 @@ export async function createComposeServices(
   });
 }
 
-/** Compose's messages when it fails, and what can be done. */
+/** Patterns of known Compose errors, each with its remediation. */
 const KNOWN_FAILURES: [RegExp, string][] = [
   [
     /overlaps with other one|invalid pool request|conflicts with/i,

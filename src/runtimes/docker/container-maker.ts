@@ -12,7 +12,7 @@ import type { DockerEngine } from "./engine.ts";
 import { ensureImage, getImageId } from "./images.ts";
 import type { ComposeProject } from "./project.ts";
 
-/** Has Compose make the containers that are missing. It leaves those that run as they are. */
+/** Creates missing and outdated containers through Compose. Never changes a running container. */
 export class ContainerProvisioner {
   constructor(
     private readonly engine: DockerEngine,
@@ -32,10 +32,13 @@ export class ContainerProvisioner {
     await this.create(outdated);
   }
 
-  /** The same for companions. Those whose image cannot be had are left out, and why is told. */
+  /**
+   * Creates the missing and outdated containers of auxiliary services. Skips and reports those whose image is
+   * unavailable.
+   */
   async provisionAuxServices(services: readonly ContainerAuxService[]): Promise<void> {
     const outdated = await this.findOutdated(services.map(({ id }) => id));
-    // A password that cannot be read is no reason to go without exporters.
+    // Write the password only for Grafana, so that an unreadable password does not block the exporters.
     if (services.some(({ kind }) => kind === "grafana")) this.project.writeGrafanaPassword();
     const available = await this.ensureImages(services.filter(({ id }) => outdated.includes(id)));
     if (available.length === 0) return;
@@ -43,7 +46,10 @@ export class ContainerProvisioner {
     await this.create(available);
   }
 
-  /** Those of `ids` that do not run and have no container, or one of an earlier topology. */
+  /**
+   * Returns the `ids` that are not running and whose container is missing or was created from an earlier
+   * topology.
+   */
   private async findOutdated(ids: readonly NodeId[]): Promise<NodeId[]> {
     const containers = await this.table.getAll();
     await this.project.write();
@@ -51,7 +57,10 @@ export class ContainerProvisioner {
     return this.project.findOutdated(stopped, new Set(containers.map(({ node }) => node)));
   }
 
-  /** Those that do not run, and were made before the tag of their image was pulled anew: nothing in Compose's file tells. */
+  /**
+   * Returns the stopped nodes whose container was created before its image tag was pulled again. The Compose
+   * file does not reveal this.
+   */
   private async findWithOutdatedImage(ids: readonly NodeId[]): Promise<NodeId[]> {
     const stopped = (await this.table.getAll()).filter(({ node, pid }) => pid === null && ids.includes(node));
     const currentImageId =
@@ -83,7 +92,7 @@ export class ContainerProvisioner {
     await this.project.create(ids);
   }
 
-  /** Containers with the names of ours that somebody else has made, as sentences. */
+  /** Returns one sentence for each foreign container that has the name of a managed container. */
   async findNameConflicts(ids: readonly NodeId[]): Promise<string[]> {
     const { name } = this.topology;
     const containers = await Promise.all(
@@ -95,7 +104,7 @@ export class ContainerProvisioner {
     });
   }
 
-  /** The obstacles that keep nodes from starting, as sentences. */
+  /** Returns one sentence for each problem that prevents the nodes from starting. */
   async findStartBlockers(nodes: readonly ClusterNode[]): Promise<string[]> {
     const foreign = await this.findNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
     const networkBlockers = await findNetworkBlockers(this.engine, this.topology, await this.table.getAll());
@@ -103,7 +112,7 @@ export class ContainerProvisioner {
       findPortConflicts(nodes),
       findSubnetConflicts(this.engine, this.topology),
     ]);
-    // A container of the same name has the ports as well.
+    // A foreign container with the same name also holds the ports, so do not report them separately.
     return [
       ...networkBlockers,
       ...foreign,
@@ -112,7 +121,7 @@ export class ContainerProvisioner {
     ];
   }
 
-  /** The container or process that has the port of a node that is not there. */
+  /** Describes the container or process that uses the port of a node that is not running. */
   async describePortOwner({ id, port }: ClusterNode): Promise<string> {
     const container = await inspectContainer(this.engine, getContainerName(this.topology.name, id));
     if (container !== null && !this.project.isManaged(container))
@@ -120,14 +129,20 @@ export class ContainerProvisioner {
     return describePortHolder(port) ?? "another process";
   }
 
-  /** Compose would take containers of the same project name for its own, and make them anew. */
+  /**
+   * Throws if a foreign container has a managed name. Compose would treat containers with the same project
+   * name as its own and recreate them.
+   */
   private async assertNoNameConflicts(ids: readonly NodeId[]): Promise<void> {
     const [first] = await this.findNameConflicts(ids);
     if (first !== undefined) throw new VedetteError(`making containers of ${this.topology.name}: ${first}`);
   }
 }
 
-/** Whose a container is, as ` of cluster NAME in DIRECTORY` where Vedette has made it. */
+/**
+ * Describes who created a container, as a sentence suffix. For a Vedette container it is
+ * ` of cluster NAME in DIRECTORY`.
+ */
 export function describeContainerOwner(container: DockerContainer): string {
   const cluster = findOwningCluster(container);
   if (cluster !== null) return formatClusterSuffix(cluster);
@@ -136,7 +151,10 @@ export function describeContainerOwner(container: DockerContainer): string {
     : `, made by Compose in ${container.projectDir}`;
 }
 
-/** Null also when another cluster is now where that one was. */
+/**
+ * Returns the cluster that created a container. Returns null if there is none, or if its directory now holds
+ * a different cluster.
+ */
 function findOwningCluster({ projectDir, owner }: DockerContainer): OtherCluster | null {
   const cluster = projectDir === null ? null : findClusterByPath(projectDir);
   return cluster?.marker.id === owner ? cluster : null;

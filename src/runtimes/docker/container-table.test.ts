@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { describe, expect, it } from "vitest";
 import { ContainerCache } from "./container-table.ts";
 
-/** An engine with these containers, which counts what it is asked for. */
+/** A fake Docker engine that has the given containers and records the requested paths. */
 class FakeEngine {
   readonly requests: string[] = [];
   readonly events = new PassThrough();
@@ -11,7 +11,7 @@ class FakeEngine {
 
   constructor(readonly pids: Record<string, number>) {}
 
-  /** Answers about single containers only once this resolves. */
+  /** Delays the responses for individual containers until the promise resolves. */
   delayInspections(until: Promise<void>): void {
     this.inspectBarrier = until;
   }
@@ -51,8 +51,8 @@ function buildInspectResponse(id: string, Pid: number) {
 
 const listPids = async (cache: ContainerCache) => (await cache.getAll()).map(({ pid }) => pid);
 
-describe("the table of containers", () => {
-  it("asks for all of them each time, while nobody tells what changes, and leaves out those of others", async () => {
+describe("container cache", () => {
+  it("queries all containers on every call when not watching, and omits foreign ones", async () => {
     const engine = new FakeEngine({ a: 1, b: 2, steward: 3, foreign: 4 });
     const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
     expect(await listPids(cache)).toEqual([1, 2]);
@@ -60,7 +60,7 @@ describe("the table of containers", () => {
     expect(await listPids(cache)).toEqual([9, 2]);
   });
 
-  /** A table that watches, has seen all containers, and wakes `changed` at each event. */
+  /** Creates a watching cache that has loaded all containers. `next()` resolves at the next event. */
   async function startWatching(engine: FakeEngine) {
     const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
     let wake: () => void = () => {};
@@ -71,7 +71,7 @@ describe("the table of containers", () => {
     return { table: cache, next, ended: watchDone };
   }
 
-  it("asks again only for those of which the engine tells something", async () => {
+  it("inspects only the containers with new events while watching", async () => {
     const engine = new FakeEngine({ a: 1, b: 2 });
     const { table: cache, next } = await startWatching(engine);
     const requestCount = engine.requests.length;
@@ -87,7 +87,7 @@ describe("the table of containers", () => {
     expect(cache.getExitReason("node-a")).toBeNull();
   });
 
-  it("never gives what it knew before to a second caller, while the first still asks", async () => {
+  it("does not return stale data to a second caller while a refresh is in progress", async () => {
     const engine = new FakeEngine({ a: 1 });
     const { table: cache, next } = await startWatching(engine);
     let release: () => void = () => {};
@@ -101,7 +101,7 @@ describe("the table of containers", () => {
     expect(await Promise.all([first, second])).toEqual([[7], [7]]);
   });
 
-  it("tells a death for want of memory from any other", async () => {
+  it("distinguishes an OOM kill from other exits", async () => {
     const engine = new FakeEngine({ a: 1 });
     const { table: cache, next } = await startWatching(engine);
     let eventHandled = next();
@@ -117,7 +117,7 @@ describe("the table of containers", () => {
     expect(cache.getExitReason("node-a")).toBe("exit code 1");
   });
 
-  it("asks for all again once the engine has gone", async () => {
+  it("queries all containers again after the event stream fails", async () => {
     const engine = new FakeEngine({ a: 1 });
     const { table: cache, ended } = await startWatching(engine);
     engine.events.destroy(new Error("reset"));

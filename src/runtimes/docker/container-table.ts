@@ -10,7 +10,10 @@ const dockerEventSchema = z.object({
   Actor: z.object({ ID: z.string(), Attributes: z.record(z.string(), z.string()) }),
 });
 
-/** Events after which a container is another than before. Health checks alone come every few seconds. */
+/**
+ * The Docker events that change a container's state. The filter excludes health check events, which arrive
+ * every few seconds.
+ */
 const STATE_CHANGE_EVENTS = [
   "create",
   "start",
@@ -24,22 +27,24 @@ const STATE_CHANGE_EVENTS = [
 ];
 
 /**
- * The containers of one cluster. Asked for once it asks the engine for all; while it watches, the engine tells what
- * changes, and only that is asked for again.
+ * Tracks the containers of one cluster. Without a watch, every call queries the engine for all containers.
+ * During a watch, only containers with new Docker events are inspected again.
  */
 export class ContainerCache {
   private cached: Map<string, DockerContainer> | null = null;
   private readonly stale = new Set<string>();
   private readonly refreshing = new Map<string, Promise<void>>();
   private readonly exitReasons = new Map<NodeId, string>();
-  /** Nodes of which the kernel has killed a process for memory, and that have not ended yet. */
+  /** The nodes that have had an OOM kill and whose container has not exited yet. */
   private readonly oomKilledNodes = new Set<NodeId>();
   private isWatching = false;
 
   constructor(
     private readonly engine: Pick<DockerEngine, "json" | "stream">,
     private readonly cluster: string,
-    /** Another directory's cluster may have the same name. */
+    /**
+     * Identifies this cluster's containers, because a cluster in another directory may have the same name.
+     */
     private readonly isManaged: (container: DockerContainer) => boolean,
   ) {}
 
@@ -47,17 +52,20 @@ export class ContainerCache {
     if (this.cached === null || !this.isWatching) return this.refreshAll();
     const { cached } = this;
     for (const id of this.stale) this.refreshing.set(id, this.refresh(cached, id));
-    // Also those that another caller has begun: what they were begun for is not known before they are done.
+    // Also wait for refreshes that another caller started, because those entries are stale until they finish.
     await Promise.all(this.refreshing.values());
     return [...cached.values()];
   }
 
-  /** How a node's last container ended, as far as we have seen it. */
+  /** Returns why a node's container last exited, or null if no exit was observed. */
   getExitReason(node: NodeId): string | null {
     return this.exitReasons.get(node) ?? null;
   }
 
-  /** Listens to the engine until `signal` aborts, and calls `onChange` for whatever happens to a container of ours. */
+  /**
+   * Watches Docker events until `signal` aborts, and calls `onChange` for each event of the cluster's
+   * containers.
+   */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     const stream = await this.engine.stream("GET", "/events", {
       action: "listening to Docker",
@@ -71,10 +79,10 @@ export class ContainerCache {
       signal,
       timeoutMs: 0,
     });
-    this.cached = null; // whatever happened before we listened
+    this.cached = null; // events before the subscription were missed
     this.isWatching = true;
     const lines = createInterface({ input: stream, crlfDelay: Infinity });
-    stream.once("error", () => lines.close()); // the engine has gone
+    stream.once("error", () => lines.close()); // the connection to the engine was lost
     try {
       for await (const line of lines) {
         this.handleEvent(dockerEventSchema.parse(JSON.parse(line)));
@@ -99,7 +107,7 @@ export class ContainerCache {
   }
 
   private async refreshAll(): Promise<DockerContainer[]> {
-    this.stale.clear(); // before asking: what happens meanwhile counts again
+    this.stale.clear(); // clear first, so that events during the query mark entries as stale again
     const ids = await listContainerIds(this.engine, this.cluster);
     const inspected = await Promise.all(ids.map((id) => inspectContainer(this.engine, id)));
     const containers = inspected.filter((each) => this.isNode(each));
@@ -107,13 +115,16 @@ export class ContainerCache {
     return containers;
   }
 
-  /** A steward in a container is the cluster's, and no node. */
+  /**
+   * Returns true for a managed node's container. The supervisor's container belongs to the cluster but is not
+   * a node.
+   */
   private isNode(container: DockerContainer | null): container is DockerContainer {
     return container !== null && container.node !== "" && this.isManaged(container);
   }
 
   private async refresh(cached: Map<string, DockerContainer>, id: string): Promise<void> {
-    this.stale.delete(id); // before asking, as above
+    this.stale.delete(id); // delete first, so that an event during the query marks it as stale again
     try {
       const container = await inspectContainer(this.engine, id);
       if (this.isNode(container)) cached.set(id, container);

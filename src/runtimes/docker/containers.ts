@@ -5,7 +5,7 @@ import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
 import { getCrashLoopStatus, type RestartState } from "../state/supervision.ts";
 
-/** One container of the cluster, as the engine tells of it. */
+/** A container's state as reported by the Docker engine. */
 export type DockerContainer = ReturnType<typeof parseContainer>;
 
 const containerListSchema = z.array(
@@ -36,7 +36,7 @@ const containerInspectSchema = z.object({
     .nullish(),
 });
 
-/** The ids of a cluster's containers, running or not. */
+/** Returns the IDs of a cluster's containers, including stopped ones. */
 export async function listContainerIds(
   engine: Pick<DockerEngine, "json">,
   cluster: string,
@@ -47,7 +47,7 @@ export async function listContainerIds(
   return containerListSchema.parse(response).map(({ Id }) => Id);
 }
 
-/** A container by id or name, or null when there is none. */
+/** Inspects a container by ID or name. Returns null if it does not exist. */
 export async function inspectContainer(
   engine: Pick<DockerEngine, "json">,
   container: string,
@@ -56,6 +56,7 @@ export async function inspectContainer(
   return nullIfNotFound(engine.json("GET", `/containers/${container}/json`, { action }).then(parseContainer));
 }
 
+/** Parses the Docker engine's response to a container inspect request. */
 export function parseContainer(response: unknown) {
   const { Id, Name, Image, State, Config, Mounts, NetworkSettings } = containerInspectSchema.parse(response);
   const labels = Config.Labels ?? {};
@@ -65,46 +66,56 @@ export function parseContainer(response: unknown) {
     name: Name.replace(/^\//, ""),
     node: labels[DOCKER_LABELS.node] ?? "",
     state: State.Status,
-    /** Of its first process, on the engine's machine; null when none runs. */
+    /** The PID of the container's main process on the engine's host. Null if it is not running. */
     pid: isAlive && State.Pid > 0 ? State.Pid : null,
-    /** Wall clock ms. */
+    /** The start time (Unix ms), or null if the container is not running. */
     startedAt: isAlive ? parseDockerTime(State.StartedAt) : null,
     exitCode: isAlive || State.Status === "created" ? null : State.ExitCode,
     oomKilled: State.OOMKilled,
-    /** Compose's directory of the project that made it; null when it was not Compose. */
+    /** The directory of the Compose project that created the container. Null if Compose did not create it. */
     projectDir: labels["com.docker.compose.project.working_dir"] ?? null,
-    /** The identity of the state directory whose `vedette up` made it; null when it was not one. */
+    /**
+     * The ID of the state directory whose `vedette up` created the container. Null if it was created another
+     * way.
+     */
     owner: labels[DOCKER_LABELS.owner] ?? null,
-    /** The ids of the networks that it is in, or was when it last ran, by name; "" before its first start. */
+    /**
+     * The ID of each network, by name, that the container is in or was in when it last ran. The ID is ""
+     * before its first start.
+     */
     networks: Object.fromEntries(
       Object.entries(NetworkSettings?.Networks ?? {}).map(([name, { NetworkID }]) => [name, NetworkID]),
     ),
-    /** Paths inside, of what is mounted. */
+    /** The mount points inside the container. */
     mounts: Mounts.map(({ Destination }) => Destination),
     image: Config.Image,
-    /** The image that this name meant when the container was made. */
+    /** The ID that the image name resolved to when the container was created. */
     imageId: Image ?? null,
-    /** The command by which the engine finds out whether it is healthy; null when it does not. */
+    /** The health check command, or null if there is none. */
     healthCheck: parseHealthCheck(Config.Healthcheck?.Test ?? []),
   };
 }
 
-/** Its first word says how the rest is run: `CMD`, `CMD-SHELL`, or `NONE` for not at all. */
+/**
+ * Returns the command of a Docker health check. The first element is the mode: `CMD`, `CMD-SHELL`, or `NONE`
+ * for no check.
+ */
 function parseHealthCheck([mode, ...command]: readonly string[]): string[] | null {
   return mode === undefined || mode === "NONE" ? null : command;
 }
 
-/** The engine has the year 1 for never. */
+/** Parses a Docker timestamp to Unix ms. Returns null for the year 1, which Docker uses for "never". */
 function parseDockerTime(text: string): number | null {
   const ms = Date.parse(text);
   return Number.isNaN(ms) || ms < 0 ? null : ms;
 }
 
 /**
- * The state of a node's process, as far as it is known without asking Redis.
+ * Derives a node's process status from its container, without querying Redis.
  *
- * @param waits what its start script says it waits for, also long after it has ended
- * @param ending how its last process ended, if that was seen
+ * @param waitReason what the start script last reported waiting for; the value may remain long after the
+ *   script has exited
+ * @param exitReason why the node's last process exited, if that was observed
  */
 export function getContainerProcessStatus(
   node: NodeId,
@@ -126,7 +137,8 @@ export function getContainerProcessStatus(
         : (waitReason?.trim() ?? null),
     wanted: wanted[node] === true,
     ...getCrashLoopStatus(nodeRestartState, pid),
-    // While it runs, the address is its own: the engine has published it, and nobody else can have it.
+    // A running container owns its address: the engine has published the port, so no other process can listen
+    // on it.
     ...(pid === null && { serves: null }),
   };
 }
@@ -142,7 +154,7 @@ function describeStopReason(container: DockerContainer | null, exitReason: strin
 
 const SIGNAL_NAMES: Record<number, string> = { 6: "SIGABRT", 9: "SIGKILL", 11: "SIGSEGV", 15: "SIGTERM" };
 
-/** The exit code of a container's process, as a shell would have it. */
+/** Describes a container's exit code. As in a shell, codes above 128 stand for a signal. */
 export function describeExitCode(exitCode: number): string {
   const signal = exitCode - 128;
   if (exitCode <= 128 || exitCode > 192) return `exit code ${exitCode}`;

@@ -39,21 +39,24 @@ import type { ComposeProject } from "./project.ts";
 import { signalContainer, startContainer } from "./signals.ts";
 import { runScriptOnVolume, getVolumeAccess } from "./volume.ts";
 
-/** The parts that containers of companions are made and found with. */
+/** The dependencies for creating and finding the containers of auxiliary services. */
 interface AuxServiceDependencies {
   engine: DockerEngine;
   paths: StatePaths;
   cache: ContainerCache;
   provisioner: ContainerProvisioner;
   project: Pick<ComposeProject, "disableProxyQuorumCheck">;
-  /** As the engine has it now; null also for one that somebody else has made under the same name. */
+  /**
+   * Returns a container's current state from the engine. Returns null if it is missing or is a foreign
+   * container with the same name.
+   */
   findContainer: (id: NodeId) => Promise<DockerContainer | null>;
 }
 
-/** No name that Prometheus takes for one of its own. */
+/** Renames an entry in `/data`. The new name must not be one that Prometheus treats as its own data. */
 const SET_ASIDE_SCRIPT = '[ ! -e "/data/$1" ] || { mv "/data/$1" "/data/$2" && echo moved; }';
 
-/** The companions of a cluster, as containers that Compose makes beside the nodes. */
+/** Creates the host that runs a cluster's auxiliary services as Compose containers next to the nodes. */
 export function createDockerAuxServices(topology: Topology, deps: AuxServiceDependencies): AuxServiceHost {
   return listContainerAuxServices(topology).length === 0
     ? NO_AUX_SERVICES
@@ -107,7 +110,7 @@ class DockerAuxServices implements AuxServiceHost {
     const auxService = requireContainerAuxService(this.topology, id);
     const running = await this.getPid(id);
     if (running !== null) return { pid: running, already: true };
-    await provisioner.provisionAuxServices([auxService]); // the topology may have changed it since it was made
+    await provisioner.provisionAuxServices([auxService]); // the topology may have changed since it was created
     clearRestartState(id, paths);
     saveAuxServiceFingerprint(paths, id, await this.computeFingerprint(auxService));
     await startContainer(engine, this.getContainerName(id));
@@ -119,7 +122,7 @@ class DockerAuxServices implements AuxServiceHost {
   async reload(id: NodeId): Promise<void> {
     const { engine, paths, provisioner } = this.deps;
     const auxService = requireContainerAuxService(this.topology, id);
-    await provisioner.provisionAuxServices([]); // only the files
+    await provisioner.provisionAuxServices([]); // only updates the files
     recordAuxServiceReload(paths, id, (await this.computeFingerprint(auxService)).config);
     await signalContainer(
       engine,
@@ -128,12 +131,15 @@ class DockerAuxServices implements AuxServiceHost {
     );
   }
 
-  /** The proxy's master process starts a worker anew, which reads all of them. */
+  /**
+   * Returns `reload` for the proxy, whose master process then starts a new worker that reads all passwords
+   * and certificates. Other services must restart.
+   */
   getRenewalAction(kind: AuxServiceKind): AuxServiceChange["how"] {
     return kind === "proxy" ? "reload" : "restart";
   }
 
-  /** The next one has its name, and so cannot begin before it is stopped. */
+  /** Does nothing: the new proxy container has the same name, so it cannot start before the old one stops. */
   async drainProxy(): Promise<void> {}
 
   async holdProxy(): Promise<void> {
@@ -146,7 +152,7 @@ class DockerAuxServices implements AuxServiceHost {
 
   async setAside(id: NodeId, part: string): Promise<string | null> {
     if ((await this.getPid(id)) !== null) return null;
-    // Each image has a user of its own.
+    // Run as root, because each image uses a different user.
     const mount = { ...getVolumeAccess(this.deps.engine, this.topology, id), user: "0:0" };
     const to = `aside-${Date.now()}-${part}`;
     const output = await runScriptOnVolume(mount, `setting ${part} of ${id} aside`, SET_ASIDE_SCRIPT, [

@@ -18,7 +18,7 @@ import { runScriptOnVolume, getVolumeAccess } from "./volume.ts";
 import { ShellNodeData, type ContainerShell, type ShellVolume } from "../shell-data.ts";
 import { decodeDockerFrames } from "./multiplexed.ts";
 
-/** Data in the volumes of containers. */
+/** Access to node data in Docker volumes. */
 export class DockerNodeData extends ShellNodeData implements NodeData {
   constructor(
     private readonly engine: DockerEngine,
@@ -46,7 +46,7 @@ export class DockerNodeData extends ShellNodeData implements NodeData {
     return files.get(name) || null;
   }
 
-  /** Through the stopped container that has the volume: an archive that streams. */
+  /** Streams the files as a tar archive into the stopped container that mounts the volume. */
   async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
     await this.assertEmpty(id);
     const tar = pack();
@@ -96,7 +96,7 @@ async function packFiles(tar: Pack, files: readonly FileToInstall[]): Promise<vo
 
 const execInspectSchema = z.object({ ExitCode: z.number().nullable() });
 
-/** A shell in a container that runs. */
+/** Returns a shell that runs scripts in a running container. */
 function createContainerShell(engine: DockerEngine, container: string): ContainerShell {
   return async (description, script, args) => {
     const action = `${description} in ${container}`;

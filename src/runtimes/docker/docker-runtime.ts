@@ -64,10 +64,11 @@ import { collectDockerInfo } from "./place-facts.ts";
 import { readTemporaryOverrides } from "../for-now.ts";
 
 /**
- * Nodes as containers of this machine's Docker engine, made by Compose from the file that people may use without us.
+ * Runs nodes as containers of the local Docker engine. Compose creates them from a file that also works
+ * without Vedette.
  *
- * The engine starts a container again that has ended by itself; who is to come back as what is decided inside, by
- * assets/node-start.sh.
+ * The engine restarts a container that exits by itself. Inside the container, assets/node-start.sh decides
+ * which role the node starts with.
  */
 export class DockerRuntime extends ControlPlane implements Runtime {
   readonly runsHere = false;
@@ -142,7 +143,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return pid === null ? null : readProcessUsage(pid);
   }
 
-  /** Has the engine tell what happens to containers, until `signal` aborts. */
+  /** Calls `onChange` for each Docker event of the cluster's containers, until `signal` aborts. */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     await this.cache.watch(signal, onChange);
   }
@@ -213,7 +214,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
-    await this.stopRestartLoop(id); // the engine would take it for started
+    await this.stopRestartLoop(id); // the engine would treat a restarting container as started
     const runningPid = (await this.findContainer(id))?.pid ?? null;
     const isStarting = runningPid === null || existsSync(this.project.getSharedPath(id, "wait"));
     if (options.force && isStarting) replaceSharedFile(this.project.getSharedPath(id, "force"), "now\n");
@@ -240,7 +241,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
-    const node = findNode(this.topology, id); // null for one that the topology has dropped
+    const node = findNode(this.topology, id); // null if the node was removed from the topology
     const startedAt = this.clock.monotonic();
     const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
     const getPid = async () => (await this.findContainer(id))?.pid ?? null;
@@ -296,7 +297,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async listLogFiles(id: NodeId): Promise<string[]> {
-    if (id === "steward") return listLogFiles(this.paths.log(id)); // a process of this machine
+    if (id === "steward") return listLogFiles(this.paths.log(id)); // the supervisor is a local process
     return this.logs.getLogFiles(id, (await this.findContainer(id))?.id ?? null);
   }
 
@@ -313,7 +314,11 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     return new Map((await this.cache.getAll()).map(({ node, healthCheck }) => [node, healthCheck]));
   }
 
-  /** Each look into a volume costs the engine a process: what was read before the container is made holds afterwards. */
+  /**
+   * Creates the node's container if needed and updates its configuration. The caller passes in the working
+   * copy because each volume access costs the engine a process, and creating the container does not change
+   * the copy.
+   */
   private async updateNodeConfig(
     id: NodeId,
     copy: WorkingCopy,
@@ -328,7 +333,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     );
   }
 
-  /** Null also for one that somebody else has made under the same name. */
+  /** Returns a node's container, or null if it is missing or is a foreign container with the same name. */
   private async findContainer(id: NodeId): Promise<DockerContainer | null> {
     const container = await inspectContainer(this.engine, this.getContainerName(id));
     return container !== null && this.project.isManaged(container) ? container : null;

@@ -9,10 +9,13 @@ import type { DockerEngine } from "./engine.ts";
 import { getImageId } from "./images.ts";
 import { runScriptWithFiles } from "./volume.ts";
 
-/** In a container that is gone afterwards; every image has it. */
+/** The working directory in the temporary container. Every image has `/tmp`. */
 const SANDBOX_DIR = "/tmp/vedette-try";
 
-/** A container of the nodes' own image, without a network. Throws when the image is not here. */
+/**
+ * Returns a validation sandbox that runs the nodes' image in a container without a network. Throws if the
+ * image is not available locally.
+ */
 export async function createDockerSandbox(
   engine: DockerEngine,
   topology: Topology,

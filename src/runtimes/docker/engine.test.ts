@@ -11,7 +11,10 @@ import { DockerEngine, DockerEngineError, resolveDockerSocket } from "./engine.t
 let server: Server | null = null;
 afterEach(() => void server?.close());
 
-/** An engine that answers /version with these, and everything else with `status` and `body`. */
+/**
+ * Starts a fake engine that responds to `/version` with `version`, and to all other requests with `status`
+ * and `body`.
+ */
 async function startFakeEngine(
   version: object,
   status = 200,
@@ -32,13 +35,13 @@ async function startFakeEngine(
 
 const requestOptions = { action: "trying" };
 
-describe("an engine", () => {
+describe("Docker engine client", () => {
   it.each([
     [{ ApiVersion: "1.41", MinAPIVersion: "1.12" }, "1.41"],
     [{ ApiVersion: "1.45", MinAPIVersion: "1.24" }, "1.45"],
-    [{ ApiVersion: "1.60", MinAPIVersion: "1.44" }, "1.47"], // newer than what we know
-    [{ ApiVersion: "1.70", MinAPIVersion: "1.50" }, "1.50"], // has dropped what we know
-  ])("that speaks %o is spoken to in %s", async (version, used) => {
+    [{ ApiVersion: "1.60", MinAPIVersion: "1.44" }, "1.47"], // newer than the client knows
+    [{ ApiVersion: "1.70", MinAPIVersion: "1.50" }, "1.50"], // no longer supports the known versions
+  ])("given an engine that supports %o, uses API version %s", async (version, used) => {
     const { engine, asked: requests } = await startFakeEngine(version);
     await engine.json("GET", "/info", requestOptions);
     await engine.json("POST", "/containers/create", { ...requestOptions, query: { name: "a b" }, body: {} });
@@ -49,7 +52,7 @@ describe("an engine", () => {
     ]);
   });
 
-  it("that is too old is refused with its version", async () => {
+  it("rejects an engine that is too old and reports its version", async () => {
     const { engine } = await startFakeEngine({ Version: "19.03.5", ApiVersion: "1.40" });
     await expect(engine.json("GET", "/info", requestOptions)).rejects.toThrow(
       /engine 19\.03\.5 speaks API 1\.40, and 1\.41 is needed/,
@@ -60,7 +63,7 @@ describe("an engine", () => {
     [404, '{"message":"No such container: x"}', "trying: No such container: x"],
     [500, "something else", "trying: something else"],
     [502, '{"message":7}', 'trying: {"message":7}'],
-  ])("that answers %i says why", async (status, body, message) => {
+  ])("throws the engine's message for HTTP status %i", async (status, body, message) => {
     const { engine } = await startFakeEngine({ ApiVersion: "1.41" }, status, body);
     const error: unknown = await engine
       .json("GET", "/containers/x/json", requestOptions)
@@ -69,7 +72,7 @@ describe("an engine", () => {
     expect(error).toMatchObject({ status, message });
   });
 
-  it("that is not there is told of with what to do", async () => {
+  it("suggests a remediation if the socket does not exist", async () => {
     const error: unknown = await new DockerEngine("/nowhere/sock")
       .json("GET", "/info", requestOptions)
       .catch((thrown: unknown) => thrown);
@@ -78,7 +81,7 @@ describe("an engine", () => {
     expect((error as VedetteError).next).toMatch(/--runtime local/);
   });
 
-  it("that does not answer is not waited for longer than the deadline", async () => {
+  it("times out if the engine does not respond", async () => {
     const socket = join(mkdtempSync(join(tmpdir(), "vedette-engine-")), "sock");
     server = createServer(() => {});
     server.listen(socket);
@@ -89,7 +92,7 @@ describe("an engine", () => {
     server.closeAllConnections();
   });
 
-  it("that was down when it was first asked is asked again", async () => {
+  it("retries an engine that was down at the first request", async () => {
     const { engine } = await startFakeEngine({ ApiVersion: "1.41" });
     const later = new DockerEngine(`${engine.socket}.later`);
     await expect(later.json("GET", "/info", requestOptions)).rejects.toThrow(/no Docker engine answers/);
@@ -98,7 +101,7 @@ describe("an engine", () => {
   });
 });
 
-/** The directory of a `docker` client with one context beside the default. */
+/** Creates a `docker` client configuration directory with one context in addition to the default. */
 function createClientConfig(current: string | undefined, host: string | null): string {
   const dir = mkdtempSync(join(tmpdir(), "vedette-docker-"));
   const id = createHash("sha256").update("desktop").digest("hex");
@@ -110,8 +113,8 @@ function createClientConfig(current: string | undefined, host: string | null): s
   return dir;
 }
 
-describe("the engine's socket", () => {
-  it("is the system's where nothing else is said", () => {
+describe("Docker socket resolution", () => {
+  it("defaults to the system socket", () => {
     expect(resolveDockerSocket({ DOCKER_CONFIG: "/nowhere" })).toBe("/var/run/docker.sock");
     expect(resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("default", null) })).toBe(
       "/var/run/docker.sock",
@@ -121,14 +124,14 @@ describe("the engine's socket", () => {
     );
   });
 
-  it("is that of DOCKER_HOST before any context", () => {
+  it("prefers DOCKER_HOST over any context", () => {
     const DOCKER_CONFIG = createClientConfig("desktop", "unix:///desktop.sock");
     expect(resolveDockerSocket({ DOCKER_CONFIG, DOCKER_HOST: "unix:///run/user/1000/docker.sock" })).toBe(
       "/run/user/1000/docker.sock",
     );
   });
 
-  it("is that of the current context, and of DOCKER_CONTEXT before it", () => {
+  it("uses the current context, unless DOCKER_CONTEXT overrides it", () => {
     expect(
       resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", "unix:///desktop.sock") }),
     ).toBe("/desktop.sock");
@@ -136,7 +139,7 @@ describe("the engine's socket", () => {
     expect(resolveDockerSocket({ DOCKER_CONFIG, DOCKER_CONTEXT: "desktop" })).toBe("/desktop.sock");
   });
 
-  it("is never on another machine", () => {
+  it("rejects a remote engine and a context without an address", () => {
     expect(() => resolveDockerSocket({ DOCKER_HOST: "ssh://db-1" })).toThrow(/its engine is at ssh:\/\/db-1/);
     expect(() => resolveDockerSocket({ DOCKER_CONFIG: createClientConfig("desktop", "tcp://x:1") })).toThrow(
       /tcp:\/\/x:1/,

@@ -8,11 +8,11 @@ import * as z from "zod";
 import { getErrorCode, VedetteError, UsageError } from "../../errors.ts";
 import { tryParseJson, tryReadText } from "../file-reads.ts";
 
-/** The engine's refusal. */
+/** An error response from the Docker engine. */
 export class DockerEngineError extends VedetteError {
   constructor(
     action: string,
-    /** HTTP status. */
+    /** The HTTP status code. */
     readonly status: number,
     message: string,
   ) {
@@ -20,7 +20,7 @@ export class DockerEngineError extends VedetteError {
   }
 }
 
-/** Null where the engine has nothing of that name. */
+/** Returns the result of a Docker request, or null if the object does not exist (HTTP 404). */
 export async function nullIfNotFound<T>(pending: Promise<T>): Promise<T | null> {
   try {
     return await pending;
@@ -30,7 +30,7 @@ export async function nullIfNotFound<T>(pending: Promise<T>): Promise<T | null> 
   }
 }
 
-/** Deletes a container, also one that runs; or a volume or a network that nobody uses any more. */
+/** Deletes a container, even a running one, or an unused volume or network. */
 export async function removeDockerResource(
   engine: Pick<DockerEngine, "json">,
   kind: "container" | "volume" | "network",
@@ -40,29 +40,32 @@ export async function removeDockerResource(
   await engine.json("DELETE", `/${kind}s/${name}`, { action: `deleting ${kind} ${name}`, ...forced });
 }
 
-/** The answer to what makes something. */
+/** The engine's response to a create request. */
 export const createResponseSchema = z.object({ Id: z.string() });
 
 interface EngineRequestOptions {
-  /** For errors: what this is part of. */
+  /** The action that the request is part of, for error messages. */
   action: string;
   query?: Record<string, string | number | boolean>;
   body?: unknown;
-  /** A tar archive, in place of a JSON body. */
+  /** A tar archive to send instead of a JSON body. */
   archive?: Buffer | Readable;
   signal?: AbortSignal;
-  /** ms. */
+  /** The inactivity timeout, in ms. */
   timeoutMs?: number;
 }
 
-/** Docker 20.10, which is in every distribution that is still maintained. */
+/** The API version of Docker 20.10, which every maintained distribution provides. */
 const MIN_API_VERSION = "1.41";
-/** The newest whose answers we know. An engine that has dropped it gets its own oldest. */
+/**
+ * The newest API version whose responses this client knows. If an engine has dropped it, the engine's oldest
+ * supported version is used.
+ */
 const MAX_API_VERSION = "1.47";
 
 const REQUEST_TIMEOUT_MS = 30_000;
 
-/** The Docker engine's HTTP interface on its socket. */
+/** A client for the Docker Engine HTTP API on a Unix socket. */
 export class DockerEngine {
   private version: Promise<string> | null = null;
 
@@ -77,7 +80,11 @@ export class DockerEngine {
     return text.trim() === "" ? null : JSON.parse(text);
   }
 
-  /** The body of a successful answer. Throws EngineError for any other, VedetteError when nobody answers. */
+  /**
+   * Sends a request and returns the response stream.
+   *
+   * @throws `DockerEngineError` for an error response, or `VedetteError` if the engine is unreachable
+   */
   async stream(
     method: "GET" | "POST" | "PUT" | "DELETE",
     path: string,
@@ -85,7 +92,7 @@ export class DockerEngine {
   ): Promise<IncomingMessage> {
     this.version ??= this.negotiateVersion(options.timeoutMs || REQUEST_TIMEOUT_MS).catch(
       (error: unknown) => {
-        this.version = null; // an engine that is down now may be up at the next question
+        this.version = null; // retry next time, because the engine may be up by then
         throw error;
       },
     );
@@ -190,10 +197,10 @@ function isOlder(version: string, than: string): boolean {
 const DEFAULT_SOCKET = "/var/run/docker.sock";
 
 /**
- * The socket of the engine that `docker` itself would use: DOCKER_HOST, else the context of DOCKER_CONTEXT or of the
- * client's configuration, else the system's.
+ * Returns the socket that the `docker` CLI would use: `DOCKER_HOST`, then the context from `DOCKER_CONTEXT`
+ * or the client configuration, then the system default.
  *
- * @throws UsageError for an engine on another machine: it would not see the configuration files that we write here
+ * @throws {UsageError} if the engine is remote, because it could not see the local configuration files
  */
 export function resolveDockerSocket(env: NodeJS.ProcessEnv): string {
   const host = env["DOCKER_HOST"] || readContextHost(env) || `unix://${DEFAULT_SOCKET}`;
@@ -209,10 +216,12 @@ export function resolveDockerSocket(env: NodeJS.ProcessEnv): string {
 const clientConfigSchema = z.object({ currentContext: z.string() });
 const contextMetaSchema = z.object({ Endpoints: z.object({ docker: z.object({ Host: z.string() }) }) });
 
-/** The address that the current context has; null for the default one, which has none. */
+/**
+ * Returns the engine address of the current Docker context, or null for the default context, which has none.
+ */
 function readContextHost(env: NodeJS.ProcessEnv): string | null {
   const dir = env["DOCKER_CONFIG"] || join(homedir(), ".docker");
-  // A client that was never configured has no such files.
+  // These files do not exist if the client was never configured.
   const readConfigFile = (...path: string[]) => tryParseJson(tryReadText(join(dir, ...path)));
   const name =
     env["DOCKER_CONTEXT"] || clientConfigSchema.safeParse(readConfigFile("config.json")).data?.currentContext;

@@ -4,7 +4,7 @@ import { VedetteError } from "../../errors.ts";
 import type { DockerContainer } from "./containers.ts";
 import { nullIfNotFound, type DockerEngine } from "./engine.ts";
 
-/** Has the engine fetch an image unless it has it, telling of the progress. */
+/** Pulls an image unless it is available locally, and reports the progress. */
 export async function ensureImage(
   engine: DockerEngine,
   image: string,
@@ -22,13 +22,16 @@ export async function ensureImage(
   }
 }
 
-/** The ID that tells an image from others that had the same name; null when it is not here. */
+/** Returns the ID that an image name currently resolves to, or null if the image is not available locally. */
 export async function getImageId(engine: DockerEngine, image: string): Promise<string | null> {
   const pending = engine.json("GET", `/images/${image}/json`, { action: `looking for the image ${image}` });
   return nullIfNotFound(pending.then((response) => imageInspectSchema.parse(response).Id));
 }
 
-/** A name of the image that a container was made of. Where its tag has been pulled anew since, it gets one that stays. */
+/**
+ * Returns a name for the image that a container was created from. If the original tag now points to another
+ * image, adds a permanent `kept-…` tag and returns that.
+ */
 export async function pinContainerImage(
   engine: DockerEngine,
   { image, imageId: containerImageId }: DockerContainer,
@@ -47,7 +50,10 @@ export async function pinContainerImage(
 
 const imageInspectSchema = z.object({ Id: z.string() });
 
-/** Layers of hundreds of megabytes may pause: ms. */
+/**
+ * The inactivity timeout of a pull, in ms. It is long because the progress output can pause on layers of
+ * hundreds of megabytes.
+ */
 const PULL_TIMEOUT_MS = 600_000;
 
 async function pullImage(engine: DockerEngine, image: string, report: (line: string) => void): Promise<void> {

@@ -1,7 +1,10 @@
 import type { NodeId } from "../../topology/model.ts";
 import { nullIfNotFound, type DockerEngine } from "./engine.ts";
 
-/** A container's log, each line behind its time; null when there is no such container. `since`: an ISO date, or "". */
+/**
+ * Returns a container's log with a timestamp before each line, or null if the container does not exist.
+ * `since` is an ISO date, or "" for the full log.
+ */
 export async function readContainerLog(
   engine: DockerEngine,
   node: NodeId,
@@ -19,8 +22,8 @@ export async function readContainerLog(
 }
 
 /**
- * The texts of a stream in which the engine mixes a container's stdout and stderr: frames of one byte for which of
- * the two, three zeros, four bytes of length, and that many of text.
+ * Returns the text of a stream in which Docker multiplexes a container's stdout and stderr. Each frame has
+ * one byte for the stream type, three zero bytes, a four-byte length, and the payload.
  */
 export async function demultiplex(stream: AsyncIterable<Buffer>): Promise<string> {
   const payloads: Buffer[] = [];
@@ -28,13 +31,16 @@ export async function demultiplex(stream: AsyncIterable<Buffer>): Promise<string
   return Buffer.concat(payloads).toString("utf8");
 }
 
-/** The same while they come, in pieces of any size. */
+/**
+ * Yields the payloads of a multiplexed Docker stream as they arrive. A frame may be split into chunks of any
+ * size.
+ */
 export async function* decodeDockerFrames(
   stream: AsyncIterable<Buffer>,
 ): AsyncGenerator<{ source: "stdout" | "stderr"; bytes: Buffer }> {
   let source: "stdout" | "stderr" = "stdout";
-  let remaining = 0; // of the frame that we are in
-  let partialHeader: Buffer = Buffer.alloc(0); // of a header that is not whole yet
+  let remaining = 0; // bytes remaining in the current frame
+  let partialHeader: Buffer = Buffer.alloc(0); // the start of an incomplete header
   for await (const chunk of stream) {
     let bytes = partialHeader.length === 0 ? chunk : Buffer.concat([partialHeader, chunk]);
     while (remaining > 0 ? bytes.length > 0 : bytes.length >= FRAME_HEADER_BYTES) {

@@ -2,7 +2,7 @@ import { expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { removeStaleNetworkResources, findNetworkBlockers } from "./network.ts";
 
-/** An engine whose network of the cluster has this subnet, with these containers in it. */
+/** Creates a fake engine in which the cluster's network has the given subnet and containers. */
 function createFakeEngine(subnet: string, ...names: string[]) {
   const requests: string[] = [];
   const containers = Object.fromEntries(names.map((Name, i) => [i, { Name }]));
@@ -24,7 +24,7 @@ const { topology: localTopology } = buildDefaultCluster();
 const topology = { ...localTopology, runtime: "docker" as const };
 const [SAME_SUBNET, NARROWER_SUBNET] = ["172.28.0.0/24", "172.28.0.0/25"];
 
-it("an application's container is in the way of a network that has to be made anew, and of no other", async () => {
+it("reports an application container as a blocker only if the network must be recreated", async () => {
   expect(await findNetworkBlockers(createFakeEngine(SAME_SUBNET, "app"), topology, [])).toEqual([]);
   expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), localTopology, [])).toEqual([]);
   expect(await findNetworkBlockers(createFakeEngine(NARROWER_SUBNET, "app"), topology, [])).toEqual([
@@ -32,7 +32,7 @@ it("an application's container is in the way of a network that has to be made an
   ]);
 });
 
-it("a network that is as it should be stays, another one goes, unless somebody runs in it", async () => {
+it("keeps a matching network, and removes a mismatched one unless a container runs in it", async () => {
   for (const [engine, methods] of [
     [createFakeEngine(SAME_SUBNET), ["GET"]],
     [createFakeEngine(NARROWER_SUBNET), ["GET", "DELETE"]],

@@ -15,7 +15,7 @@ const networkSchema = z.object({
 
 const networkListSchema = z.array(networkSchema);
 
-/** Other networks of the engine that have addresses of the subnet that the cluster is to have, as sentences. */
+/** Returns one sentence for each other Docker network that overlaps the cluster's subnet. */
 export async function findSubnetConflicts(engine: DockerEngine, topology: Topology): Promise<string[]> {
   if (!usesBridgeNetwork(topology)) return [];
   const { subnet } = topology.docker;
@@ -33,7 +33,7 @@ export async function findSubnetConflicts(engine: DockerEngine, topology: Topolo
   });
 }
 
-/** A network as the engine tells of it, or null when there is none of that name. */
+/** Inspects a Docker network. Returns null if it does not exist. */
 export async function inspectNetwork(
   engine: Pick<DockerEngine, "json">,
   name: string,
@@ -48,7 +48,7 @@ export async function inspectNetwork(
   };
 }
 
-/** Takes a container out of the nodes' network, as if its host were unplugged. */
+/** Disconnects a container from the nodes' network, as if its host were unplugged. */
 export async function disconnectContainer(
   engine: DockerEngine,
   topology: Topology,
@@ -60,7 +60,7 @@ export async function disconnectContainer(
   });
 }
 
-/** Puts it back at its own address. */
+/** Reconnects a node's container to the nodes' network at its fixed address. */
 export async function reconnectContainer(
   engine: DockerEngine,
   topology: Topology,
@@ -78,7 +78,10 @@ export async function reconnectContainer(
   });
 }
 
-/** Containers of others in a network that has to be made anew, since the topology has another subnet by now: as sentences. */
+/**
+ * Returns one sentence for each foreign container that is attached to the cluster's network, if the network
+ * must be recreated because the subnet changed.
+ */
 export async function findNetworkBlockers(
   engine: Pick<DockerEngine, "json">,
   topology: Topology,
@@ -98,9 +101,10 @@ export async function findNetworkBlockers(
 }
 
 /**
- * Takes away what keeps a stopped cluster from starting in its network: a network with other addresses than the topology's,
- * and containers of one that is no more (`docker network prune` deletes those of stopped clusters). The engine starts no
- * container without the very network that it was made for. All data is in volumes, which stay.
+ * Removes what prevents a stopped cluster from starting: a network whose subnet differs from the topology,
+ * and containers whose network no longer exists (`docker network prune` deletes the networks of stopped
+ * clusters). Docker starts a container only with the exact network that it was created for. The data is in
+ * volumes, which are kept.
  */
 export async function removeStaleNetworkResources(
   engine: Pick<DockerEngine, "json">,

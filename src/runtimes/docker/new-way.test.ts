@@ -15,7 +15,7 @@ const parseDockerTopology = (yaml: string) =>
 const createContainer = (overrides: Partial<DockerContainer>) =>
   ({ node: "redis-master", name: "redis-master", pid: 7, ...overrides }) as DockerContainer;
 
-/** Of a cluster that runs with the defaults. */
+/** Creates the access migration to `yaml` for a cluster that runs with the default settings. */
 function createMigration(yaml: string, containerOverrides: Partial<DockerContainer> = {}) {
   const topology = parseDockerTopology(yaml);
   const all = async () => [createContainer({ mounts: ["/run/vedette-tls"], ...containerOverrides })];

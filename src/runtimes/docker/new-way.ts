@@ -8,7 +8,7 @@ import { withPrecomputedSettings, startRecoveryProcess } from "../state/new-way.
 import type { ContainerCache } from "./container-table.ts";
 import type { ComposeProject } from "./project.ts";
 
-/** Of whom the containers are. */
+/** The cluster and the Compose project that the containers belong to. */
 interface ContainerSetup {
   topology: Topology;
   paths: StatePaths;
@@ -17,8 +17,9 @@ interface ContainerSetup {
 }
 
 /**
- * Users, passwords and TLS: a server in a container takes them as any other does. Its next start finds them where it finds its certificate,
- * in a directory that its container has from the beginning.
+ * Creates the access migration support for Docker. A containerized server applies new users, passwords and
+ * TLS settings like any other. Its next start reads them from the certificate directory, which is mounted
+ * when the container is created.
  */
 export function createDockerAccessMigration(
   setup: ContainerSetup,

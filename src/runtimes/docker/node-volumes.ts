@@ -9,14 +9,20 @@ import type { DockerEngine } from "./engine.ts";
 import type { NodeDisk, NodeFiles } from "../node-files.ts";
 import { withVolumeContainer, getVolumeAccess } from "./volume.ts";
 
-/** The engine shows no file of a container that mounts one which is gone: its secrets, in a directory that was moved. */
+/**
+ * Returns false if a container's Compose directory has been moved. Its secret mounts are then missing, and
+ * Docker refuses access to any of its files.
+ */
 function hasProjectDir({ projectDir }: DockerContainer): boolean {
   return projectDir === null || existsSync(projectDir);
 }
 
-/** The contents of nodes' volumes, whether they have a container or not. */
+/** Access to the files in the nodes' volumes, whether or not a node has a container. */
 export class NodeVolumes {
-  /** By container: a data set gets its name when the node starts, and keeps it until the next start. */
+  /**
+   * Caches the data set ID by container. The ID is assigned when the node starts and does not change until
+   * its next start.
+   */
   private readonly dataIdCache = new Map<string, { startedAt: number | null; dataId: string | null }>();
 
   constructor(
@@ -27,12 +33,12 @@ export class NodeVolumes {
     private readonly report: (line: string) => void,
   ) {}
 
-  /** The records that the nodes have written of their own roles. */
+  /** Reads the roles that the nodes have recorded in their volumes. */
   async readRecords(lastAddresses: readonly NodeAddress[]): Promise<Omit<NodeRecords, "positions">> {
     return this.files.readRecords((node, work) => this.withDisk(node, work), lastAddresses);
   }
 
-  /** The name of the data set of each node; null for one that has no container. */
+  /** Returns each node's data set ID, or null for a node without a container. */
   async readDataIds(containers: readonly DockerContainer[]): Promise<Record<NodeId, string | null>> {
     const entries = this.topology.redis.nodes.map(async ({ id }): Promise<[NodeId, string | null]> => {
       const container = containers.find(({ node }) => node === id);
@@ -49,10 +55,10 @@ export class NodeVolumes {
     return dataId;
   }
 
-  /** Has all that stopped nodes remember of one another say where they are now. */
+  /** Updates the addresses in the files of all stopped nodes to match the topology. */
   async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
     const updateNode = async (node: ClusterNode) => {
-      // A node that runs rewrites the file itself.
+      // A running node rewrites its own configuration.
       if ((await this.findContainer(node.id))?.pid != null) return;
       await this.withDisk(node, (disk) => this.files.updateAddresses(disk, node, lastAddresses));
     };
@@ -65,7 +71,10 @@ export class NodeVolumes {
     );
   }
 
-  /** Through the node's container, or one that has its volume for a moment; null where there is neither. */
+  /**
+   * Runs `work` on a node's disk, through its container or a temporary one that mounts its volume. Returns
+   * null if there is neither a container nor a volume.
+   */
   private async withDisk<T>(node: ClusterNode, work: (disk: NodeDisk) => Promise<T>): Promise<T | null> {
     const container = await this.findContainer(node.id);
     if (container !== null && hasProjectDir(container))

@@ -8,7 +8,10 @@ import { getStatePaths } from "../state/paths.ts";
 import { writeStateMarker } from "../state/state-dir.ts";
 import { listDockerResources } from "./owned-resources.ts";
 
-/** An engine that has a volume and the network, and no container: after `docker compose down` in some directory. */
+/**
+ * A fake engine with a volume and the network but no containers, as after `docker compose down` in any
+ * directory.
+ */
 const engine = {
   json: async (_method: string, path: string): Promise<unknown> => {
     if (path === "/volumes") return { Volumes: [{ Name: "redis-master-data" }] };
@@ -25,7 +28,7 @@ beforeEach(() => {
 const listResourceKinds = async () =>
   (await listDockerResources(engine, topology, getStatePaths(topology), () => true)).map(({ kind }) => kind);
 
-it("volumes without a container are somebody else's to a directory that has started nothing", async () => {
+it("includes volumes without a container only if the cluster was started from this directory", async () => {
   expect(await listResourceKinds()).toEqual([]);
   writeStateMarker(topology, getStatePaths(topology));
   expect(await listResourceKinds()).toEqual(["volume", "network", "path"]);

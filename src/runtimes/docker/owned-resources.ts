@@ -10,8 +10,8 @@ import { inspectNetwork } from "./network.ts";
 import { listVolumes } from "./volume.ts";
 
 /**
- * Everything of a cluster, in an order in which it can be deleted. Volumes and network are not its own as long as
- * containers of the same name are somebody else's, or when it was never started from here.
+ * Lists a cluster's resources in a valid deletion order. Omits the volumes and the network if a foreign
+ * container has the same cluster name, or if the cluster was never started from this directory.
  */
 export async function listDockerResources(
   engine: Pick<DockerEngine, "json">,

@@ -18,7 +18,7 @@ const CONTAINER = {
   NetworkSettings: { Networks: { net: { IPAddress: "172.28.0.10", GwPriority: 0 } } },
 };
 
-it("of a container are how it runs, and not its environment, command and labels", () => {
+it("includes a container's runtime settings but not its environment, command or labels", () => {
   expect(extractContainerInfo(CONTAINER)).toEqual({
     Name: "/mymaster-redis-master",
     Image: "sha256:abc",
@@ -32,7 +32,7 @@ it("of a container are how it runs, and not its environment, command and labels"
   expect(extractContainerInfo(null)).toEqual({ HostConfig: {}, Config: {}, Mounts: [], Networks: {} });
 });
 
-it("of the engine are its versions, and every container of the cluster", async () => {
+it("includes the engine's version and every container of the cluster", async () => {
   const responses: Record<string, unknown> = {
     "/version": { Version: "27.1", Secret: "x" },
     "/info": { NCPU: 2, Labels: ["x"] },

@@ -22,7 +22,7 @@ const ENGINE_FIELDS = [
   "Warnings",
 ];
 
-/** Not their environment, labels and commands: they may hold what is nobody's business. */
+/** Excludes the environment, labels and command, which may contain secrets. */
 const CONTAINER_FIELDS = ["Name", "Image", "Created", "State", "RestartCount", "Driver"];
 const HOST_CONFIG_FIELDS = [
   "Memory",
@@ -40,7 +40,10 @@ const MOUNT_FIELDS = ["Type", "Name", "Source", "Destination", "RW"];
 const NETWORK_FIELDS = ["IPAddress", "Aliases", "MacAddress"];
 const CONFIG_FIELDS = ["Image", "User", "Healthcheck", "StopTimeout"];
 
-/** The engine's own facts and those of a cluster's containers, the volumes' names included. */
+/**
+ * Collects diagnostic information about the Docker engine and a cluster's containers, including their volume
+ * names.
+ */
 export async function collectDockerInfo(
   engine: Pick<DockerEngine, "json">,
   cluster: string,
@@ -65,7 +68,7 @@ export async function collectDockerInfo(
   };
 }
 
-/** The useful part of `docker inspect`. */
+/** Extracts the fields of a `docker inspect` response that are useful for diagnostics. */
 export function extractContainerInfo(response: unknown): Record<string, unknown> {
   const { HostConfig, Config, Mounts, NetworkSettings } = toPlainObject(response);
   const networks = Object.entries(toPlainObject(toPlainObject(NetworkSettings)["Networks"]));

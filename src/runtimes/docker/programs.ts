@@ -7,18 +7,20 @@ import { requireBinary } from "../state/binaries.ts";
 import type { DockerEngine } from "./engine.ts";
 
 /**
- * One of Redis' programs in a container of its own, in the nodes' network if it asks them: of the servers' version, and whether or not
- * this machine has Redis. Through `docker` itself, which hands on the terminal and signals.
+ * Returns the command that runs a Redis binary in its own container, attached to the nodes' network if the
+ * binary connects to them. The binary thus matches the servers' version and needs no local Redis
+ * installation. The command uses the `docker` CLI, which forwards the terminal and signals.
  */
 export async function buildContainerInvocation(
   engine: DockerEngine,
   topology: Topology,
   name: RedisBinaryName,
-  /** `tls` is the directory with Vedette's own certificate, null for plain text. */
+  /** `tls` is the directory with Vedette's client certificate, or null without TLS. */
   { terminal = false, dir, expendable = false, tls }: BinaryRunOptions & { tls: string | null },
 ): Promise<BinaryInvocation> {
   const docker = requireBinary("docker", process.env);
-  // Only these talk to nodes. The network of a stopped cluster may be gone (`docker compose down`, `docker network prune`).
+  // Only these binaries connect to nodes. The others must work without the network, which a stopped cluster
+  // may have lost (`docker compose down`, `docker network prune`).
   const needsNetwork = name === "redis-cli" || name === "redis-benchmark";
   const network = !needsNetwork
     ? "none"
@@ -41,7 +43,10 @@ export async function buildContainerInvocation(
   };
 }
 
-/** Our user and group, for files that the program writes for us. A rootless engine has us as root inside. */
+/**
+ * Returns the `uid:gid` under which the container must run for its files to belong to the current user. With
+ * a rootless engine, that is root.
+ */
 async function getContainerUser(engine: DockerEngine): Promise<string> {
   const info = (await engine.json("GET", "/info", { action: "asking Docker how it runs" })) as {
     SecurityOptions?: string[];

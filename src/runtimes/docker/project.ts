@@ -52,10 +52,16 @@ const COMPOSE_FILE = "docker-compose.yml";
 const COMPOSE_OVERRIDE_FILE = "docker-compose.vedette.yml";
 const GRAFANA_PASSWORD_FILE = "grafana-password";
 
-/** Within the state directory, which nobody else may enter; what lies in it, containers mount as their own users. */
+/**
+ * Mounted files are world-readable because containers run as their own users. The enclosing state directory
+ * is accessible only to its owner.
+ */
 const READABLE_DIR_MODE = 0o755;
 const READABLE_FILE_MODE = 0o644;
-/** A container's user writes here why it waits, and its owner deletes it. */
+/**
+ * World-writable, because the container's user writes its wait reason here and the directory's owner deletes
+ * it.
+ */
 const SHARED_DIR_MODE = 0o777;
 
 type SharedFile =
@@ -66,7 +72,7 @@ type SharedFile =
   | "places"
   | `rest${"" | ".next"}${"" | ".rendered"}`;
 
-/** The directory from which Compose makes the containers of `vedette up`. */
+/** The Compose project directory from which `vedette up` creates the containers. */
 export class ComposeProject {
   readonly dir: string;
 
@@ -79,19 +85,28 @@ export class ComposeProject {
     this.dir = join(paths.root, "docker");
   }
 
-  /** The path of a file that a node shares with this machine while it runs: why it waits, holds, orders. */
+  /**
+   * Returns the path of a file that a running node shares with the host, such as its wait reason, restart
+   * hold or a start instruction.
+   */
   getSharedPath(node: NodeId, name: SharedFile): string {
     return join(this.dir, "run", node, name);
   }
 
-  /** Made by `vedette up` of this state directory, wherever it was then, and not of one that was copied here. */
+  /**
+   * Returns true if `vedette up` created the container from this state directory, even if the directory has
+   * moved since. Returns false if this directory is only a copy of that one.
+   */
   isCreatedHere({ owner, projectDir }: DockerContainer): boolean {
     if (projectDir === this.dir) return owner === null || owner === this.readOwnerId();
     if (owner === null || projectDir === null) return false;
     return owner === this.readOwnerId() && findClusterByPath(projectDir)?.marker.id !== owner;
   }
 
-  /** Also where `docker compose up` beside the topology file has made it. */
+  /**
+   * Returns true if the container was created from this state directory, or by `docker compose up` next to
+   * `vedette.yaml`.
+   */
   isManaged(container: DockerContainer): boolean {
     const isFromPlainCompose = container.owner === null && container.projectDir === this.topology.baseDir;
     return isFromPlainCompose || this.isCreatedHere(container);
@@ -101,7 +116,7 @@ export class ComposeProject {
     return readStateMarker(this.paths)?.id ?? null;
   }
 
-  /** Brings the files to what the topology says. Running containers do not notice. */
+  /** Updates the project's files to match the topology. Running containers are not affected. */
   async write(): Promise<void> {
     const { topology, dir } = this;
     this.writeSecrets();
@@ -135,14 +150,16 @@ export class ComposeProject {
     }
   }
 
-  /** Those of `nodes` whose container is to be made, or made anew: it is missing, or the topology has changed. */
+  /**
+   * Returns the `nodes` whose container is missing, or must be recreated because the topology has changed.
+   */
   findOutdated(nodes: readonly NodeId[], existing: ReadonlySet<NodeId>): NodeId[] {
     const createdHashes = this.readCreatedHashes();
     const hashes = this.computeServiceHashes();
     return nodes.filter((node) => !existing.has(node) || createdHashes[node] !== hashes[node]);
   }
 
-  /** Has Compose make the containers of `nodes`, which do not run, and what they need. */
+  /** Creates the containers of the stopped `nodes`, and the resources that they need, through Compose. */
   async create(nodes: readonly NodeId[]): Promise<void> {
     const project = {
       name: getComposeProjectName(this.topology.name),
@@ -157,7 +174,7 @@ export class ComposeProject {
     });
   }
 
-  /** Passwords and certificates for containers. */
+  /** Writes the passwords and certificates that the containers mount. */
   writeSecrets(): void {
     const { topology } = this;
     const { passwords } = this.secrets;
@@ -186,12 +203,18 @@ export class ComposeProject {
     }
   }
 
-  /** The directory with those of a node or of `client`. Absolute; null for plain text. */
+  /**
+   * Returns the absolute path of the certificate directory of a node or of `client`. Returns null without
+   * TLS.
+   */
   getCertificateDir(owner: NodeId): string | null {
     return this.topology.security.tls === null ? null : join(this.dir, "tls", owner);
   }
 
-  /** A directory of its own for each container: nobody has another one's key. */
+  /**
+   * Copies the certificates to one directory per container, so that no container can read another's private
+   * key.
+   */
   private writeCertificates(tls: TlsSettings): void {
     createDirWithMode(join(this.dir, "tls"), READABLE_DIR_MODE);
     const proxy = this.topology.proxy === null ? [] : [PROXY_ID];
@@ -206,7 +229,10 @@ export class ComposeProject {
     }
   }
 
-  /** The configuration that its proxy reads the next time leads to any node that says it is master. */
+  /**
+   * Rewrites the proxy's configuration so that, after a reload, it routes to any node that reports itself as
+   * master.
+   */
   disableProxyQuorumCheck(): void {
     const file = join(this.dir, COMPOSE_CONFIG_DIR, "proxy", PROXY_CONFIG_FILE);
     const config = readText(file);
@@ -216,8 +242,8 @@ export class ComposeProject {
   }
 
   /**
-   * Grafana's password, as its container reads it. Apart from `write`, which every start of a node calls: a file of
-   * Grafana's that is gone must not keep Redis from starting.
+   * Writes the password file that the Grafana container reads. This is separate from `write`, which runs at
+   * every node start, so that a missing Grafana file cannot prevent Redis from starting.
    */
   writeGrafanaPassword(): void {
     const grafana = this.topology.monitoring?.grafana ?? null;
@@ -225,7 +251,10 @@ export class ComposeProject {
       this.writeMountedSecret(GRAFANA_PASSWORD_FILE, getGrafanaPassword(grafana, this.topology.stateDir));
   }
 
-  /** Written into the file that is there: one that is replaced while a container mounts it leaves that with an empty one. */
+  /**
+   * Writes a secret in place. Replacing a file that a container has mounted would leave the container with an
+   * empty one.
+   */
   private writeMountedSecret(name: string, secret: string): void {
     const file = join(this.dir, name);
     const old = readText(file);
@@ -238,7 +267,7 @@ export class ComposeProject {
     chmodSync(file, 0o444);
   }
 
-  /** `below` and all directories above it, up to the project's own. */
+  /** Creates a subdirectory of the project and its parents, all world-readable. */
   private createReadableDirs(subdir: string): void {
     const segments = subdir.split("/").filter((each) => each !== ".");
     segments.forEach((_, i) =>
@@ -246,7 +275,10 @@ export class ComposeProject {
     );
   }
 
-  /** The hash that tells one definition of a service from another. What it mounts lies below this directory, which may move. */
+  /**
+   * Returns a hash of each service's definition. It includes the project directory, because the mounts are
+   * below it and it may move.
+   */
   private computeServiceHashes(): Record<NodeId, string> {
     const [base, override] = [COMPOSE_FILE, COMPOSE_OVERRIDE_FILE].map((file) =>
       readComposeServices(join(this.dir, file)),
@@ -272,8 +304,9 @@ export class ComposeProject {
 }
 
 /**
- * Compose takes small letters, digits, dashes and underscores. It deletes containers of a project that its file does not
- * name, so no two clusters may come to the same: a name that had to be changed bears a mark of what it was.
+ * Returns a cluster's Compose project name, which may contain only lowercase letters, digits, dashes and
+ * underscores. A name that must be altered gets a hash of the original. It must be unique because Compose
+ * deletes a project's containers that its file does not list.
  */
 export function getComposeProjectName(cluster: string): string {
   const normalized = cluster.toLowerCase().replaceAll(/[^a-z0-9_-]/g, "-");

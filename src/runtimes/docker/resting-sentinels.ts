@@ -9,12 +9,16 @@ import type { DockerEngine } from "./engine.ts";
 import type { ComposeProject } from "./project.ts";
 import { signalContainer } from "./signals.ts";
 
-/** So long is one waited for that an earlier version has made, and that does not know what it was told: ms. */
+/**
+ * How long to wait, in ms, for a container to confirm the suspension. A container created by an older version
+ * does not understand the signal.
+ */
 const SUSPEND_TIMEOUT_MS = 1_000;
 
 /**
- * Sentinels whose server has ended while its container stays, to start again at once: the other half of `rest` in assets/node-start.sh.
- * Their configuration is handed over beside the engine, which needs a tenth of a second for each look into a volume.
+ * Manages Sentinels whose server is stopped temporarily while the container keeps running, so that they can
+ * restart immediately. The counterpart is `rest` in assets/node-start.sh. The configuration is exchanged
+ * through shared files, because each volume access through the engine takes about 100 ms.
  */
 export class SuspendedSentinels {
   constructor(
@@ -28,13 +32,16 @@ export class SuspendedSentinels {
     return existsSync(this.project.getSharedPath(id, "rest"));
   }
 
-  /** The container's process as it is to whoever asks for the Sentinel in it. Its address stays its own. */
+  /** Reports a suspended Sentinel's process as stopped, although its container runs and keeps its address. */
   adjustProcessStatus(process: NodeProcess): NodeProcess {
     if (process.pid === null || !this.has(process.node)) return process;
     return { ...process, state: "stopped", pid: null, startedAt: null };
   }
 
-  /** False where the container cannot do that. */
+  /**
+   * Stops a Sentinel's server and keeps its container running. Returns false if the container does not
+   * support this.
+   */
   async suspend(id: NodeId, container: string): Promise<boolean> {
     if (this.has(id)) return true;
     await signalContainer(this.engine, container, "SIGHUP");
@@ -46,7 +53,7 @@ export class SuspendedSentinels {
     return (await confirmation) !== null;
   }
 
-  /** Has one that rests start again, as the topology says by now; false for any other node. */
+  /** Restarts a suspended Sentinel with the current topology. Returns false if the node is not suspended. */
   async resume(node: ClusterNode, readOverrides: () => Promise<TemporaryOverrides>): Promise<boolean> {
     if (!this.has(node.id)) return false;
     const disk = this.createSharedFileDisk(node.id);

@@ -9,8 +9,8 @@ import { readProcessProgress } from "../process-progress.ts";
 import type { DockerContainer } from "./containers.ts";
 
 /**
- * Sends a signal to a container's process; to one that has ended already it is no error. The engine does not start
- * again what ended by this.
+ * Sends a signal to a container's process. It is not an error if the process has already exited. The engine
+ * does not restart a container that exits because of this signal.
  */
 export async function signalContainer(
   engine: DockerEngine,
@@ -25,12 +25,13 @@ export async function signalContainer(
   );
 }
 
-/** Lets a frozen container go on; one that is not frozen does so anyway. */
+/** Unpauses a container. Does nothing if it is not paused. */
 async function unpauseContainer(engine: DockerEngine, container: string): Promise<void> {
   const action = `letting ${container} go on`;
   await ignoreIfNotRunning(engine.json("POST", `/containers/${container}/unpause`, { action }));
 }
 
+/** Starts a container, and adds a remediation hint to known errors. */
 export async function startContainer(engine: DockerEngine, container: string): Promise<void> {
   try {
     await engine.json("POST", `/containers/${container}/start`, { action: `starting ${container}` });
@@ -41,7 +42,10 @@ export async function startContainer(engine: DockerEngine, container: string): P
   }
 }
 
-/** 409: it does not run; 404: there is none; 500: it has ended in between. */
+/**
+ * Ignores the errors for a container that is not running (409), does not exist (404), or exited during the
+ * request (500).
+ */
 async function ignoreIfNotRunning(request: Promise<unknown>): Promise<void> {
   try {
     await request;
@@ -63,7 +67,7 @@ const START_ERROR_HINTS: [RegExp, string][] = [
   [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
 ];
 
-/** Causes a fault to a node's container, or ends it. */
+/** Injects a fault into a node's container, or removes it. */
 export async function injectContainerFault(
   engine: DockerEngine,
   topology: Topology,
@@ -75,20 +79,23 @@ export async function injectContainerFault(
   if (fault === "reconnect") return reconnectContainer(engine, topology, node, name);
   if (fault === "continue") return unpauseContainer(engine, name);
   if (fault !== "hang") return signalContainer(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
-  // All of its processes stop where they are: the freezer of its control group.
+  // Freeze all of the container's processes with the cgroup freezer.
   await engine.json("POST", `/containers/${name}/pause`, { action: `freezing ${name}` });
 }
 
 export interface ContainerStopTarget {
   node: NodeId;
   name: string;
-  /** Of its process; null when that has ended. */
+  /** Returns the PID of the container's process, or null once it has exited. */
   getPid: () => Promise<number | null>;
-  /** Whether killing it loses what it has not saved. */
+  /** True if killing the node would lose unsaved data. */
   killLosesData: boolean;
 }
 
-/** Ends a node's process. `deadlineMs` begins anew for as long as it comes further with saving. */
+/**
+ * Stops a node's container and returns whether it exited gracefully or was killed. The timeout restarts
+ * whenever the node makes progress saving its data.
+ */
 export async function stopContainer(
   engine: DockerEngine,
   { node, name, getPid, killLosesData }: ContainerStopTarget,
@@ -103,7 +110,7 @@ export async function stopContainer(
     pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
   if (mode !== "kill") {
     await signalContainer(engine, name, "SIGTERM");
-    await unpauseContainer(engine, name); // one that is frozen sees the signal only once it goes on
+    await unpauseContainer(engine, name); // a paused container receives the signal only after it is unpaused
     if (await waitForExit()) return "graceful";
     if (killLosesData) throw createUnsavedDataError(node, timeoutMs);
   }
@@ -114,7 +121,9 @@ export async function stopContainer(
   });
 }
 
-/** Has the engine no longer start a container again that keeps ending; it hears of it between two attempts as well. */
+/**
+ * Stops the engine from restarting a crash-looping container. This also works between two restart attempts.
+ */
 export async function stopRestartLoop(
   engine: DockerEngine,
   name: string,

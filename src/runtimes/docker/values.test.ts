@@ -36,8 +36,8 @@ const createContainer = (overrides: Partial<DockerContainer> = {}): DockerContai
 const createStoppedContainer = (overrides: Partial<DockerContainer> = {}) =>
   createContainer({ state: "exited", pid: null, startedAt: null, exitCode: 137, ...overrides });
 
-describe("a container", () => {
-  it("is read from what the engine tells", () => {
+describe("container parsing", () => {
+  it("parses the engine's inspect response", () => {
     expect(createContainer()).toEqual({
       id: "abc",
       name: "redis-master",
@@ -57,7 +57,7 @@ describe("a container", () => {
     });
   });
 
-  it("has the command of its health check, or none", () => {
+  it("returns the health check command, or null if the check is disabled", () => {
     const parseCheck = (Test: string[]) =>
       parseContainer({ ...INSPECT_RESPONSE, Config: { ...INSPECT_RESPONSE.Config, Healthcheck: { Test } } })
         .healthCheck;
@@ -65,7 +65,7 @@ describe("a container", () => {
     expect(parseCheck(["NONE"])).toBeNull();
   });
 
-  it("without labels is nobody's", () => {
+  it("reports no node and no project for a container without labels", () => {
     const bare = { ...INSPECT_RESPONSE, Config: { Image: "x", Labels: null } };
     expect(parseContainer(bare)).toMatchObject({ node: "", projectDir: null });
   });
@@ -75,14 +75,14 @@ describe("a container", () => {
     ["exited", 0, null],
     ["restarting", 0, null],
     ["paused", 4242, 4242],
-  ])("that is %s has the process that it has", (Status, Pid, pid) => {
+  ])("reports a PID only if a process exists (state %s)", (Status, Pid, pid) => {
     expect(
       parseContainer({ ...INSPECT_RESPONSE, State: { ...INSPECT_RESPONSE.State, Status, Pid } }).pid,
     ).toBe(pid);
   });
 });
 
-describe("a node's process", () => {
+describe("node process status", () => {
   const facts = { wanted: { n: true }, supervision: {} };
   const getStatus = (
     inspected: DockerContainer | null,
@@ -90,7 +90,7 @@ describe("a node's process", () => {
     exitReason: string | null = null,
   ) => getContainerProcessStatus("n", inspected, waitReason, exitReason, facts);
 
-  it("runs, or waits for what its start script says", () => {
+  it("reports running, or waiting with the start script's reason", () => {
     expect(getStatus(createContainer())).toMatchObject({
       state: "running",
       pid: 4242,
@@ -103,7 +103,7 @@ describe("a node's process", () => {
     });
   });
 
-  it("is stopped, and not for what it waited for once", () => {
+  it("reports why a container stopped and ignores a stale wait reason", () => {
     expect(getStatus(createStoppedContainer(), "no Sentinel answers\n")).toMatchObject({
       state: "stopped",
       pid: null,
@@ -118,7 +118,7 @@ describe("a node's process", () => {
     expect(getStatus(null).reason).toBe("it has no container");
   });
 
-  it("was given up, as long as it does not run all the same", () => {
+  it("reports that restarts were given up only while the node is stopped", () => {
     const supervision = { n: { gaveUp: true, reason: "it ended 6 times" } };
     expect(
       getContainerProcessStatus("n", createStoppedContainer(), null, null, { wanted: {}, supervision }),
@@ -141,11 +141,11 @@ it.each([
   [143, "ended by SIGTERM"],
   [150, "ended by signal 22"],
   [255, "exit code 255"],
-])("exit code %i is told as %s", (code, text) => {
+])("describes exit code %i as %s", (code, text) => {
   expect(describeExitCode(code)).toBe(text);
 });
 
-describe("a mixed stream", () => {
+describe("multiplexed stream", () => {
   const buildFrame = (stream: number, text: string) => {
     const header = Buffer.from([stream, 0, 0, 0, 0, 0, 0, 0]);
     header.writeUInt32BE(Buffer.byteLength(text), 4);
@@ -154,14 +154,14 @@ describe("a mixed stream", () => {
 
   const decode = (bytes: Buffer) => demultiplex(Readable.from([bytes]));
 
-  it("is the texts of its frames", async () => {
+  it("concatenates the payloads of all frames", async () => {
     expect(
       await decode(Buffer.concat([buildFrame(1, "out ä\n"), buildFrame(2, "err\n"), buildFrame(1, "")])),
     ).toBe("out ä\nerr\n");
     expect(await decode(Buffer.alloc(0))).toBe("");
   });
 
-  it("that ends in the middle of a frame gives what there is", async () => {
+  it("returns the partial content of a stream that ends within a frame", async () => {
     expect(await decode(Buffer.concat([buildFrame(1, "a\n"), buildFrame(1, "bcd\n").subarray(0, 10)]))).toBe(
       "a\nbc",
     );
@@ -169,7 +169,7 @@ describe("a mixed stream", () => {
   });
 });
 
-describe("a container's log", () => {
+describe("container log", () => {
   const log = [
     "2026-11-26T09:02:05.100000000Z 7:M 26 Nov 2026 09:02:05.100 * Ready",
     "2026-11-26T09:02:06.200000000Z 26 Nov 2026 09:02:06 vedette[redis-master]: waits: x",
@@ -179,7 +179,7 @@ describe("a container's log", () => {
   const local = new Date(Date.UTC(2026, 10, 26, 9, 2, 5, 100));
   const padTwoDigits = (n: number) => String(n).padStart(2, "0");
 
-  it("has the times of this machine, whatever zone it is in", () => {
+  it("converts timestamps to the host's time zone", () => {
     const [redis, script, report] = parseLogLinesAfter(log, "");
     const clock = `${padTwoDigits(local.getHours())}:${padTwoDigits(local.getMinutes())}`;
     expect(redis?.text).toBe(`7:M ${padTwoDigits(local.getDate())} Nov 2026 ${clock}:05.100 * Ready`);
@@ -189,7 +189,7 @@ describe("a container's log", () => {
     expect(report?.text).toBe("=== REDIS BUG REPORT START");
   });
 
-  it("is read on behind the last line that was read", () => {
+  it("continues after the last line that was read", () => {
     expect(parseLogLinesAfter(log, "2026-11-26T09:02:06.200000000Z").map(({ text }) => text)).toEqual([
       "=== REDIS BUG REPORT START",
     ]);
@@ -201,11 +201,11 @@ it.each([
   ["mymaster", "mymaster"],
   ["shop-eu_2", "shop-eu_2"],
   ["Shop.EU_2", "cshop-eu_2-fa0787dd"],
-])("the project of cluster %s is %s", (cluster, project) => {
+])("maps cluster %s to Compose project %s", (cluster, project) => {
   expect(getComposeProjectName(cluster)).toBe(project);
 });
 
-it("no two clusters are one project to Compose, which deletes what its file does not name", () => {
+it("gives each cluster a distinct, valid Compose project name", () => {
   const names = ["shop", "Shop", "SHOP", "cshop", "shop.eu", "shop-eu", "_shop", "c_shop"];
   const projects = names.map(getComposeProjectName);
   expect(new Set(projects).size).toBe(names.length);

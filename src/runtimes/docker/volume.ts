@@ -10,26 +10,29 @@ import { demultiplex } from "./multiplexed.ts";
 import { getVolumeName } from "../../topology/docker.ts";
 import type { Topology, NodeId } from "../../topology/model.ts";
 
-/** Marks containers that live for one question; the cluster's own label would make them nodes. */
+/** The label of temporary helper containers. With the cluster's label they would be mistaken for nodes. */
 const HELPER_LABEL = "io.vedette.helper";
 
 const waitResponseSchema = z.object({ StatusCode: z.number() });
 
 export interface VolumeAccess {
   engine: DockerEngine;
-  /** Any that is here and has a shell. */
+  /** Any locally available image that has a shell. */
   image: string;
   volume: string;
-  /** The files' owner; the server's user unless it is given. */
+  /** The user that owns the files (default: the server's user). */
   user?: string;
 }
 
-/** That of a node or a companion. */
+/** Returns the parameters for accessing the volume of a node or auxiliary service. */
 export function getVolumeAccess(engine: DockerEngine, { name, docker }: Topology, id: NodeId): VolumeAccess {
   return { engine, image: docker.images.redis, volume: getVolumeName(name, id) };
 }
 
-/** Lends a container that has the volume and never runs, for its files; null where there is no such volume. */
+/**
+ * Runs `work` with a temporary container that mounts the volume and is never started, to give access to its
+ * files. Returns null if the volume does not exist.
+ */
 export async function withVolumeContainer<T>(
   access: VolumeAccess,
   report: (line: string) => void,
@@ -43,8 +46,10 @@ export async function withVolumeContainer<T>(
 }
 
 /**
- * Runs a shell script in a container of its own that has the volume and no network, as the server's user, and gives
- * what it prints. Throws VedetteError with that when it fails.
+ * Runs a shell script as the server's user in a temporary container that mounts the volume and has no
+ * network. Returns its output.
+ *
+ * @throws {VedetteError} with the output if the script fails
  */
 export async function runScriptOnVolume(
   access: VolumeAccess,
@@ -57,7 +62,10 @@ export async function runScriptOnVolume(
   );
 }
 
-/** As `runOnVolume`, without a volume, over files that are put into its directory `dir`. */
+/**
+ * Runs a shell script in a temporary container without a volume or network, after copying `files` to `dir`.
+ * Returns its output.
+ */
 export async function runScriptWithFiles(
   { engine, image }: Omit<VolumeAccess, "volume">,
   action: string,
@@ -72,7 +80,7 @@ export async function runScriptWithFiles(
 
 async function runToCompletion(engine: DockerEngine, container: string, action: string): Promise<string> {
   await engine.json("POST", `/containers/${container}/start`, { action });
-  // Copying and deleting gigabytes takes its time.
+  // Copying or deleting gigabytes can take a long time.
   const waitResponse = await engine.json("POST", `/containers/${container}/wait`, {
     action,
     timeoutMs: 3_600_000,
@@ -85,7 +93,7 @@ async function runToCompletion(engine: DockerEngine, container: string, action: 
   return output;
 }
 
-/** Has a container that is to run a script for as long as `work` takes. */
+/** Creates a container for a script, calls `work` with its ID, and removes the container. */
 async function withHelperContainer<T>(
   { engine, image, volume, user = "999:999" }: Omit<VolumeAccess, "volume"> & { volume: string | null },
   script: string,
@@ -109,12 +117,12 @@ async function withHelperContainer<T>(
     return await work(Id);
   } finally {
     const action = "removing a helper container";
-    // `v`: with the volume that its image asks for and nobody has named.
+    // `v` also removes the anonymous volume that the image declares.
     await engine.json("DELETE", `/containers/${Id}`, { action, query: { force: true, v: true } });
   }
 }
 
-/** The names of a cluster's volumes. */
+/** Returns the names of a cluster's volumes. */
 export async function listVolumes(engine: Pick<DockerEngine, "json">, cluster: string): Promise<string[]> {
   const filters = JSON.stringify({ label: [`${DOCKER_LABELS.cluster}=${cluster}`] });
   const response = await engine.json("GET", "/volumes", {

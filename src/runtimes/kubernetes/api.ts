@@ -8,23 +8,26 @@ import type { ContainerShell } from "../shell-data.ts";
 import type { ExecInput } from "./exec.ts";
 import { tryParseJson } from "../file-reads.ts";
 
-/** The service account files that Kubernetes gives a container that may ask it: kubernetes.io/docs, "Accessing the Kubernetes API from a Pod". */
+/**
+ * The directory of the service account files that Kubernetes mounts in a container (kubernetes.io/docs,
+ * "Accessing the Kubernetes API from a Pod").
+ */
 const SERVICE_ACCOUNT_DIR = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 const REQUEST_TIMEOUT_MS = 10_000;
 
 interface ApiRequestOptions {
-  /** For errors: what this is part of. */
+  /** The action that the request is part of, for error messages. */
   action: string;
   query?: Record<string, string>;
   signal?: AbortSignal;
-  /** Without a word for so long nobody answers: ms. */
+  /** The inactivity timeout, in ms. */
   timeoutMs?: number;
-  /** With its version; absent for pods, ConfigMaps and the others of the core. */
+  /** The API group with its version. Omit it for core objects such as pods and ConfigMaps. */
   group?: string;
-  /** GET unless it is given. APPLY is a PATCH that makes what is not there. */
+  /** The default is GET. APPLY is a server-side apply: a PATCH that also creates a missing object. */
   method?: keyof typeof CONTENT_TYPES;
-  /** The body that is sent: JSON. */
+  /** The request body, sent as JSON. */
   body?: object;
 }
 
@@ -35,7 +38,7 @@ const CONTENT_TYPES = {
   APPLY: "application/apply-patch+yaml",
 };
 
-/** An answer of Kubernetes other than success. */
+/** An error response from the Kubernetes API. */
 export class KubernetesApiError extends VedetteError {
   constructor(
     message: string,
@@ -45,7 +48,10 @@ export class KubernetesApiError extends VedetteError {
   }
 }
 
-/** For `catch`: answers with one of these HTTP codes are none. */
+/**
+ * Returns a `catch` handler that turns API errors with these HTTP status codes into null and rethrows all
+ * others.
+ */
 export function nullOnStatus(...statuses: number[]): (error: unknown) => null {
   return (error) => {
     if (error instanceof KubernetesApiError && statuses.includes(error.status)) return null;
@@ -53,7 +59,7 @@ export function nullOnStatus(...statuses: number[]): (error: unknown) => null {
   };
 }
 
-/** The interface of the Kubernetes in which we run, for objects of one namespace. */
+/** A client for the objects of one namespace in the Kubernetes cluster that this process runs in. */
 export class KubernetesApi {
   constructor(private readonly namespace: string) {}
 
@@ -65,7 +71,11 @@ export class KubernetesApi {
     return text(await this.stream(path, options));
   }
 
-  /** The body of a successful answer. @throws VedetteError for any other, and when nobody answers */
+  /**
+   * Sends a request and returns the response stream.
+   *
+   * @throws {VedetteError} for an error response, or if the API is unreachable
+   */
   async stream(
     path: string,
     { action, query = {}, signal, group, method, body, timeoutMs = REQUEST_TIMEOUT_MS }: ApiRequestOptions,
@@ -82,7 +92,7 @@ export class KubernetesApi {
         },
         resolve,
       );
-      // A watch says nothing for as long as nothing happens.
+      // A watch sends no data while nothing changes, so it has no timeout.
       if (query["watch"] === undefined)
         httpRequest.once("timeout", () => httpRequest.destroy(new Error("it does not answer")));
       httpRequest.once("error", (cause) =>
@@ -98,14 +108,14 @@ export class KubernetesApi {
     );
   }
 
-  /** A shell in a container of a pod. */
+  /** Returns a shell that runs scripts in a container of a pod. */
   createShell(pod: string, container: string): PodShell {
     return async (action, script, args, input) => {
       const query = new URLSearchParams({ container, stdout: "true", stderr: "true" });
       if (input !== undefined) query.set("stdin", "true");
       for (const arg of ["sh", "-c", script, "vedette", ...args]) query.append("command", arg);
       const url = this.buildUrl("wss", `pods/${pod}/exec`, query);
-      const { streamPodExec } = await import("./exec.ts"); // most commands know no Kubernetes
+      const { streamPodExec } = await import("./exec.ts"); // loaded lazily, because most commands do not use Kubernetes
       const output = streamPodExec(url, this.readCredentials(), `${action} in ${pod}`, input);
       return Readable.from(output, { objectMode: false });
     };
@@ -120,7 +130,10 @@ export class KubernetesApi {
     );
   }
 
-  /** Read each time: Kubernetes replaces the token before it ends. */
+  /**
+   * Reads the service account's credentials for each request, because Kubernetes rotates the token before it
+   * expires.
+   */
   private readCredentials(headers: Record<string, string> = {}) {
     const token = readFileSync(`${SERVICE_ACCOUNT_DIR}/token`, "utf8").trim();
     return {
@@ -131,8 +144,9 @@ export class KubernetesApi {
 }
 
 /**
- * As `Shell`; what it is to read comes behind. It has to know where that ends: an end cannot be told before version 5 of the protocol, which is
- * of Kubernetes 1.29. Nothing secret may be among `args`, which Kubernetes writes down.
+ * A `ContainerShell` that takes the script's standard input as an extra argument. The script must know the
+ * input's length, because EOF cannot be signaled before version 5 of the exec protocol (Kubernetes 1.29). Do
+ * not pass secrets in `args`, which Kubernetes logs.
  */
 export type PodShell = (
   ...args: [...Parameters<ContainerShell>, input?: ExecInput]

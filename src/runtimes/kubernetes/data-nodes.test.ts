@@ -12,7 +12,7 @@ it.each([
   ["security: { auth: off }", "security.auth: acl", undefined],
   ["redis: { port: 7000 }", "6379 and 26379", "6379 and 26379"],
   ["sentinel: { port: 27000 }", "6379 and 26379", "6379 and 26379"],
-])("says what stands in the way of %s, while pods run and when they are down", (yaml, running, down) => {
+])("reports what blocks the change to %s in a running and in a stopped cluster", (yaml, running, down) => {
   const getReason = (isRunning: boolean) =>
     findRollingUpdateBlocker(parseYamlTopology(""), parseYamlTopology(yaml), isRunning)?.[0];
   expect([getReason(true), getReason(false)]).toEqual(
@@ -20,7 +20,7 @@ it.each([
   );
 });
 
-it("names the key of a disk that would be another", () => {
+it("names the storage setting that would change", () => {
   const getReason = (yaml: string) =>
     findStorageChangeBlocker(parseYamlTopology(""), parseYamlTopology(yaml))?.[0];
   expect(getReason("kubernetes: { storage: 8Gi }")).toBeUndefined();

@@ -8,9 +8,10 @@ import { Kubectl, KubectlOperation } from "./kubectl.ts";
 import { computeRolloutStatus } from "./rollout.ts";
 
 /**
- * The data nodes as Kubernetes has them; null where it has none.
+ * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
+ * cluster, because Helm and Vedette would undo each other's changes.
  *
- * @param next what to do instead where a release of Helm has the cluster: two who make its objects would undo each other's work
+ * @param next the next step to suggest in that error
  */
 export async function getNonHelmStatefulSet(
   operation: KubectlOperation,
@@ -22,7 +23,7 @@ export async function getNonHelmStatefulSet(
   throw new VedetteError(`${operation.action}: it belongs to a release of Helm`, { next });
 }
 
-/** The topology file that the pods of a cluster have; empty where Kubernetes has none. */
+/** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
 export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<string> {
   const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
   const args = [
@@ -37,15 +38,17 @@ export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<stri
 }
 
 /**
- * @param pods how many data nodes there are; null without their StatefulSet
- * @throws for a change that pods cannot take one by one
+ * Checks that the deployed cluster can be changed to this topology.
+ *
+ * @param podCount the number of data nodes, or null if their StatefulSet does not exist
+ * @throws if the change cannot be applied as a rolling update
  */
 export async function assertChangeAllowed(topology: Topology, podCount: number | null): Promise<void> {
   const [kubectl, action] = [new Kubectl(topology.kubernetes), `bringing cluster ${topology.name} up`];
   const text = await readDeployedConfig(kubectl, topology.name);
   const deployed = text === "" ? null : tryParseDeployedConfig(text);
   if (deployed === null) return;
-  // Pods outlive a StatefulSet that was deleted for other disks.
+  // Pods outlive a StatefulSet that was deleted to change its storage settings.
   const getFirstPodArgs = [
     "get",
     "pod",
@@ -63,13 +66,19 @@ export async function assertChangeAllowed(topology: Topology, podCount: number |
   throw createRefusalError(`${action}: ${reason}`, next);
 }
 
-/** One of another Vedette's that this one refuses must not keep a sound one away. */
+/**
+ * Parses the deployed configuration, or returns null if it is invalid. A file from another Vedette version
+ * that this one rejects must not block a valid one.
+ */
 function tryParseDeployedConfig(text: string): Topology | null {
   const file = `${POD_STATE_DIR}/${TOPOLOGY_FILE}`;
   return tryOrNull(() => parseTopology(text, file, TOPOLOGY_FILE, "kubernetes").topology);
 }
 
-/** With what to do instead. Pods that have taken another way in would not hear the others. */
+/**
+ * Returns the reason and the remediation if a change cannot be applied as a rolling update, or null if it
+ * can. Pods with new access settings could not communicate with the others.
+ */
 export function findRollingUpdateBlocker(
   deployed: Topology,
   desired: Topology,
@@ -93,6 +102,10 @@ export function findRollingUpdateBlocker(
 
 const STORAGE_KEYS = ["storage", "storageClass", "stewardStorage"] as const;
 
+/**
+ * Returns the reason and the remediation if a storage setting has changed, which a StatefulSet does not
+ * allow. Otherwise returns null.
+ */
 export function findStorageChangeBlocker(deployed: Topology, desired: Topology): [string, string] | null {
   const changedKey = STORAGE_KEYS.find((key) => deployed.kubernetes[key] !== desired.kubernetes[key]);
   if (changedKey === undefined) return null;
@@ -102,7 +115,10 @@ export function findStorageChangeBlocker(deployed: Topology, desired: Topology):
   ];
 }
 
-/** Sentinels whose master is no node any more would find no replica in sync with it to promote. */
+/**
+ * Refuses to remove nodes from a stopped cluster. If the master were among them, the Sentinels would find no
+ * synchronized replica to promote.
+ */
 function findScaleDownBlocker({ redis: { nodes } }: Topology, desired: Topology): [string, string] | null {
   if (desired.redis.nodes.length >= nodes.length) return null;
   return [
@@ -111,7 +127,7 @@ function findScaleDownBlocker({ redis: { nodes } }: Topology, desired: Topology)
   ];
 }
 
-/** Has the pods end that the topology no longer has, and waits for that. */
+/** Deletes the data node pods that are no longer in the topology, and waits until they are gone. */
 export async function removeSurplusPods(
   { name, kubernetes, redis }: Topology,
   podCount: number,
@@ -122,25 +138,32 @@ export async function removeSurplusPods(
   const surplusPods = Array.from({ length: podCount }, (_, index) => `${set}-${index}`).slice(
     redis.nodes.length,
   );
-  // `kubectl wait --for=delete` of 1.20 fails for one that is gone already.
+  // In kubectl 1.20, `kubectl wait --for=delete` fails for a pod that is already gone.
   await kubectl.run(action, ["delete", "pod", "--ignore-not-found", "--timeout=5m", ...surplusPods]);
 }
 
 export interface DeployedImages {
-  /** With which pods are made. */
+  /** The image that new pods are created with. */
   now: string;
-  /** Before the last upgrade; null without one. */
+  /** The image before the last upgrade, or null if there was no upgrade. */
   previous: string | null;
-  /** How many data nodes there are to be. */
+  /** The desired number of data nodes. */
   podCount: number;
-  /** There are pods, and all are ready and have `now`. */
+  /** True if there are pods and all of them are ready with the current image. */
   isWhole: boolean;
 }
 
-/** On the StatefulSet, and no note: the steward's pod has the nodes' image, and does not start with a wrong one. */
+/**
+ * The annotation with the previous image. It is on the StatefulSet rather than in a state record, because the
+ * supervisor's pod uses the nodes' image and does not start with a broken one.
+ */
 const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/ran-before";
 
-/** Of the data nodes; null where there are none. @throws where a release of Helm has them */
+/**
+ * Returns the current and previous image of the data nodes, or null if they are not deployed.
+ *
+ * @throws if a Helm release manages the cluster
+ */
 export async function getDeployedImages(topology: Topology): Promise<DeployedImages | null> {
   const operation = new KubectlOperation(topology, `bringing cluster ${topology.name} up`);
   const set = await getNonHelmStatefulSet(operation, `change it there: helm upgrade ${topology.name} CHART`);
@@ -154,6 +177,7 @@ export async function getDeployedImages(topology: Topology): Promise<DeployedIma
   };
 }
 
+/** Records the image to roll back to as an annotation on the data nodes' StatefulSet. */
 export async function recordRollbackImage({ name, kubernetes }: Topology, image: string): Promise<void> {
   const set = `statefulset/${getKubernetesObjectName(name, "redis")}`;
   const args = ["annotate", "--overwrite", set, `${PREVIOUS_IMAGE_ANNOTATION}=${image}`];

@@ -19,8 +19,9 @@ import { VedetteError } from "../../errors.ts";
 import { getNonHelmStatefulSet } from "./data-nodes.ts";
 
 /**
- * Deploying a cluster on Kubernetes from outside: its objects are brought to what the topology says. Kubernetes does the rest: it
- * replaces pods one by one, each when the one before takes part again, and has a master hand over first.
+ * Deploys a cluster on Kubernetes from outside by applying the objects that the topology describes.
+ * Kubernetes then replaces the pods one at a time, each after the previous one has rejoined, and a master
+ * switches over before it stops.
  */
 
 async function renderObjects(
@@ -32,7 +33,7 @@ async function renderObjects(
   return buildKubernetesObjects(topology, readConfigText(topology), bundle, pdbApiVersion, extraFiles);
 }
 
-/** With the versions of objects that this Kubernetes has. */
+/** Renders the objects with the API versions that the target Kubernetes cluster supports. */
 async function renderSupportedObjects(
   operation: KubectlOperation,
   extraFiles?: Record<string, string>,
@@ -48,15 +49,16 @@ async function renderSupportedObjects(
   );
 }
 
-/** Since Kubernetes 1.21. */
+/** The API version of PodDisruptionBudget since Kubernetes 1.21. */
 const PDB_API_VERSION = "policy/v1";
 const LEGACY_PDB_API_VERSION = "policy/v1beta1";
 
 /**
- * All objects but the Secret with the passwords, for those who hand them to Kubernetes themselves.
+ * Renders the manifest of all objects except the password Secret, for users who apply it themselves.
  *
- * @param onlyProgram those with Vedette's program, which a release of Helm has no room for
- * @param minor of the Kubernetes that they are for: 20 of 1.20
+ * @param bundleOnly render only the ConfigMaps with the Vedette bundle, which are too large for a Helm
+ *   release
+ * @param minor the minor version of the target Kubernetes cluster, such as 20 for 1.20
  */
 export async function renderClusterManifest(
   topology: Topology,
@@ -67,17 +69,19 @@ export async function renderClusterManifest(
   return formatManifest(bundleOnly ? objects.filter((each) => "binaryData" in each) : objects);
 }
 
-/** In the order in which they end. */
+/** The components in shutdown order. */
 const SHUTDOWN_ORDER = ["guide", "steward", "sentinel", "redis"] as const;
 
 /** The kinds of objects that create pods. */
 const WORKLOAD_KINDS = "statefulsets,deployments";
 
 /**
- * For a change that `imagesOf` and `assertMayChange` have let through.
+ * Applies the cluster's objects, waits for the rollout, and deletes obsolete objects. Validate the change
+ * with `getDeployedImages` and `assertChangeAllowed` first.
  *
- * @param report told what is under way
- * @param meanwhile what has to be done for all pods to get ready, once the steward's is
+ * @param report receives progress messages
+ * @param onSupervisorReady runs once the supervisor's pod is ready, and does what the other pods need to
+ *   become ready
  */
 export async function deployToKubernetes(
   topology: Topology,
@@ -106,16 +110,25 @@ export async function deployToKubernetes(
   if (obsolete.length > 0) await operation.run(["delete", ...obsolete]);
 }
 
-/** Without any disk there is no data, and the first master need not wait until all others have said so: one may find no machine. */
+/**
+ * Returns the bootstrap file if the cluster has no data volumes yet. There is then no data, so the first
+ * master need not wait for all other nodes to confirm that. One of them might never be scheduled.
+ */
 async function buildBootstrapFiles(operation: KubectlOperation): Promise<Record<string, string>> {
   if ((await operation.listNames("persistentvolumeclaims", "redis")).length > 0) return {};
   return { [BOOTSTRAP_FILE]: `${Math.ceil((Date.now() + BOOTSTRAP_PERIOD_MS) / 1000)}\n` };
 }
 
-/** Time to find machines and to fetch images. A master that took writes has others who follow it long before somebody deletes its disk. */
+/**
+ * The bootstrap period, in ms, which allows for scheduling pods and pulling images. A master that has
+ * accepted writes has replicas long before its volume could be deleted.
+ */
 const BOOTSTRAP_PERIOD_MS = 5 * 60_000;
 
-/** The objects that the topology no longer has: the addresses of nodes, whose disks stay, a network policy, and what a Prometheus was told. */
+/**
+ * Returns the deployed objects that the topology no longer includes: Services of removed nodes (their volumes
+ * are kept), a network policy, and Prometheus resources.
+ */
 async function findObsoleteObjects(
   operation: KubectlOperation,
   objects: readonly KubernetesObject[],
@@ -124,20 +137,20 @@ async function findObsoleteObjects(
   const deployed = await operation.listNames(kinds);
   const desired = new Set(objects.map(formatObjectRef));
   desired.add(`configmap/${getKubernetesObjectName(operation.topology.name, STATE_CONFIG_MAP_SUFFIX)}`);
-  // `podmonitor.monitoring.coreos.com/NAME`
+  // Strip the API group from names such as `podmonitor.monitoring.coreos.com/NAME`.
   return deployed.filter((name) => !desired.has(name.replace(/\..*\//, "/")));
 }
 
-/** Of the objects that Prometheus' operator has, where there is one. */
+/** Returns the object kinds of the Prometheus Operator, or none if it is not installed. */
 async function listPrometheusKinds(operation: KubectlOperation): Promise<string[]> {
   const versions = await operation.run(["api-versions"]);
   return versions.split("\n").includes(PROMETHEUS_OPERATOR_API) ? ["podmonitor", "prometheusrule"] : [];
 }
 
-/** Without any change of its pods for so long a cluster does not get ready by itself: ms. */
+/** A rollout that makes no progress for this long (ms) is considered stuck. */
 const ROLLOUT_STALL_TIMEOUT_MS = 5 * 60_000;
 
-/** Waits until all pods are as they should be, and tells what keeps them from it. */
+/** Waits until all pods are up to date and ready, and reports what delays them. */
 async function waitForRollout(operation: KubectlOperation, report: (line: string) => void): Promise<void> {
   const { topology, action } = operation;
   const reported = new Set<string>();
@@ -175,7 +188,10 @@ async function waitForRollout(operation: KubectlOperation, report: (line: string
   );
 }
 
-/** Replaces the pod of a node, or those of all: each when the one before takes part again. Returns the nodes in that order. */
+/**
+ * Replaces the pod of one node, or of all nodes if `node` is null. Each pod is replaced after the previous
+ * one has rejoined. Returns the nodes in that order.
+ */
 export async function replacePods(
   topology: Topology,
   node: NodeId | null,
@@ -203,11 +219,11 @@ export async function replacePods(
     ]);
     await waitForRollout(operation, report);
   }
-  // A StatefulSet begins with its last pod.
+  // A StatefulSet updates its pods in reverse order.
   return kinds.flatMap((kind) => topology[kind].nodes.map(({ id }) => id).toReversed());
 }
 
-/** The changes that `deploy` would make, an object a line. */
+/** Returns the changes that `deployToKubernetes` would make, one line per object. */
 export async function previewDeployChanges(topology: Topology): Promise<string[]> {
   const operation = new KubectlOperation(topology, `comparing cluster ${topology.name} with what runs`);
   const objects = await renderSupportedObjects(operation);
@@ -219,7 +235,7 @@ export async function previewDeployChanges(topology: Topology): Promise<string[]
   return [...diffKubernetesObjects(current, planned), ...obsolete.map((name) => `${name} deleted`)];
 }
 
-/** Ends all pods. What is on their disks stays. */
+/** Stops all pods of a cluster. Their volumes are kept. */
 export async function scaleClusterToZero(topology: Topology): Promise<void> {
   const action = `stopping cluster ${topology.name}`;
   const operation = new KubectlOperation(topology, action);
@@ -230,7 +246,8 @@ export async function scaleClusterToZero(topology: Topology): Promise<void> {
     throw new VedetteError(`${action}: Kubernetes has none of that name there`, {
       next: "see where it is: kubectl get statefulsets --all-namespaces -l app.kubernetes.io/name=vedette",
     });
-  // The steward first: it would take each end for a death. Data nodes last, and together: nobody has to take over.
+  // Stop the supervisor first, because it would treat each exit as a crash. Stop the data nodes last and
+  // together, so that no failover is needed.
   for (const kind of SHUTDOWN_ORDER) {
     const set = sets.find((name) => name.endsWith(`/${getKubernetesObjectName(topology.name, kind)}`));
     if (set === undefined) continue;
@@ -246,10 +263,10 @@ export async function scaleClusterToZero(topology: Topology): Promise<void> {
   }
 }
 
-/** A node without an append-only file saves all of its data first. */
+/** The shutdown timeout is long because a node without AOF first saves all of its data. */
 const SCALE_DOWN_TIMEOUT_MS = 20 * 60_000;
 
-/** Every object of the cluster, disks with their data included. Returns those that there were. */
+/** Deletes all objects of a cluster, including the volumes with its data. Returns the deleted objects. */
 export async function deleteClusterObjects(topology: Topology): Promise<{ kind: string; name: string }[]> {
   const operation = new KubectlOperation(topology, `deleting cluster ${topology.name}`);
   const next = "first: helm uninstall; then vedette clean deletes what that leaves, such as disks";
@@ -266,7 +283,7 @@ export async function deleteClusterObjects(topology: Topology): Promise<{ kind: 
     "-l",
     formatLabelSelector(topology),
   ]);
-  // `statefulset.apps/NAME`; of none it says "No resources found".
+  // kubectl prints lines such as `statefulset.apps/NAME`, or "No resources found".
   return [...output.matchAll(/^(\w+)\S*\/(\S+)$/gm)].map(([, kind = "", name = ""]) => ({ kind, name }));
 }
 

@@ -2,18 +2,20 @@ import type { ClientRequestArgs } from "node:http";
 import { createWebSocketStream, WebSocket } from "ws";
 import { VedetteError } from "../../errors.ts";
 
-/** The input of a command in a pod. */
+/** The standard input of a command in a pod. */
 export type ExecInput = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 const CONNECT_TIMEOUT_MS = 10_000;
-/** A command in a pod may work for a while before it has something to say. */
+/**
+ * The inactivity timeout is long because a command in a pod may run for a while before it prints anything.
+ */
 const INACTIVITY_TIMEOUT_MS = 120_000;
 
 /**
- * The output of a command that Kubernetes runs in a pod. Each message begins with a byte that tells what it is: 0 input, 1 output, 2 complaints,
- * 3 how the command has ended.
+ * Streams the stdout of a command that Kubernetes runs in a pod. The first byte of each WebSocket message is
+ * its channel: 0 for stdin, 1 for stdout, 2 for stderr, and 3 for the exit status.
  *
- * @throws VedetteError with its complaints when it fails
+ * @throws {VedetteError} with the command's stderr if it fails
  */
 export async function* streamPodExec(
   url: URL,
@@ -25,12 +27,12 @@ export async function* streamPodExec(
     ...credentials,
     handshakeTimeout: CONNECT_TIMEOUT_MS,
   });
-  // The machine may die, and nobody would say so.
+  // If the pod's host dies, the connection stays open without an error.
   const inactivityTimer = setTimeout(() => socket.terminate(), INACTIVITY_TIMEOUT_MS);
   let [stderr, statusText] = ["", ""];
   if (input !== undefined)
     socket.once("open", () => {
-      // A command that no longer reads has ended, and says below how.
+      // A command that stops reading has exited. Its status is handled below.
       sendInput(socket, input, () => inactivityTimer.refresh()).catch(() => socket.terminate());
     });
   try {
@@ -48,7 +50,7 @@ export async function* streamPodExec(
     clearTimeout(inactivityTimer);
     socket.terminate();
   }
-  // The machine may have died before there was an end.
+  // There is no status if the host died before the command finished.
   const result = statusText === "" ? {} : (JSON.parse(statusText) as { status?: string; message?: string });
   if (result.status === "Success") return;
   throw new VedetteError(`${action}: ${stderr.trim() || (result.message ?? "it says nothing any more")}`);

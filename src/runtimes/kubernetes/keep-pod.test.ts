@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { deleteOldUploads } from "./keep-pod.ts";
 
-it("clears away what a command has left long ago, and nothing of one that may still run", async () => {
+it("deletes the files of old commands and keeps those of recent ones", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-visitors-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   for (const name of ["old", "new"]) mkdirSync(join(dir, name, "0"), { recursive: true });

@@ -8,20 +8,29 @@ import {
   POD_UPLOADS_DIR,
 } from "../../render/kubernetes/places.ts";
 
-/** Several times between two liveness probes: ms. */
+/** The heartbeat interval in ms. Several heartbeats fit between two liveness probes. */
 const HEARTBEAT_INTERVAL_MS = 5_000;
 const CLEANUP_INTERVAL_MS = 10 * 60_000;
-/** Longer than any command: a restore that was cut short reads its file again, and a report may still be fetched. ms. */
+/**
+ * How long the files of a command are kept, in ms. This exceeds any command's duration, because an
+ * interrupted restore reads its file again and a report may be downloaded later.
+ */
 const UPLOAD_RETENTION_MS = 24 * 3_600_000;
 
-/** The steward's housekeeping, for as long as its process lives: it shows Kubernetes that it does, and clears away what commands have left. */
+/**
+ * Starts the housekeeping of the supervisor's pod, which runs until the process exits. It answers the
+ * liveness probe and deletes files that commands have left behind.
+ */
 export function startPodHousekeeping(log: (line: string) => void): void {
   runPeriodically(HEARTBEAT_INTERVAL_MS, () => writeFile(POD_LIVENESS_FILE, ""), log);
   for (const dir of [POD_UPLOADS_DIR, POD_SECRET_UPLOADS_DIR])
     runPeriodically(CLEANUP_INTERVAL_MS, () => deleteOldUploads(dir, Date.now() - UPLOAD_RETENTION_MS), log);
 }
 
-/** Work that fails, as on a full disk, is reported once, and done the next time. */
+/**
+ * Runs `work` now and then at every interval. A failure, such as a full disk, is logged once and retried at
+ * the next interval.
+ */
 function runPeriodically(intervalMs: number, work: () => Promise<void>, log: (line: string) => void): void {
   let lastError = "";
   const attempt = () =>
@@ -39,9 +48,9 @@ function runPeriodically(intervalMs: number, work: () => Promise<void>, log: (li
   setInterval(attempt, intervalMs).unref();
 }
 
-/** @param before wall clock ms */
+/** Deletes the entries of `dir` that were last modified before `before` (Unix ms). */
 export async function deleteOldUploads(dir: string, before: number): Promise<void> {
-  if (!existsSync(dir)) return; // no command has brought a file yet
+  if (!existsSync(dir)) return; // no command has uploaded a file yet
   for (const entry of (await readdir(dir)).map((name) => join(dir, name)))
     if ((await stat(entry)).mtimeMs < before) await rm(entry, { recursive: true, force: true });
 }

@@ -9,7 +9,7 @@ const createStatefulSet = (name: string, replicas: number, generation = 1) => ({
 });
 const toListJson = (...items: object[]) => JSON.stringify({ kind: "List", items });
 
-it("names what is new and what would be another, and nothing for what Kubernetes counts by itself", () => {
+it("lists created and changed objects and ignores fields that Kubernetes maintains", () => {
   const planned = toListJson(
     createStatefulSet("a", 1, 2),
     createStatefulSet("b", 2, 2),

@@ -23,7 +23,7 @@ export const KUBECTL_APPLY_ARGS = [
   "-",
 ] as const;
 
-/** The line that kubectl adds for a command in a pod that ends with another code than 0. */
+/** Matches the line that kubectl prints when a command in a pod exits with a nonzero code. */
 const POD_COMMAND_FAILED_PATTERN = /^command terminated with exit code \d+$/m;
 
 export interface KubectlResult<Out> {
@@ -33,10 +33,11 @@ export interface KubectlResult<Out> {
 }
 
 /**
- * kubectl, with which people reach their Kubernetes: whatever way in they have, plugins for clouds included, is ours as well.
+ * Runs kubectl, so that Vedette supports every authentication method that the user has configured, including
+ * cloud plugins.
  */
 export class Kubectl {
-  /** In front of every command. */
+  /** The context and namespace flags that precede every command. */
   readonly globalArgs: readonly string[];
 
   constructor({ context, namespace }: Pick<KubernetesSettings, "context" | "namespace">) {
@@ -47,22 +48,25 @@ export class Kubectl {
   }
 
   /**
-   * The output of a command.
+   * Runs a kubectl command and returns its stdout.
    *
-   * @param doing for errors: what it is part of
-   * @param input what it reads
-   * @throws VedetteError with what it has complained of
+   * @param action the action that the command is part of, for error messages
+   * @param input the command's standard input
+   * @throws {VedetteError} with kubectl's stderr if the command fails
    */
   async run(action: string, args: readonly string[], input: string | Readable = ""): Promise<string> {
     return (await this.execute(action, args, input, text)).out;
   }
 
-  /** As `run` for an `exec`, but the failure of the command in the pod is an answer. Throws where it was not carried out. */
+  /**
+   * Runs a `kubectl exec` and returns the result even if the command fails in the pod. Throws only if the
+   * command could not be run.
+   */
   exec(action: string, args: readonly string[]): Promise<KubectlResult<string>> {
     return this.execute(action, args, "", text, true);
   }
 
-  /** As `run`, for what is too large for memory, or no text. */
+  /** Runs a kubectl command and pipes its stdout to `output`. Use it for large or binary output. */
   async runToStream(action: string, args: readonly string[], output: Writable): Promise<void> {
     await this.execute(action, args, "", (out) => pipeline(out, output));
   }
@@ -75,7 +79,7 @@ export class Kubectl {
     mayFailInPod = false,
   ): Promise<KubectlResult<T>> {
     const child = spawn("kubectl", [...this.globalArgs, ...args]);
-    child.stdin.on("error", () => {}); // it has ended before it read all, and says why
+    child.stdin.on("error", () => {}); // kubectl exited before reading all input; its stderr has the reason
     const source = typeof input === "string" ? Readable.from([input]) : input;
     const inputFailure = new Promise<never>((_, reject) =>
       source.on("error", (cause) => reject(new VedetteError(action, { cause }))),
@@ -92,10 +96,11 @@ export class Kubectl {
   }
 
   /**
-   * Has a command talk to whoever talks to us, and returns its exit code; null when the machine on which it was to run does not answer.
+   * Runs a kubectl command attached to this process's standard input and output. Returns its exit code, or
+   * null if the Kubernetes node that should run it is unreachable.
    *
-   * @param note told what it says beside its answer
-   * @param out told each line of its answer, which otherwise goes where ours does
+   * @param onStderr receives each line of stderr
+   * @param onStdout receives each line of stdout, which otherwise goes to this process's stdout
    */
   async runAttached(
     action: string,
@@ -123,10 +128,10 @@ export class Kubectl {
   }
 
   /**
-   * Has a command work until `signal` aborts, or it ends by itself. What it reads ends with us, however we end.
+   * Runs a kubectl command until `signal` aborts or the command exits. Its standard input closes when this
+   * process exits for any reason. The callbacks receive each line of stdout and stderr.
    *
-   * @param line told each line that it answers; `note` each that it says beside
-   * @throws VedetteError with its last words when it ends by itself
+   * @throws {VedetteError} with the last line of stderr if the command exits by itself
    */
   async runUntilAborted(
     action: string,
@@ -163,7 +168,10 @@ export class Kubectl {
   }
 }
 
-/** One thing that is done to a cluster from outside, however many commands it takes: all of their errors say so. */
+/**
+ * One operation on a cluster from outside Kubernetes, which may take several kubectl commands. All of their
+ * errors name the operation.
+ */
 export class KubectlOperation {
   constructor(
     readonly topology: Topology,
@@ -174,18 +182,18 @@ export class KubectlOperation {
     return new Kubectl(this.topology.kubernetes).run(this.action, args, input);
   }
 
-  /** Has Kubernetes have these objects, whoever has changed them. */
+  /** Applies the objects server-side, with `--force-conflicts`. */
   async apply(objects: readonly KubernetesObject[]): Promise<void> {
     await this.run(KUBECTL_APPLY_ARGS, formatManifest(objects));
   }
 
-  /** Null where there is none of that name. */
+  /** Returns an object by kind and name, or null if it does not exist. */
   async find(kind: string, name: string): Promise<unknown> {
     const output = await this.run(["get", kind, name, "--ignore-not-found", "-o", "json"]);
     return output === "" ? null : JSON.parse(output);
   }
 
-  /** The cluster's objects of some kinds, as `nameOf` has them. */
+  /** Lists the cluster's objects of the given kinds as `kind/name`. */
   async listNames(kinds: string, component?: PodComponent): Promise<string[]> {
     const output = await this.run([
       "get",
@@ -215,10 +223,13 @@ function waitForExit(child: ReturnType<typeof spawn>, action: string): Promise<n
   });
 }
 
-/** Kubernetes' errors for a pod's lost machine: the second since kubectl speaks WebSocket (1.30). */
+/**
+ * Matches the Kubernetes errors for a pod whose host is unreachable. The second one occurs since kubectl uses
+ * WebSockets (1.30).
+ */
 const HOST_UNREACHABLE_PATTERN = /error dialing backend|Internal error occurred: error sending request/i;
 
-/** The advice for a lost machine. */
+/** The advice for an unreachable Kubernetes node. */
 export const HOST_UNREACHABLE_HINT =
   "clients and Sentinels go on without it. See which: kubectl get nodes, kubectl get pods -o wide";
 
@@ -238,16 +249,17 @@ function findRemediation(stderr: string): { next?: string } {
   return {};
 }
 
-/** As kubectl takes it: `service/cache-master`. */
+/** Formats an object's reference as kubectl expects it, such as `service/cache-master`. */
 export function formatObjectRef({ kind, metadata }: KubernetesObject): string {
   return `${kind.toLowerCase()}/${metadata.name}`;
 }
 
 /**
- * A line for each object that is new or another one afterwards. An apply on the server's side says "applied" of all of them, and
- * `kubectl diff` needs a program that not every machine has.
+ * Returns one line for each object that an apply would create or change. Server-side apply reports "applied"
+ * for every object, and `kubectl diff` needs a `diff` binary that not every host has.
  *
- * @param now what `kubectl get -o json` has said of the objects; `then` the same of a dry run of their apply
+ * @param currentJson the output of `kubectl get -o json` for the objects
+ * @param plannedJson the JSON output of a dry run of their apply
  */
 export function diffKubernetesObjects(currentJson: string, plannedJson: string): string[] {
   const current = new Map(
@@ -260,14 +272,14 @@ export function diffKubernetesObjects(currentJson: string, plannedJson: string):
   });
 }
 
-/** kubectl says nothing of none, and prints a single one without a list. */
+/** Parses kubectl's JSON output, which is empty for no objects and is not a list for a single object. */
 function parseObjects(output: string): KubernetesObject[] {
   if (output.trim() === "") return [];
   const parsed = JSON.parse(output) as KubernetesObject & { items?: KubernetesObject[] };
   return parsed.items ?? [parsed];
 }
 
-/** Without what Kubernetes keeps of an object by itself. */
+/** Returns an object without the status and metadata that Kubernetes maintains. */
 function getDesiredFields(object: KubernetesObject): object {
   const { labels, annotations } = object.metadata;
   return { ...object, metadata: { labels, annotations }, status: null };

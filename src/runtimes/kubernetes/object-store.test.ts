@@ -11,7 +11,7 @@ import { KubernetesApiError, type KubernetesApi } from "./api.ts";
 import { saveKeyDigests, saveLostWrites, type lostWritesSchema } from "../lost-writes.ts";
 import { KubernetesStore } from "./object-store.ts";
 
-/** The times and races that test/kubernetes/ cannot choose, with what is used here of an API server. */
+/** Tests timings and races that test/kubernetes/ cannot control, with a minimal fake API server. */
 
 interface StoredObject {
   metadata?: { resourceVersion?: string };
@@ -50,7 +50,7 @@ beforeEach(() => {
 });
 afterEach(() => vi.useRealTimers());
 
-/** A steward's pod with a new disk. */
+/** Creates a supervisor pod with a new volume. */
 function createPod(uid: string) {
   const topology = {
     ...buildDefaultCluster().topology,
@@ -77,8 +77,8 @@ function createPod(uid: string) {
 
 const advanceSeconds = (seconds: number) => vi.advanceTimersByTimeAsync(seconds * 1_000);
 
-describe("the Lease", () => {
-  it("goes to one of two pods that begin at once, and the other begins no operation", async () => {
+describe("Kubernetes Lease", () => {
+  it("grants the Lease to one of two pods that start together, and refuses operations in the other", async () => {
     const [one, other] = [createPod("one"), createPod("other")];
     writeStateMarker({ ...buildDefaultCluster().topology, stateDir: other.paths.root }, other.paths);
     void Promise.all([one.start(), other.start()]);
@@ -89,7 +89,7 @@ describe("the Lease", () => {
     expect(await one.store.acquireLease("switchover", "move-master")).toMatchObject({ token: 1 });
   });
 
-  it("is given up by a pod that is cut off before the next one takes it", async () => {
+  it("makes a disconnected pod give up the Lease before the next pod acquires it", async () => {
     const [old, next] = [createPod("old"), createPod("next")];
     await old.start();
     old.disconnect();
@@ -100,7 +100,7 @@ describe("the Lease", () => {
     expect(next.tenure.from).toBeLessThan(Infinity);
   });
 
-  it("stays with a pod whose answers were lost for a while", async () => {
+  it("keeps the Lease with a pod whose API responses were lost briefly", async () => {
     const holder = createPod("own");
     await holder.start();
     holder.api.json = (...args) => fakeApiServer(...args).then(() => Promise.reject(new Error("lost")));
@@ -111,10 +111,10 @@ describe("the Lease", () => {
   });
 });
 
-describe("notes", () => {
+describe("state records", () => {
   const previousBinary = { by: "redis:7", version: null };
 
-  it("come to a new disk with the cluster's identity, but for secrets, users' keys and what was taken back", async () => {
+  it("restores records and the cluster ID to a new volume, except secrets, user keys and deleted records", async () => {
     const [old, next] = [createPod("old"), createPod("next")];
     await old.start();
     await old.store.write(PREVIOUS_BINARY_RECORD, previousBinary);
@@ -131,7 +131,7 @@ describe("notes", () => {
     old.shutdown.abort();
     await advanceSeconds(5);
     expect(JSON.stringify(configMapData)).not.toContain("ancient");
-    await next.start(); // at once, for no time passes here
+    await next.start(); // must finish immediately, because the fake clock does not advance
     expect(await next.store.read(TEST_ALERT_RECORD)).toEqual({ id: "a", until: 1 });
     expect(await next.store.read(PREVIOUS_BINARY_RECORD)).toBeNull();
     const readClusterId = ({ paths }: typeof old) =>
@@ -139,7 +139,7 @@ describe("notes", () => {
     expect(readClusterId(next)).toBe(readClusterId(old));
   });
 
-  it("of a disk that has lived take the place of those in Kubernetes", async () => {
+  it("replaces the ConfigMap's records with those of an existing volume", async () => {
     const holder = createPod("own");
     await holder.start();
     await holder.store.write(PREVIOUS_BINARY_RECORD, previousBinary);
@@ -155,7 +155,7 @@ describe("notes", () => {
     expect(existsSync(holder.paths.pause)).toBe(false);
   });
 
-  it("are not written where Kubernetes does not take them", async () => {
+  it("does not write a record locally if the write to Kubernetes fails", async () => {
     const holder = createPod("own");
     await holder.start();
     holder.disconnect();

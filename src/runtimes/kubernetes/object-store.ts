@@ -16,23 +16,27 @@ import type { StatePaths } from "../state/paths.ts";
 import { nullOnStatus, type KubernetesApi } from "./api.ts";
 import { PodLease, LEASE_TAKEOVER_TIMEOUT_MS } from "./pod-lease.ts";
 
-/** Directories of the state whose notes anybody may read: not `secrets`. */
+/** The state directories whose records are not confidential. This excludes `secrets`. */
 const PUBLIC_STATE_DIRS = ["", "run", "plans"];
-/** The key of such a note in the ConfigMap: its path with dots, for a key has no slashes. */
+/**
+ * Matches the ConfigMap key of a non-confidential state record. The key is the record's path with dots,
+ * because keys cannot contain slashes.
+ */
 const RECORD_KEY_PATTERN = /^(?:(run|plans)\.)?([\w-]+\.json)$/;
 
 /**
- * The shared state, as objects of Kubernetes: a Lease says which pod may change the cluster, and a ConfigMap has the notes, so that both
- * outlive the steward's machine and its disk. Within that pod all is as on any machine: notes are read from their files, and operations take
- * turns by claims. docs/decisions/lease-and-notes.md has why.
+ * Stores the shared state in Kubernetes objects, so that it survives the loss of the supervisor's host and
+ * volume. A Lease determines which pod may change the cluster, and a ConfigMap holds the state records.
+ * Within that pod the store works as on any host: records are read from files, and locks serialize
+ * operations. See docs/decisions/lease-and-notes.md.
  */
 export class KubernetesStore extends FileStore {
   private readonly podLease: PodLease;
   private readonly configMapPath: string;
-  /** Changes of the ConfigMap go one after the other. */
+  /** Serializes the updates of the ConfigMap. */
   private updateQueue: Promise<unknown> = Promise.resolve();
 
-  /** @param pod the uid of the one in which we run */
+  /** @param podUid the UID of the pod that this process runs in */
   constructor(
     topology: Topology,
     paths: StatePaths,
@@ -50,12 +54,15 @@ export class KubernetesStore extends FileStore {
     this.configMapPath = `configmaps/${getKubernetesObjectName(topology.name, STATE_CONFIG_MAP_SUFFIX)}`;
   }
 
-  /** For the steward, before all else: makes the cluster this pod's, and gives a new disk the notes. Returns the Lease, which it has to keep. */
+  /**
+   * Acquires the Kubernetes Lease for this pod and restores the state records if the volume is new. The
+   * supervisor must call it before anything else, and must keep renewing the returned Lease.
+   */
   async takeOver(report: (line: string) => void): Promise<PodLease> {
     const action = `taking over the notes of ${this.topology.name}`;
     const buildMetadata = await this.createMetadataBuilder(action);
     await this.podLease.acquire(buildMetadata(SUPERVISOR_COMPONENT), report);
-    // Applied, since the right to create cannot be given for one name alone otherwise.
+    // Use server-side apply, because RBAC cannot otherwise restrict the `create` permission to one name.
     const body = { apiVersion: "v1", kind: "ConfigMap", metadata: buildMetadata(STATE_CONFIG_MAP_SUFFIX) };
     const { data = {} } = (await this.api.json(this.configMapPath, {
       action,
@@ -73,12 +80,16 @@ export class KubernetesStore extends FileStore {
     kind: OperationKind,
     wait: LeaseWaitOptions = {},
   ): Promise<Lease> {
-    // Repairs are the steward's, which does not outlive its Lease; and clients wait for them.
+    // Repairs skip this check: they run in the supervisor, which exits when it loses the Lease, and clients
+    // are waiting for them.
     if (kind !== "repair") await this.waitForTakeover(name, wait);
     return super.acquireLease(name, kind, wait);
   }
 
-  /** Kubernetes first: what it refuses is not written down, and so not begun. Nobody waits for a note that may be lost anyway. */
+  /**
+   * Writes the record to the ConfigMap before the file, so that work is neither recorded nor started if
+   * Kubernetes rejects it. An unsynced write does not wait for Kubernetes, because it may be lost anyway.
+   */
   override async write<T>(
     record: StateRecord<T>,
     value: T | null,
@@ -92,7 +103,10 @@ export class KubernetesStore extends FileStore {
     await super.write(record, value, options);
   }
 
-  /** Has a file that the runtime writes itself outlive the disk, too. */
+  /**
+   * Copies a file that the runtime writes directly to the ConfigMap, so that it also survives the loss of the
+   * volume.
+   */
   async persistFile(file: string): Promise<void> {
     await this.patchConfigMap(this.readEntries([file]));
   }
@@ -116,7 +130,10 @@ export class KubernetesStore extends FileStore {
     );
   }
 
-  /** They end with the steward's StatefulSet, and Argo CD takes them for its children, not for drift. */
+  /**
+   * Returns a builder for object metadata with the same owner as the supervisor's pod. The objects are then
+   * deleted with the supervisor's StatefulSet, and Argo CD treats them as its children instead of drift.
+   */
   private async createMetadataBuilder(action: string): Promise<(what: string) => ObjectMeta> {
     const pod = (await this.api.json(
       `pods/${getKubernetesObjectName(this.topology.name, SUPERVISOR_COMPONENT)}-0`,
@@ -135,7 +152,10 @@ export class KubernetesStore extends FileStore {
     });
   }
 
-  /** The marker last: until it is there the disk counts as new. */
+  /**
+   * Restores the state files from the ConfigMap. The marker is written last, because the volume counts as new
+   * until it exists.
+   */
   private restoreFiles(data: Readonly<Record<string, string>>): void {
     const records = Object.entries(data).flatMap(([key, text]) => {
       const [, dir = "", name] = RECORD_KEY_PATTERN.exec(key) ?? [];
@@ -146,7 +166,7 @@ export class KubernetesStore extends FileStore {
       replaceFile(file, text);
   }
 
-  /** Without what the steward finds out anew with each look. */
+  /** Lists the state files to mirror. Omits those that the supervisor regenerates with every observation. */
   private listMirroredFiles(): string[] {
     const { root, positions, restartState } = this.paths;
     return PUBLIC_STATE_DIRS.map((dir) => join(root, dir))
@@ -161,13 +181,16 @@ export class KubernetesStore extends FileStore {
     );
   }
 
-  /** Where there is no ConfigMap the next steward makes one of the files. */
+  /**
+   * Patches the ConfigMap. A missing ConfigMap is ignored, because the next supervisor recreates it from the
+   * files.
+   */
   private patchConfigMap(data: Record<string, string | null>): Promise<unknown> {
     const action = `keeping the notes of ${this.topology.name}`;
     const patch = () =>
       this.api.json(this.configMapPath, { action, method: "PATCH", body: { data } }).catch(nullOnStatus(404));
     const sending = this.updateQueue.then(patch);
-    this.updateQueue = sending.catch(() => {}); // whoever waits for it is told
+    this.updateQueue = sending.catch(() => {}); // the caller receives the error through the returned promise
     return sending;
   }
 }

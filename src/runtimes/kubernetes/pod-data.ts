@@ -11,7 +11,10 @@ import { ShellNodeData, type ShellVolume } from "../shell-data.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
 import type { NodeDisk } from "../node-files.ts";
 
-/** The files of nodes in pods. A pod stays when its node is stopped, and so its disk is within reach. */
+/**
+ * Access to the data files of nodes in pods. A pod keeps running while its node is stopped, so its volume
+ * stays accessible.
+ */
 export class PodNodeData extends ShellNodeData implements NodeData {
   constructor(private readonly pods: ClusterPods) {
     super();
@@ -23,11 +26,11 @@ export class PodNodeData extends ShellNodeData implements NodeData {
 
   async readConfig({ id, kind }: ClusterNode): Promise<string | null> {
     const output = await this.getShell(id)("reading its configuration", `cat ${POD_NODE}/${kind}.conf`, []);
-    return text(output).catch(() => null); // it does not run
+    return text(output).catch(() => null); // the node is not running
   }
 
   override async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
-    return { ...(await super.getDiskUsage(id)), disk: id }; // on another machine the same device is another disk
+    return { ...(await super.getDiskUsage(id)), disk: id }; // the same device name on another host is a different disk
   }
 
   async install(id: NodeId, files: readonly FileToInstall[]): Promise<void> {
@@ -55,24 +58,27 @@ export class PodNodeData extends ShellNodeData implements NodeData {
   }
 }
 
-/** Prints something while a node's process lives. */
+/** Prints the PID if the node's process is running, and nothing otherwise. */
 const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE} lives`;
 
-/** Its end cannot be told by closing the input: api.ts. */
+/**
+ * Writes exactly `$2` bytes of input to a file. The length is needed because EOF cannot be signaled; see
+ * `PodShell`.
+ */
 const PUT_FILE_SCRIPT = `umask 077; mkdir -p "\${1%/*}" && head -c "$2" >"$1" && [ "$(wc -c <"$1")" -eq "$2" ]`;
 
-/** A name and what it holds, a line each. */
+/** Prints one line per file, with its name and base64-encoded content. */
 const READ_FILES_SCRIPT = `cd "$1" 2>/dev/null || exit 0; shift
 for name; do [ ! -f "$name" ] || printf '%s %s\\n' "$name" "$(base64 <"$name" | tr -d '\\n')"; done`;
 
-/** Reads as many such lines as it is told. */
+/** Reads `$2` lines, each with a file name and base64-encoded content, and writes each file atomically. */
 const WRITE_FILES_SCRIPT = `umask 077; mkdir -p "$1" && cd "$1" || exit 1; left=$2
 while [ "$left" -gt 0 ]; do
   left=$((left - 1))
   read -r name content && printf %s "$content" | base64 -d >"$name.tmp.$$" && sync "$name.tmp.$$" && mv "$name.tmp.$$" "$name" || exit 1
 done`;
 
-/** The disk of a node in a pod whose container lives, be it that the server in it does not. */
+/** Returns access to a node's disk in a pod. The container must be running, but the server need not be. */
 export function createPodDisk(shell: PodShell): NodeDisk {
   return {
     readFiles: async (dir, names) => {

@@ -5,28 +5,29 @@ import { VedetteError } from "../../errors.ts";
 import { nullOnStatus, type KubernetesApi } from "./api.ts";
 
 /**
- * Twice the times of client-go's leader election, for the holder's end takes a backup with it: ms. It gives up well before anybody takes
- * over, and no two machines' clocks are compared.
+ * The Lease timings, in ms. They are twice the defaults of client-go's leader election, because the holder's
+ * exit also aborts a running backup. The holder gives up well before another pod takes over, and clocks of
+ * different hosts are never compared.
  */
 const LEASE_DURATION_MS = 30_000;
 const RENEW_TIMEOUT_MS = 20_000;
 const RETRY_INTERVAL_MS = 4_000;
 
-/** A pod that has begun is the holder by then, unless another one lives: ms. */
+/** The time in ms within which a new pod acquires the Lease, unless another holder is still alive. */
 export const LEASE_TAKEOVER_TIMEOUT_MS = LEASE_DURATION_MS + 2 * RETRY_INTERVAL_MS;
 
 const LEASE_API_GROUP = "coordination.k8s.io/v1";
 
 /**
- * The Lease that says which pod may change the cluster. A StatefulSet makes a second steward when the first is deleted by force, which
- * people do when its machine is silent; and two failovers that are asked for at once may give two masters one config epoch
- * (sentinelStartFailover).
+ * The Kubernetes Lease that determines which pod may change the cluster. A StatefulSet starts a second
+ * supervisor if the first is force-deleted, which operators do when its host is unreachable. Two concurrent
+ * failover requests could then give two masters the same config epoch (`sentinelStartFailover`).
  */
 export class PodLease {
-  /** As we have written it last, and when we began to: monotonic ms. */
+  /** The Lease as this pod last wrote it, and when that write started (monotonic ms). */
   private lastWritten: { lease: Lease; at: number } | null = null;
 
-  /** @param pod the uid of ours: its name is that of the next one, too */
+  /** @param podUid this pod's UID, which is used because its successor has the same name */
   constructor(
     private readonly api: Pick<KubernetesApi, "json">,
     private readonly name: string,
@@ -39,9 +40,10 @@ export class PodLease {
   }
 
   /**
-   * Resolves once it is ours: at once where nobody has it, else when its holder has been silent for its duration.
+   * Acquires the Lease: immediately if it is free, otherwise after its holder has not renewed it for the
+   * Lease duration.
    *
-   * @param metadata of one that has to be made
+   * @param metadata the metadata to use if the Lease must be created
    */
   async acquire(metadata: ObjectMeta, report: (line: string) => void): Promise<void> {
     let observed: { renewed: string | undefined; at: number } | null = null;
@@ -60,9 +62,10 @@ export class PodLease {
   }
 
   /**
-   * Renews it until `signal` aborts, and gives it up then.
+   * Renews the Lease until `signal` aborts, and then releases it.
    *
-   * @throws VedetteError when it is another pod's, or may be soon: nothing may be changed from here any more
+   * @throws {VedetteError} if the Lease is lost or about to expire; this pod must then stop changing the
+   *   cluster
    */
   async keepRenewed(signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -82,7 +85,10 @@ export class PodLease {
     }
   }
 
-  /** One whose answer was lost has been written all the same, so a conflict alone says nothing. */
+  /**
+   * Renews the Lease, and returns false if it is lost. A conflict alone does not show that: an earlier write
+   * may have succeeded although its response was lost.
+   */
   private async renew(holder: string): Promise<boolean> {
     if (this.lastWritten !== null && (await this.write(this.lastWritten.lease, holder))) return true;
     const lease = await this.read();
@@ -93,7 +99,10 @@ export class PodLease {
     return (await this.request("reading").catch(nullOnStatus(404))) as Lease | null;
   }
 
-  /** False when somebody else has written it since `before`. A Lease is made by PUT as well, for which a right to its name is enough. */
+  /**
+   * Writes the Lease, and returns false if it has changed since `before` was read. The Lease is also created
+   * with PUT, because that only needs permission for its name.
+   */
   private async write(before: Lease, holderIdentity: string): Promise<boolean> {
     const at = this.clock.monotonic();
     const renewTime = new Date(this.clock.now()).toISOString().replace("Z", "000Z");
@@ -101,7 +110,7 @@ export class PodLease {
       ...before,
       spec: { holderIdentity, renewTime, leaseDurationSeconds: LEASE_DURATION_MS / 1000 },
     };
-    // 422: it was to be made, and is there by now.
+    // Status 422 means that the Lease was to be created but now exists.
     const lease = await this.request("writing", { method: "PUT", body }).catch(nullOnStatus(409, 422));
     if (lease !== null) this.lastWritten = { lease: lease as Lease, at };
     return lease !== null;

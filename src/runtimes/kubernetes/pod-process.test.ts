@@ -8,7 +8,7 @@ const createPod = (status: Partial<ContainerStatus>): Pod => ({
   },
 });
 
-it("tells one process of a node from the next by its container, and takes neither for one of this machine", () => {
+it("derives a distinct pseudo-PID from each container, above the range of local PIDs", () => {
   const running = { state: { running: { startedAt: "2026-01-02T03:04:05Z" } }, started: true };
   const first = getPodProcessStatus(
     "redis-0",
@@ -23,7 +23,7 @@ it("tells one process of a node from the next by its container, and takes neithe
   expect(first.pid).toBeGreaterThan(4_194_304);
 });
 
-it("waits with a start script whose server does not answer yet", () => {
+it("reports waiting while the container runs but its server has not started", () => {
   const status = getPodProcessStatus(
     "redis-0",
     createPod({ state: { running: {} }, started: false, containerID: "x://1" }),
@@ -31,14 +31,14 @@ it("waits with a start script whose server does not answer yet", () => {
   expect(status.state).toBe("waiting");
 });
 
-it("names the machine of a pod that has one", () => {
+it("reports the Kubernetes node of a scheduled pod", () => {
   expect(getPodProcessStatus("redis-0", { spec: { nodeName: "node-2", containers: [] } }).machine).toBe(
     "node-2",
   );
   expect(getPodProcessStatus("redis-0", {}).machine).toBeUndefined();
 });
 
-it("says why there is no process", () => {
+it("reports why a node has no process", () => {
   expect(getPodProcessStatus("redis-0", null)).toMatchObject({ state: "stopped", reason: "it has no pod" });
   const killed = createPod({
     state: { waiting: { reason: "CrashLoopBackOff", message: "back-off 40s restarting failed container" } },

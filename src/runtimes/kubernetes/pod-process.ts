@@ -2,15 +2,18 @@ import type { ContainerState, Pod } from "kubernetes-types/core/v1.d.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../topology/model.ts";
 
-/** Of Linux: no process of this machine has a higher one. */
+/** Linux's maximum PID. No local process has a higher one. */
 const LINUX_MAX_PID = 4_194_304;
 
-/** Kubernetes tells no pids. What tells one process of a node from the next is its container, so that is what counts here. */
+/**
+ * Derives a pseudo-PID from a container ID. Kubernetes does not report PIDs, but each new container means a
+ * new process.
+ */
 function toPseudoPid(containerId: string | undefined): number {
   return LINUX_MAX_PID + parseInt(/[0-9a-f]{8}/.exec(containerId ?? "")?.[0] ?? "0", 16);
 }
 
-/** A node's process as Kubernetes reports it; null: it has no pod. */
+/** Derives a node's process status from its pod. `pod` is null if the node has none. */
 export function getPodProcessStatus(node: NodeId, pod: Pod | null): NodeProcess {
   const container = pod?.status?.containerStatuses?.find(({ name }) => node.startsWith(name));
   const running = container?.state?.running;

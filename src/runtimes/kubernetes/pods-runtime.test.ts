@@ -8,7 +8,7 @@ import { ClusterPods } from "./pods.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-it("gives up a hold on a pod whose machine says nothing, while Kubernetes still takes it for running", async () => {
+it("times out a hold on a pod whose host is unresponsive while Kubernetes reports it as running", async () => {
   const { topology } = parseTopology("runtime: kubernetes", "/srv/vedette.yaml", "vedette.yaml");
   const running = { ...getPodProcessStatus("redis-0", null), state: "running" as const, pid: 7 };
   vi.spyOn(ClusterPods.prototype, "inspect").mockResolvedValue([running]);

@@ -52,29 +52,30 @@ import { createPodDisk, PodNodeData } from "./pod-data.ts";
 import { ClusterPods, isConnectionRefused } from "./pods.ts";
 import { CONTAINER_PID_FILE, formatRestartHold, isHoldActive } from "../../render/start-facts.ts";
 
-/** The signal that a fault sends to the server's process. */
+/** The signal that each fault sends to the server's process. */
 const FAULT_SIGNALS: Partial<Record<ProcessFault, string>> = { kill: "KILL", hang: "STOP", continue: "CONT" };
 
-/** Has the steward begin anew, without an end of its process. */
+/** The signal that makes the supervisor restart within its process. */
 export const SUPERVISOR_RESTART_SIGNAL = "SIGUSR2";
 
 const POD_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE}`;
 
-/** Has the server in a pod end, and stay away. */
+/** Stops the server in a pod and keeps it stopped. */
 const STOP_SCRIPT = `${POD_SCRIPT} end "$1" "$2"`;
 
-/** Until the process of a node exists that was told to start: ms. */
+/** How long to wait, in ms, for a node's process to appear after a start request. */
 const START_TIMEOUT_MS = 5_000;
 
 /**
- * A machine that dies may refuse a connection first, and say nothing from then on. The steward that waited for it had the lease when the
- * Sentinels had decided, and could not spread that: ms.
+ * The timeout for setting a restart hold, in ms. A dying host may refuse one connection and then stop
+ * responding. A supervisor that kept waiting for it would still hold the lease when the Sentinels decide, and
+ * could not propagate their decision.
  */
 const HOLD_TIMEOUT_MS = 3_000;
 
 /**
- * Nodes as pods, seen from the steward's, in which all commands run. Kubernetes starts what has ended, and who comes back as what is
- * decided in the pod, by assets/node-start.sh.
+ * Manages nodes as pods from inside the supervisor's pod, where all commands run. Kubernetes restarts
+ * containers that exit. Inside the pod, assets/node-start.sh decides which role the node starts with.
  */
 export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   readonly restartsByItself = "always";
@@ -94,14 +95,18 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     this.data = new PodNodeData(this.pods);
   }
 
-  /** Has Kubernetes tell what happens to pods, until `signal` aborts or it ends the answer. */
+  /**
+   * Calls `onChange` for each change to the cluster's pods, until `signal` aborts or Kubernetes closes the
+   * watch.
+   */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     await this.pods.watch(signal, onChange);
   }
 
   /**
-   * The marker has the cluster's identity, by which it knows its backups in a bucket. Behind other Services than it names this may be the copy of a
-   * namespace whose original runs on, and must not prune that one's backups.
+   * Writes the marker with the cluster ID, which identifies the cluster's backups in a bucket. If the Service
+   * addresses differ from the marker's, this may be a copy of a namespace whose original still runs, and it
+   * must not prune the original's backups.
    */
   override async bindStateDir(): Promise<void> {
     const hosts = [this.getRecordedAddresses()[0]?.host ?? "", this.topology.redis.nodes[0].host];
@@ -120,7 +125,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
 
   async injectFault(id: NodeId, fault: ProcessFault): Promise<void> {
     if (fault === "stop") {
-      await this.releaseHold(id); // a drill's: the pod would take it for a switchover's, and wait for that
+      await this.releaseHold(id); // the pod would mistake a drill's hold for a switchover's and wait
       return this.pods.replace(id);
     }
     const signal = FAULT_SIGNALS[fault];
@@ -133,8 +138,8 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   }
 
   /**
-   * Nobody can write into a pod that has no process. None has to: the start script waits a second before it has a master back, and that
-   * is time enough for the failover that this is about.
+   * Sets a restart hold in the node's pod. A pod without a process cannot be written to, but needs no hold:
+   * the start script waits a second before it restarts a master, which is enough time for the failover.
    */
   async hold(id: NodeId, untilMs: number, reason: string): Promise<void> {
     const { host, port } = this.requireNode(id);
@@ -157,10 +162,14 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   }
 
   async releaseHold(id: NodeId): Promise<void> {
-    await this.runInPod(id, `rm -f ${POD_NODE}/hold`, `letting ${id} start`).catch(() => {}); // it ends by itself
+    // the hold expires by itself
+    await this.runInPod(id, `rm -f ${POD_NODE}/hold`, `letting ${id} start`).catch(() => {});
   }
 
-  /** Kubernetes starts what has ended by itself; this is for a node that was stopped, and stays so until it is told. */
+  /**
+   * Starts a node that was stopped explicitly and stays stopped until this call. Kubernetes itself restarts
+   * nodes that exit.
+   */
   async start(id: NodeId, { force = false } = {}): Promise<StartResult> {
     const getPid = async () => (await this.inspect()).find(({ node }) => node === id)?.pid ?? null;
     const before = await getPid();
@@ -175,7 +184,10 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     return { pid: started, already: before !== null };
   }
 
-  /** Its pod stays, with the node's disk in it; and a pod that takes its place does not start the node either. */
+  /**
+   * Stops a node's server. Its pod keeps running with the volume mounted, and a replacement pod does not
+   * start the node either.
+   */
   async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
     const startedAt = this.clock.monotonic();
     const stopWithSignal = async (signal: "TERM" | "KILL") => {
@@ -201,7 +213,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     const copy = await this.files.readWorkingCopy(disk, node);
     const overrides = await readTemporaryOverrides(this.store, this.clock.now());
     await this.files.updateWorkingCopy({ disk, node, copy }, initialMaster, overrides);
-    // The password that the start script asks with.
+    // The start script needs the password for its queries.
     if (this.secrets.passwords !== null) await this.writePodPassword(id, this.secrets.passwords);
   }
 
@@ -213,16 +225,18 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     const [disk, node] = [this.getDisk(id), this.requireNode(id)];
     if (initialMaster === null) return this.files.resetStartRecords(disk);
     await this.files.setInitialMaster(disk, node, initialMaster);
-    await this.files.updateAddresses(disk, node, listAllNodes(this.topology)); // a copy made anew has to say where they are
+    // a new working copy must record the node addresses
+    await this.files.updateAddresses(disk, node, listAllNodes(this.topology));
   }
 
-  /** The Secret first: should this pod end in between, it begins anew with what is there. */
+  /** Updates the Secret first, so that this pod restarts with the new passwords if it exits in between. */
   override async activateNextPasswords(users: readonly AclUser[]): Promise<void> {
     await this.pods.updatePasswordSecret(previewPromotedPasswordFiles(this.topology, users));
     await super.activateNextPasswords(users);
     const { passwords } = readSecrets(this.topology);
     if (passwords === null) return;
-    // Probes ask with it, Sentinels' too: Kubernetes would begin them anew every few minutes. A pod that is away has it from its beginning.
+    // The probes of nodes and Sentinels need the password, or Kubernetes would restart them every few
+    // minutes. A pod that is down gets it at startup.
     const updatePod = ({ id }: ClusterNode) =>
       this.ignoreErrorIfStopped(id, this.writePodPassword(id, passwords));
     await Promise.all(listAllNodes(this.topology).map(updatePod));
@@ -237,7 +251,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     await this.pods.updatePasswordSecret(Object.fromEntries(users.map((user) => [`${user}.previous`, null])));
   }
 
-  /** Of a pod that is not there nothing is known. */
+  /** Reads the nodes' records. A node whose pod is unavailable gets an empty record. */
   async readRecords(): Promise<NodeRecords> {
     const records = await this.files.readRecords(
       ({ id }, read) => read(this.getDisk(id)).catch(() => null),
@@ -246,15 +260,18 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     return { ...records, positions: readReplicationPositions(this.paths) };
   }
 
-  /** Each pod does that for itself before its server starts (prepare-pod.ts). */
+  /** Does nothing, because each pod updates its addresses before its server starts (see `preparePod`). */
   protected async updateAddresses(): Promise<void> {}
 
-  /** Kubernetes has it run. */
+  /** Returns the running supervisor, which Kubernetes starts. */
   override async startSupervisor(): Promise<{ pid: number; already: boolean }> {
     return { pid: (await this.getSupervisorStatus()).pid ?? 0, already: true };
   }
 
-  /** This very command runs beside it, and its end would be ours: so it reads all anew that another process would. */
+  /**
+   * Restarts the supervisor within its process, so that it reloads everything as a new process would. It
+   * cannot exit, because this command runs in the same container and would exit with it.
+   */
   override async stopSupervisor(timeoutMs: number): Promise<void> {
     const { pid, startedAt } = await this.getSupervisorStatus();
     if (pid === null) return;
@@ -269,7 +286,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     });
   }
 
-  /** The steward's pod has the nodes' image, and so its programs. */
+  /** Returns a local binary, because the supervisor's pod uses the nodes' image. */
   async resolveBinary(name: RedisBinaryName, options: BinaryRunOptions = {}): Promise<BinaryInvocation> {
     return buildLocalInvocation(this.topology, this.secrets, name, options);
   }
@@ -282,15 +299,18 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     return this.pods.getImage(id);
   }
 
-  /** `vedette clean` has kubectl do it. */
+  /** Does nothing, because `vedette clean` deletes the objects with kubectl. */
   async delete(): Promise<void> {}
 
   async listLogFiles(id: NodeId): Promise<string[]> {
-    if (findNode(this.topology, id) === null) return listLogFiles(this.paths.log(id)); // the steward's
+    if (findNode(this.topology, id) === null) return listLogFiles(this.paths.log(id)); // the supervisor's log
     return this.logs.getLogFiles(id, this.pods.getPodName(id));
   }
 
-  /** A node without a process has no use for what was to be done in its pod, nor anybody who could do it. */
+  /**
+   * Waits for an action in a node's pod and ignores its failure if the node has no process. Such a node
+   * cannot run the action and does not need it.
+   */
   private async ignoreErrorIfStopped(id: NodeId, pending: Promise<void>): Promise<void> {
     try {
       await pending;
@@ -299,7 +319,11 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
     }
   }
 
-  /** @param what for errors: `doing this`, to which the pod is added */
+  /**
+   * Runs a shell script in a node's pod.
+   *
+   * @param action the action, for error messages; the pod name is appended
+   */
   private async runInPod(id: NodeId, script: string, action: string): Promise<void> {
     await text(await this.pods.createShell(id)(action, script, []));
   }

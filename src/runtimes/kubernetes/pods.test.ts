@@ -7,7 +7,7 @@ import { ClusterPods } from "./pods.ts";
 
 afterEach(() => vi.restoreAllMocks());
 
-it("tells of each change that its watch hears, and trusts a list of pods only until the next one", async () => {
+it("reports each watch event and caches the pod list only until the next one", async () => {
   const { topology } = parseTopology("name: cache\nruntime: kubernetes", "/srv/vedette.yaml", "vedette.yaml");
   const events = new PassThrough();
   let image = "redis:7";

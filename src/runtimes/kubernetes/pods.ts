@@ -9,19 +9,22 @@ import { KubernetesApi, type PodShell } from "./api.ts";
 import { getPodProcessStatus } from "./pod-process.ts";
 import { probeConnect } from "../state/ports.ts";
 
-/** The pods of a cluster's nodes, and what runs in them, as Kubernetes tells of them. */
+/** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
 export class ClusterPods {
   private readonly api: KubernetesApi;
-  /** The value of the label of each node's pod; a new pod has none. */
+  /** The current role label of each node's pod. A new pod has none. */
   private readonly roleLabels = new Map<NodeId, string | null>();
 
-  /** How often a node's server was seen gone in a container that stayed: another one there is another process. */
+  /**
+   * How often each node's server was observed to exit while its container kept running. The count
+   * distinguishes successive processes in one container.
+   */
   private readonly exitCounts = new Map<NodeId, number>();
-  /** Nodes whose server was there at the last look. */
+  /** The nodes whose server was running at the last observation. */
   private readonly serving = new Set<NodeId>();
-  /** When a server was last seen gone that had been there before: wall clock ms. */
+  /** When each node's server was last observed to have exited (Unix ms). */
   private readonly exitedAt = new Map<NodeId, number>();
-  /** The pods as they were listed since the watch last told of anything, and when (monotonic ms); null without a watch. */
+  /** Caches the pod list, with its time (monotonic ms), until the next watch event. Null without a watch. */
   private listCache: { listed?: { pods: Map<string | undefined, Pod>; at: number } } | null = null;
 
   constructor(
@@ -35,10 +38,14 @@ export class ClusterPods {
     return getKubernetesObjectName(this.topology.name, id);
   }
 
-  /** Has Kubernetes tell what happens to pods, until `signal` aborts or it ends the answer. */
+  /**
+   * Calls `onChange` for each change to the cluster's pods, until `signal` aborts or Kubernetes closes the
+   * watch.
+   */
   async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
     const action = `watching the pods of ${this.topology.name}`;
-    const query = { labelSelector: formatLabelSelector(this.topology), watch: "true", resourceVersion: "0" }; // from its cache: it is only a hint
+    // the API server's cache is enough, because events are only hints
+    const query = { labelSelector: formatLabelSelector(this.topology), watch: "true", resourceVersion: "0" };
     try {
       for await (const _ of await this.api.stream("pods", { action, query, signal })) {
         this.listCache = {};
@@ -49,7 +56,11 @@ export class ClusterPods {
     }
   }
 
-  /** @param wanted which nodes are meant to be up; all that it does not name */
+  /**
+   * Returns the process status of every node.
+   *
+   * @param desired whether each node should be running; nodes without an entry should be
+   */
   async inspect(desired: Record<NodeId, boolean>): Promise<NodeProcess[]> {
     const pods = await this.listPods();
     return Promise.all(
@@ -58,7 +69,8 @@ export class ClusterPods {
         this.roleLabels.set(id, pod?.metadata?.labels?.[ROLE_LABEL] ?? null);
         const container = { ...getPodProcessStatus(id, pod), wanted: desired[id] !== false };
         if (container.pid === null) return container;
-        // A pod that ends loses its network before Kubernetes says so, and refuses nothing any more.
+        // A terminating pod loses its network before Kubernetes reports it, and then no longer refuses
+        // connections.
         const hasLeft =
           pod?.metadata?.deletionTimestamp !== undefined && this.exitedAt.has(id) && !this.serving.has(id);
         const isGone = hasLeft || (await isConnectionRefused(pod?.status?.podIP ?? "", port));
@@ -66,7 +78,8 @@ export class ClusterPods {
         if (!isGone) return status;
         const stopped = { ...status, state: "stopped", pid: null } as const;
         if (!status.wanted) return { ...stopped, reason: null };
-        // Right after its end nothing waits but its clients, for another master: its log need not be asked.
+        // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
+        // master quickly.
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
         const waitReason = hasJustExited ? null : await this.readWaitReason(id);
         if (waitReason === null && status.state !== "waiting")
@@ -86,13 +99,13 @@ export class ClusterPods {
     return exitCount;
   }
 
-  /** The image of a node's pod; null where it has none. */
+  /** Returns the image of a node's pod, or null if it has no pod. */
   async getImage(id: NodeId): Promise<string | null> {
     const spec = (await this.listPods()).get(this.getPodName(id))?.spec;
     return spec?.containers.find(({ name }) => name === this.getContainerName(id))?.image ?? null;
   }
 
-  /** Data nodes that share the steward's machine. */
+  /** Returns the data nodes that run on the same Kubernetes node as the supervisor. */
   async listNodesOnSupervisorHost(): Promise<NodeId[]> {
     const pods = await this.listPods();
     const getHost = (id: NodeId) => pods.get(this.getPodName(id))?.spec?.nodeName;
@@ -111,19 +124,20 @@ export class ClusterPods {
     return cache.listed.pods;
   }
 
-  /** The reason for waiting that the start script has given; null when that was not the last that was said. */
+  /** Returns the start script's wait reason from the pod's last log line, or null if that line has none. */
   private async readWaitReason(id: NodeId): Promise<string | null> {
     const query = { container: this.getContainerName(id), tailLines: "1" };
     const action = `reading the log of ${id}`;
+    // the pod may be gone
     const lastLine = await this.api
       .text(`pods/${this.getPodName(id)}/log`, { action, query })
-      .catch(() => ""); // it may be gone by now
+      .catch(() => "");
     return /(?<=: waits: ).*$/m.exec(lastLine)?.[0] ?? null;
   }
 
   /**
-   * Has the Services `NAME-master` and `NAME-replicas` lead where they say. Who follows them instead of asking the Sentinels finds a new master
-   * some tenths of a second later.
+   * Updates the role labels so that the Services `NAME-master` and `NAME-replicas` route to the right pods.
+   * Clients of these Services find a new master a few hundred milliseconds later than Sentinel clients.
    */
   async labelRoles(snapshot: Snapshot): Promise<void> {
     for (const [node, role] of computeRoleLabels(snapshot)) {
@@ -135,7 +149,10 @@ export class ClusterPods {
     }
   }
 
-  /** The same for whoever does not look at pods otherwise. */
+  /**
+   * Reloads the pods' role labels and then updates them. Use it if the caller does not otherwise inspect the
+   * pods.
+   */
   async syncRoleLabels(snapshot: Snapshot): Promise<void> {
     const pods = await this.listPods();
     for (const { node } of snapshot.nodes)
@@ -143,7 +160,7 @@ export class ClusterPods {
     await this.labelRoles(snapshot);
   }
 
-  /** As when its machine is drained; another pod takes its place. */
+  /** Deletes a node's pod, as a drain would. Kubernetes creates a replacement. */
   async replace(id: NodeId): Promise<void> {
     await this.api.text(`pods/${this.getPodName(id)}`, {
       method: "DELETE",
@@ -151,7 +168,10 @@ export class ClusterPods {
     });
   }
 
-  /** Changes the Secret with the passwords, with which each pod begins: files by name, null for one that goes. */
+  /**
+   * Updates the password Secret that new pods start with. `files` maps file names to their content, or to
+   * null to delete the file.
+   */
   async updatePasswordSecret(files: Readonly<Record<string, string | null>>): Promise<void> {
     const data = Object.entries(files).map(([name, content]) => [
       name,
@@ -164,7 +184,10 @@ export class ClusterPods {
     });
   }
 
-  /** The server's log, and at first that of the one before it, since that may be why it ended. */
+  /**
+   * Returns the server's log. The first read also includes the previous container's log, which may show why
+   * it exited.
+   */
   async readLog(id: NodeId, pod: string, since: string): Promise<string | null> {
     const action = `reading the log of ${id}`;
     const query = {
@@ -179,13 +202,13 @@ export class ClusterPods {
           query: { ...query, ...extraQuery },
           timeoutMs: LOG_READ_TIMEOUT_MS,
         })
-        .catch(() => null); // there is none
+        .catch(() => null); // no such log exists
     const previous = since === "" ? await read({ previous: "true" }) : null;
     const current = await read({});
     return previous === null ? current : `${previous}${current ?? ""}`;
   }
 
-  /** A shell beside the server of a node. */
+  /** Returns a shell in the container of a node's server. */
   createShell(id: NodeId): PodShell {
     return this.api.createShell(this.getPodName(id), this.getContainerName(id));
   }
@@ -195,7 +218,10 @@ export class ClusterPods {
   }
 }
 
-/** The role that the label of each node's pod is to say, first who is no master any more: of two clients would reach either. */
+/**
+ * Returns the desired role label of each node's pod. The master comes last, so that the old master loses its
+ * label first and clients never reach two masters.
+ */
 export function computeRoleLabels({ master, nodes }: Snapshot): [NodeId, "master" | "replica" | null][] {
   const roles = nodes.map(({ node, state, role, link }): [NodeId, "master" | "replica" | null] => {
     if (node === master?.node) return [node, role === "master" && state === "up" ? "master" : null];
@@ -205,8 +231,8 @@ export function computeRoleLabels({ master, nodes }: Snapshot): [NodeId, "master
 }
 
 /**
- * Whether a pod's own kernel says that nobody listens: then its server has ended, which the kubelet finds out a second or two later. Whoever
- * hangs, or is out of reach, refuses nothing.
+ * Returns true if the pod's kernel refuses a connection. That means its server has exited, which the kubelet
+ * notices only a second or two later. A hung or unreachable server does not refuse connections.
  */
 export async function isConnectionRefused(host: string, port: number): Promise<boolean> {
   return (
@@ -214,13 +240,16 @@ export async function isConnectionRefused(host: string, port: number): Promise<b
   );
 }
 
-/** A machine that is out of reach has the logs of its pods. */
+/** The timeout for reading a pod's log, which is stored on a host that may be unreachable. */
 const LOG_READ_TIMEOUT_MS = 2_000;
 
-/** A watch that is cut off is as silent as one to which nothing happens: ms. */
+/**
+ * The maximum age of the cached pod list, in ms. It is needed because a broken watch looks the same as one
+ * without events.
+ */
 const POD_LIST_TTL_MS = 10_000;
 
 const CONNECT_PROBE_TIMEOUT_MS = 300;
 
-/** Kubernetes takes a second and more to begin a container again. */
+/** How long an exit counts as recent. Kubernetes takes at least a second to restart a container. */
 const RECENT_EXIT_MS = 1_000;

@@ -40,10 +40,10 @@ import { readSecrets } from "../state/secrets.ts";
 import { buildUpdatedConfig, buildWorkingTemplate } from "../working-text.ts";
 
 /**
- * The job of the first container of each pod: it puts the topology, the passwords and, for a node, its configuration where the
- * pod's server finds them. What the server has rewritten of that stays.
+ * Runs in each pod's init container. Installs the configuration file, the passwords and, for a node, its
+ * Redis or Sentinel configuration. Preserves what the server has rewritten.
  *
- * @param pod its name
+ * @param podName the pod's name
  */
 export function preparePod(podName: string): void {
   createPrivateDir(POD_STATE_DIR);
@@ -59,7 +59,10 @@ export function preparePod(podName: string): void {
   copyFileSync(process.execPath, join(POD_INIT_BUNDLE_DIR, "node"));
 }
 
-/** A Secret has a file for each user, called as the state directory has it. */
+/**
+ * Copies the passwords from the mounted Secret to the state directory. Both use one file per user, with the
+ * same names.
+ */
 export function installPasswords(topology: Topology): void {
   const dir = join(getManagedPasswordFile(topology, "operator"), "..");
   createPrivateDir(dir);
@@ -69,7 +72,7 @@ export function installPasswords(topology: Topology): void {
 
 function prepareNode(topology: Topology, node: ClusterNode): void {
   const unresolved = listAllNodes(topology).find(({ host }) => !isIpAddress(host));
-  // Kubernetes makes a pod again that fails here, and tells it of more.
+  // Kubernetes retries a pod that fails here, and then passes it the addresses of newer Services.
   if (unresolved !== undefined)
     throw new VedetteError(
       `preparing ${node.id}: Kubernetes has not told the address of ${unresolved.id} yet`,
@@ -92,7 +95,8 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
     [],
     secrets,
   );
-  // A Sentinel that watches a server which is being adopted is not to be overruled.
+  // Do not override the master of a Sentinel that already has one, because it may be a server that is being
+  // adopted.
   const hasMaster =
     node.kind === "sentinel" && parseSentinelRecord(node.id, topology.name, copy.live).master !== null;
   const initialMaster = hasMaster ? null : { master: { host: master.host, port: master.port }, epoch: 0 };
@@ -106,7 +110,10 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   replaceFile(join(POD_NODE, BOOTSTRAP_FILE), readText(join(POD_BUNDLE_PARTS_DIR, BOOTSTRAP_FILE)) ?? "");
 }
 
-/** Services that were made anew, as when a namespace is brought back from a backup, have other addresses than the disk remembers. */
+/**
+ * Updates the addresses on the node's disk if the Services were recreated, for example when a namespace is
+ * restored from a backup.
+ */
 function updateServiceAddresses(topology: Topology, conf: string | null): string | null {
   if (conf === null || !hasOutdatedAddresses(topology, conf)) return conf;
   const startRecordPath = join(POD_NODE, "started");
@@ -116,14 +123,16 @@ function updateServiceAddresses(topology: Topology, conf: string | null): string
 }
 
 /**
- * A master that handed over had no writes of its own. Where it then followed, and ended before anybody saw that, its files would look as if
- * what it has got as a replica were writes that a failover dropped.
+ * Deletes the lost-writes files that were pinned after a switchover on shutdown. Such a master had no
+ * unreplicated writes. If it then ran as a replica and exited unobserved, the data that it received would
+ * look like writes lost in a failover.
  */
 function cleanUpAfterSwitchover(): void {
   const markerFile = join(POD_NODE, "handed-over");
   const earlierFiles = readText(markerFile)?.split("\n");
   if (earlierFiles === undefined) return;
-  // Its server has started again since, in the same pod: what was set aside after that may be the only copy of writes that are missing.
+  // Keep the files if the server has restarted in this pod since the switchover, because they may then be the
+  // only copy of lost writes.
   const isAfterLastStart =
     statSync(markerFile).mtimeMs >=
     (statSync(join(POD_NODE, "started"), { throwIfNoEntry: false })?.mtimeMs ?? 0);

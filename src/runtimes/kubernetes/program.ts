@@ -7,13 +7,13 @@ import { pack } from "tar-stream";
 import { BUNDLE_PART_COUNT, type VedetteBundle } from "../../render/kubernetes/manifest.ts";
 import { resolvePackageFile } from "../state/package-root.ts";
 
-/** Pods need neither the library nor source maps. */
+/** Pods need neither the library entry points nor source maps. */
 const EXCLUDED_FILE_PATTERN = /^(?:index\.js|library-.*|types)$|\.map$/;
 
 /**
- * This Vedette, as it goes to the pods: the same files always give the same archive.
+ * Packs this Vedette installation into a bundle for the pods. The same files always produce the same archive.
  *
- * @param isThere an image has it: then there are no parts
+ * @param isInImage true if an image already contains Vedette, in which case the bundle has no parts
  */
 export async function packBundle(isInImage: boolean): Promise<VedetteBundle> {
   const root = dirname(resolvePackageFile("package.json"));
@@ -26,7 +26,7 @@ export async function packBundle(isInImage: boolean): Promise<VedetteBundle> {
   const archive = pack();
   const packed = buffer(archive);
   for (const name of ["package.json", "docs/findings.md", ...files])
-    // the console shows them
+    // docs/findings.md is included because the console displays it.
     archive.entry({ name, mode: 0o644, mtime: new Date(0) }, readFileSync(join(root, name)));
   archive.finalize();
   const bytes = gzipSync(await packed, { level: 9 });

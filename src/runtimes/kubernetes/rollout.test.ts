@@ -10,7 +10,7 @@ const createStatefulSet = (status: Partial<NonNullable<StatefulSet["status"]>>):
   status: { observedGeneration: 2, replicas: 3, currentRevision: "a", updateRevision: "a", ...status },
 });
 
-it("is done when every pod is new and ready, and not by the word of before the change", () => {
+it("is done only when all pods are updated and ready in the current generation", () => {
   expect(computeRolloutStatus([createStatefulSet({ readyReplicas: 3 })])).toMatchObject({
     done: true,
     ready: 3,
@@ -27,7 +27,7 @@ it("is done when every pod is new and ready, and not by the word of before the c
   expect(computeRolloutStatus([]).done).toBe(false);
 });
 
-it("counts the pods of a Deployment, which has the old one until the new one is ready", () => {
+it("is not done while a Deployment still has its old pod", () => {
   const createDeployment = (status: Deployment["status"]): Deployment => ({
     kind: "Deployment",
     metadata: { generation: 1 },
@@ -39,7 +39,7 @@ it("counts the pods of a Deployment, which has the old one until the new one is 
   expect(computeRolloutStatus([createDeployment({ replicas: 1, updatedReplicas: 0 })]).done).toBe(false);
 });
 
-it("tells what keeps a pod from starting, and nothing of one that takes its time", () => {
+it("reports why a pod cannot start, and ignores pods that are starting normally", () => {
   const createPod = (name: string, status: Pod["status"]): Pod => ({
     kind: "Pod",
     metadata: { name },
@@ -70,7 +70,7 @@ it("tells what keeps a pod from starting, and nothing of one that takes its time
   ]);
 });
 
-it("finds pods that cannot start and are to be otherwise by now: Kubernetes would wait for them for ever", () => {
+it("finds outdated pods that cannot start and would block the rollout forever", () => {
   const createOwnedPod = (name: string, revision: string, reason: string): Pod => ({
     kind: "Pod",
     metadata: {

@@ -1,23 +1,30 @@
 import type { Deployment, StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { ContainerStatus, Pod } from "kubernetes-types/core/v1.d.ts";
 
-/** How far Kubernetes is with the pods of a cluster. */
+/** The rollout status of a cluster's pods. */
 export interface RolloutStatus {
-  /** All pods are there, as they should be by now, and ready. */
+  /** True if all pods exist, are up to date and are ready. */
   done: boolean;
-  /** Pods that are. */
+  /** The number of ready pods. */
   ready: number;
   desired: number;
-  /** Why others are not, each with the name of its pod; nothing for what only takes its time. */
+  /**
+   * Why pods are not ready, each reason prefixed with the pod's name. Omits pods that are only slow to start.
+   */
   problems: string[];
   /**
-   * Pods as they are no longer meant to be, which cannot start. Kubernetes replaces none before the ones after it are ready, which may wait for
-   * just these (kubernetes.io/docs, "Forced rollback"). They run nothing, so that nothing is lost with them.
+   * The outdated pods that cannot start. Kubernetes replaces a pod only after the later ones are ready, and
+   * those may be waiting for these (kubernetes.io/docs, "Forced rollback"). They run nothing, so deleting
+   * them is safe.
    */
   outdated: string[];
 }
 
-/** @param items StatefulSets, Deployments and pods, as `kubectl get -o json` gives them */
+/**
+ * Computes the rollout status of a cluster's workloads.
+ *
+ * @param items the StatefulSets, Deployments and pods from `kubectl get -o json`
+ */
 export function computeRolloutStatus(items: readonly (StatefulSet | Deployment | Pod)[]): RolloutStatus {
   const sets = items.filter((each): each is StatefulSet => each.kind === "StatefulSet");
   const deployments = items.filter((each): each is Deployment => each.kind === "Deployment");
@@ -52,7 +59,10 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
   };
 }
 
-/** A StatefulSet counts no pod as new while it replaces none. */
+/**
+ * Returns true for a StatefulSet with no update in progress. Such a StatefulSet counts none of its pods as
+ * updated.
+ */
 function hasNoPendingUpdate({ kind, status }: StatefulSet | Deployment): boolean {
   const revisions = status as StatefulSet["status"];
   return kind === "StatefulSet" && revisions?.updateRevision === revisions?.currentRevision;
@@ -60,7 +70,7 @@ function hasNoPendingUpdate({ kind, status }: StatefulSet | Deployment): boolean
 
 const REVISION_LABEL = "controller-revision-hash";
 
-/** Reasons for which a container waits while all is well. */
+/** The container wait reasons that are part of a normal start. */
 const NORMAL_WAIT_REASONS = new Set(["ContainerCreating", "PodInitializing"]);
 
 function findPodProblem({ status }: Pod): string | null {

@@ -15,16 +15,20 @@ import {
 import { generatePassword } from "../state/password.ts";
 import type { KubectlOperation } from "./kubectl.ts";
 
-/** Nobody has the authority's key where nodes run: `vedette up` alone makes a new one, and nobody types that each year. ms. */
+/**
+ * The certificate validity, in ms. It is ten years because the pods have no CA key: only `vedette up` can
+ * renew the certificate, and operators may not run it every year.
+ */
 const CERTIFICATE_VALIDITY_MS = 3650 * 86_400_000;
 
 const TLS_SECRET_KEYS = ["ca.crt", "tls.crt", "tls.key"] as const;
 
 /**
- * The certificate that all nodes show, in a Secret: made where there is none, and anew where it lacks an address or ends soon. Clients compare
- * addresses, and those of Services are known once they are there.
+ * Ensures that the TLS Secret holds a valid certificate for all nodes. Issues one if it is missing, lacks an
+ * address or expires soon. The Services are applied first, because clients verify their addresses, which are
+ * assigned on creation.
  *
- * @param objects all of the cluster's
+ * @param objects all of the cluster's objects
  */
 export async function ensureTlsSecret(
   operation: KubectlOperation,
@@ -69,7 +73,7 @@ export async function ensureTlsSecret(
   ]);
 }
 
-/** The content of a Secret, as text; null where there is none of that name. */
+/** Returns a Secret's decoded values, or null if the Secret does not exist. */
 async function readSecretData(
   operation: KubectlOperation,
   name: string,
@@ -84,7 +88,7 @@ async function readSecretData(
   );
 }
 
-/** Each name by which a Service can be called from anywhere in the same Kubernetes, and its address. */
+/** Returns the in-cluster DNS names and the IP address of each Service, plus localhost. */
 function listServiceHosts(services: readonly Service[]): string[] {
   const serviceHosts = services.flatMap(({ metadata: { name = "", namespace = "" } = {}, spec }) => {
     const address = spec?.clusterIP;
@@ -99,14 +103,17 @@ function isCertificateUsable(cert: string, hosts: readonly string[], now: number
   return !isRenewalDue(facts.notAfter, now) && findUncoveredHosts(facts, hosts).length === 0;
 }
 
-/** Makes the passwords once: whoever has them in a Secret of his own keeps them. */
+/**
+ * Creates the password Secret on the first deployment. An existing or user-provided Secret is only checked
+ * for missing keys.
+ */
 export async function ensureUsersSecret(operation: KubectlOperation): Promise<void> {
   const { topology, action } = operation;
   const secret = getUsersSecretName(topology);
   const outputFormat = `go-template=there {{range $key, $value := .data}}{{$key}} {{end}}`;
   const found = await operation.run(["get", "secret", secret, "--ignore-not-found", "-o", outputFormat]);
   const keys = listPasswordSecretKeys(topology);
-  // Pods mount it also where there are no users: then it was made without a key.
+  // Pods mount the Secret even without authentication, so it may exist with no keys.
   if (["", "there"].includes(found.trim()) && topology.kubernetes.usersSecret === null) {
     const stringData = Object.fromEntries(keys.map((name) => [name, generatePassword()]));
     const newSecret = {

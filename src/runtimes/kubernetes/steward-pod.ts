@@ -4,12 +4,20 @@ import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
 import type { Topology } from "../../topology/model.ts";
 import { Kubectl, type KubectlResult } from "./kubectl.ts";
 
-/** The output of a command that is run beside the steward. @throws VedetteError with its complaints when it fails */
+/**
+ * Runs a Vedette command in the supervisor's pod and returns its output.
+ *
+ * @throws {VedetteError} with the command's stderr if it fails
+ */
 export function runInSupervisorPod(topology: Topology, action: string, ...argv: string[]): Promise<string> {
   return new Kubectl(topology.kubernetes).run(action, buildPodExecArgs(topology, [], argv));
 }
 
-/** How a command has ended beside the steward. @throws VedetteError where the pod is not reached */
+/**
+ * Runs a Vedette command in the supervisor's pod and returns its exit code and output, even if it fails.
+ *
+ * @throws {VedetteError} if the pod is unreachable
+ */
 export function tryRunInSupervisorPod(
   topology: Topology,
   action: string,
@@ -18,7 +26,10 @@ export function tryRunInSupervisorPod(
   return new Kubectl(topology.kubernetes).exec(action, buildPodExecArgs(topology, [], argv));
 }
 
-/** Whether a command succeeds beside the steward. Its words are dropped: `vedette status` tells the same. */
+/**
+ * Returns true if a Vedette command succeeds in the supervisor's pod. Discards its output, because
+ * `vedette status` shows the same information.
+ */
 export function succeedsInSupervisorPod(topology: Topology, ...argv: string[]): Promise<boolean> {
   return runInSupervisorPod(topology, "asking the steward's pod", ...argv).then(
     () => true,
@@ -27,9 +38,9 @@ export function succeedsInSupervisorPod(topology: Topology, ...argv: string[]): 
 }
 
 /**
- * The arguments that have kubectl run a command of ours beside the steward.
+ * Builds the kubectl arguments that run a Vedette command in the supervisor's pod.
  *
- * @param through what begins it there
+ * @param wrapper a wrapper command that launches Vedette in the pod
  */
 export function buildPodExecArgs(
   topology: Topology,
@@ -44,6 +55,7 @@ export function buildPodExecArgs(
   return ["exec", "--stdin", ...terminalArgs, ...targetArgs, ...command, ...clusterArgs, ...argv];
 }
 
+/** Returns the name of the supervisor's pod. */
 export function getSupervisorPodName({ name }: Topology): string {
   return getKubernetesObjectName(name, `${SUPERVISOR_COMPONENT}-0`);
 }

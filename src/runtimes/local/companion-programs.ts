@@ -3,16 +3,19 @@ import type { ContainerAuxService } from "../../topology/companions.ts";
 import { findOnPath } from "../state/binaries.ts";
 import { tryOrNull } from "../../errors.ts";
 
-/** Older exporters have other names for what the rules ask. */
+/**
+ * The oldest supported `redis_exporter` version. Older versions use other names for the metrics that the
+ * rules query.
+ */
 const MIN_EXPORTER_VERSION = [1, 44] as const;
 
 interface BinarySpec {
-  /** Names under which the program is found, the upstream one first. */
+  /** The binary's possible names, with the upstream name first. */
   names: readonly string[];
-  /** In front of all other arguments, by name. */
+  /** The leading arguments, by binary name. */
   args?: Record<string, readonly string[]>;
   installHint: string;
-  /** Has it tell its version, where `--version` does not: to HAProxy that is an error. */
+  /** The flag that prints the version, if it is not `--version`, which HAProxy rejects. */
   versionFlag?: string;
 }
 
@@ -40,7 +43,10 @@ export interface FoundBinary {
   args: readonly string[];
 }
 
-/** The program of a companion, or why there is none and what to do. Looked up anew each time: it may be installed later. */
+/**
+ * Finds the binary of an auxiliary service, or returns why it is unavailable and how to fix that. The lookup
+ * is not cached, because the binary may be installed later.
+ */
 export function findAuxServiceBinary(
   kind: ContainerAuxService["kind"],
   env: NodeJS.ProcessEnv,
@@ -57,7 +63,10 @@ export function findAuxServiceBinary(
 
 const versionCache = new Map<string, string | null>();
 
-/** The exporter's version, as it tells it; null when it does not. Asked once: it starts a process. */
+/**
+ * Returns the version that the exporter reports, or null if it reports none. The result is cached, because
+ * the check starts a process.
+ */
 function getExporterVersion(path: string): string | null {
   const cached = versionCache.get(path);
   if (cached !== undefined) return cached;
@@ -67,7 +76,7 @@ function getExporterVersion(path: string): string | null {
 }
 
 function readVersionOutput(path: string): string {
-  // It writes to stderr.
+  // The exporter prints its version to stderr.
   const args = ["-c", 'exec "$1" -version 2>&1', "sh", path];
   return tryOrNull(() => execFileSync("sh", args, { encoding: "utf8", timeout: 5_000 })) ?? "";
 }

@@ -8,7 +8,7 @@ import { getStatePaths } from "../state/paths.ts";
 import { writeStateMarker } from "../state/state-dir.ts";
 import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
 
-// Two topology files that name the same directory for their data.
+// Tests two configuration files that specify the same data directory.
 let base: string;
 beforeEach(() => {
   base = mkdtempSync(join(tmpdir(), "vedette-data-"));
@@ -33,7 +33,7 @@ function createStartedCluster(dirName: string): Topology {
 const findConflicts = (topology: Topology) => findDataDirConflicts(topology, getStatePaths(topology));
 const listDeletable = (topology: Topology) => listOwnedDirs(topology, getStatePaths(topology));
 
-it("data belongs to the cluster that was started on it: another one neither uses nor deletes it", () => {
+it("assigns data to the cluster that started on it, so that another neither uses nor deletes it", () => {
   const first = createStartedCluster("one");
   const second = createTopologyIn("two");
   expect(findConflicts(first)).toEqual([]);
@@ -44,7 +44,7 @@ it("data belongs to the cluster that was started on it: another one neither uses
   expect(listDeletable(second)).toEqual([]);
 });
 
-it("nothing is written for nothing: on a full disk that would keep the node from its start", () => {
+it("does not rewrite an unchanged owner file, which would fail on a full disk", () => {
   const topology = createStartedCluster("one");
   const listInodes = () =>
     topology.redis.nodes.map(({ dataDir }) => statSync(join(dataDir, "vedette-owner")).ino);
@@ -53,7 +53,7 @@ it("nothing is written for nothing: on a full disk that would keep the node from
   expect(listInodes()).toEqual(before);
 });
 
-it("data stays that of the original when its directory is copied, and of a directory that is moved", () => {
+it("keeps ownership when the project is moved, and does not give it to a copy", () => {
   createStartedCluster("one");
   cpSync(join(base, "one"), join(base, "copy"), { recursive: true });
   expect(findConflicts(createTopologyIn("copy"))).toHaveLength(4);
@@ -63,7 +63,7 @@ it("data stays that of the original when its directory is copied, and of a direc
   expect(listDeletable(createTopologyIn("moved"))).toHaveLength(5);
 });
 
-it("data of a cluster that is nowhere to be found is taken only when somebody says so", () => {
+it("refuses the data of a cluster that cannot be found until the owner file is deleted", () => {
   createStartedCluster("one");
   renameSync(join(base, "one"), join(base, "who knows where"));
   expect(findConflicts(createTopologyIn("two"))[0]).toContain("if that one is gone for good, delete");

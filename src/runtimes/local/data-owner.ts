@@ -8,24 +8,30 @@ import { findClusterByPath, formatClusterSuffix } from "../state/other-clusters.
 import type { StatePaths } from "../state/paths.ts";
 import { isInsideDir, readStateMarker, resolveRealPath } from "../state/state-dir.ts";
 
-/** Beside the data: whose it is. Two topology files may name the same directory. */
+/**
+ * The file in a data directory that identifies the owning cluster. Two configuration files may specify the
+ * same directory.
+ */
 const OWNER_FILE = "vedette-owner";
 
 const ownerSchema = z.object({ id: z.string(), root: z.string() });
 
-/** Marks a node's data as this cluster's, where it does not lie in the cluster's own state. */
+/**
+ * Marks a node's data directory as owned by this cluster, unless it is inside the cluster's state directory.
+ */
 export function markDataOwner({ dataDir }: RedisNode, paths: StatePaths): void {
   const id = readStateMarker(paths)?.id;
   if (id === undefined || isInsideDir(dataDir, paths.root)) return;
   const file = join(dataDir, OWNER_FILE);
   const owner = { id, root: resolveRealPath(paths.root) };
-  // Nothing is written for nothing: on a full disk it would fail, and keep all others from being started.
+  // Write only on a change. On a full disk the write would fail and prevent all other nodes from starting.
   if (!isDeepStrictEqual(readJson(file), owner)) replaceJson(file, owner);
 }
 
 /**
- * Whose a data directory is, as ` of cluster NAME in DIRECTORY`, when it is not ours; null when it is, or nobody's. What we
- * have made before our directory was moved is ours, but not what the original of a copy has made.
+ * Describes the other cluster that owns a data directory, as ` of cluster NAME in DIRECTORY`. Returns null if
+ * this cluster owns it or it has no owner. A moved state directory keeps its data, but a copy does not own
+ * the original's data.
  */
 export function describeForeignDataOwner(dataDir: string, paths: StatePaths): string | null {
   const file = join(dataDir, OWNER_FILE);
@@ -39,7 +45,7 @@ export function describeForeignDataOwner(dataDir: string, paths: StatePaths): st
   return ` of a cluster that was in ${owner.root} (if that one is gone for good, delete ${file})`;
 }
 
-/** Nodes that would use another cluster's data, as sentences. */
+/** Returns one sentence for each node whose data directory belongs to another cluster. */
 export function findDataDirConflicts({ redis }: Topology, paths: StatePaths): string[] {
   return redis.nodes.flatMap(({ id, dataDir }) => {
     const owner = describeForeignDataOwner(dataDir, paths);
@@ -47,7 +53,10 @@ export function findDataDirConflicts({ redis }: Topology, paths: StatePaths): st
   });
 }
 
-/** Everything of a cluster on this machine, as absolute paths that exist; none inside another, and nobody else's data. */
+/**
+ * Returns the absolute paths of a cluster's existing local directories. Omits directories inside the state
+ * directory, and other clusters' data.
+ */
 export function listOwnedDirs(topology: Topology, paths: StatePaths): string[] {
   const dirs = [paths.root, ...topology.redis.nodes.map((node) => node.dataDir)];
   return [...new Set(dirs)].filter(

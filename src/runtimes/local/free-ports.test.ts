@@ -6,15 +6,15 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { reservePorts } from "./free-ports.ts";
 
-describe("claimed ports", () => {
-  it("are never given to two, also before anybody listens on them", async () => {
+describe("port reservation", () => {
+  it("never gives a port to two callers, even before either listens on it", async () => {
     const blocks = await Promise.all(Array.from({ length: 40 }, () => reservePorts(15, 1)));
     const ports = blocks.flatMap(({ first }) => Array.from({ length: 15 }, (_, i) => first + i));
     for (const block of blocks) block.release();
     expect(new Set(ports).size).toBe(40 * 15);
   });
 
-  it("can be listened on and are below those of outgoing connections", async () => {
+  it("returns usable ports below the ephemeral range", async () => {
     const block = await reservePorts(3, 1);
     const server = createServer().listen({ host: "127.0.0.1", port: block.first + 2 });
     await once(server, "listening");
@@ -24,21 +24,22 @@ describe("claimed ports", () => {
     expect(block.first + 2).toBeLessThan(32_000);
   });
 
-  it("says so when there are none", async () => {
+  it("fails with a clear error if not enough ports are available", async () => {
     await expect(reservePorts(12_001, 1)).rejects.toThrow("looking for 12001 consecutive free ports");
   });
 
-  // Where everybody may write, another user can be there first, and have what is written there land in files of ours.
+  // In a world-writable directory, an attacker can create the path first and redirect writes to this user's
+  // files.
   it.each<[string, (locksDir: string, attackerDir: string) => void]>([
-    ["a link", (locksDir, attackerDir) => symlinkSync(attackerDir, locksDir)],
+    ["a symbolic link", (locksDir, attackerDir) => symlinkSync(attackerDir, locksDir)],
     [
-      "a directory in which others may write",
+      "a world-writable directory",
       (locksDir) => {
         mkdirSync(locksDir);
         chmodSync(locksDir, 0o777);
       },
     ],
-  ])("are not written down in %s", async (_, prepare) => {
+  ])("refuses to store its locks in %s", async (_, prepare) => {
     const temporary = mkdtempSync(join(tmpdir(), "vedette-free-ports-"));
     vi.stubEnv("TMPDIR", temporary);
     onTestFinished(() => {

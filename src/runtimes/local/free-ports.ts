@@ -6,25 +6,27 @@ import { tryAcquireLock, isLockAcquired, type FileLock } from "../state/claims.t
 import { createPrivateDir } from "../state/files.ts";
 import { probeListen } from "../state/ports.ts";
 
-/** Consecutive ports of 127.0.0.1. */
+/** A reserved block of consecutive ports on 127.0.0.1. */
 export interface PortBlock {
   first: number;
   release(): void;
 }
 
-/** Below the range that Linux gives to outgoing connections (32768 and up), above what services commonly use. */
+/**
+ * The port range lies above the commonly used service ports and below Linux's ephemeral ports (32768 and up).
+ */
 const MIN_PORT = 20_000;
 const MAX_PORT = 31_999;
-/** Ports are claimed in slices of this many. */
+/** Ports are locked in slices of this size. */
 const PORTS_PER_SLICE = 10;
 const MAX_ATTEMPTS = 200;
 
 /**
- * Finds `count` consecutive free ports and claims them against every other caller of this user, until `release` or
- * the end of this process.
+ * Finds `count` consecutive free ports and reserves them against all other callers of this user, until
+ * `release` is called or this process exits.
  *
- * The claim matters: a port that was free when we looked is still free for others until our node listens on it,
- * seconds later, and test runners start many clusters at the same moment.
+ * The reservation is needed because a port stays free until the node listens on it seconds later, and test
+ * runners start many clusters at once.
  */
 export async function reservePorts(count: number, now: number): Promise<PortBlock> {
   assertPrivateDir(getPortLocksDir());
@@ -70,7 +72,7 @@ function getPortLocksDir(): string {
   return join(tmpdir(), `vedette-ports-${process.getuid?.() ?? "all"}`);
 }
 
-/** Everybody may write beside it: whoever makes it first could lead what is written and deleted there to files of ours. */
+/** The parent directory is world-writable, so check owner and mode to prevent a symlink attack. */
 function assertPrivateDir(dir: string): void {
   createPrivateDir(dir);
   const stats = lstatSync(dir);

@@ -7,10 +7,10 @@ const LINES = [
   "3,1003,9000002,-;Memory cgroup out of memory: Killed process 4343 (redis-server) total-vm:103412kB, anon-rss:51200kB, file-rss:0kB, shmem-rss:0kB, UID:0 pgtables:200kB oom_score_adj:0",
 ];
 
-/** `start` as /proc has it: hundredths of a second since the boot. */
+/** Creates a process identity. `start` is in hundredths of a second since boot, as in `/proc`. */
 const createIdentity = (pid: number, start = 0) => ({ pid, start: `${start}`, boot: "this" });
 
-it("tells that the kernel ended a process for want of memory, and of which", () => {
+it("reports an OOM kill, and whether the host or a cgroup ran out of memory", () => {
   expect(findOomKill(createIdentity(4242), LINES)).toBe(
     "killed by the kernel: the machine's memory was full, and it had 1024 MiB",
   );
@@ -20,11 +20,11 @@ it("tells that the kernel ended a process for want of memory, and of which", () 
   expect(findOomKill(createIdentity(42), LINES)).toBeNull();
 });
 
-it("does not take an older victim with the same pid for it", () => {
+it("ignores an earlier OOM kill of a process with the same PID", () => {
   expect(findOomKill(createIdentity(4242, 800), LINES)).toContain("killed by the kernel");
   expect(findOomKill(createIdentity(4242, 1_000), LINES)).toBeNull();
 });
 
-it("reads the log of this machine's kernel, or does without", () => {
+it("does not fail on the real kernel log, even if it is unreadable", () => {
   expect(findOomKill(createIdentity(-1))).toBeNull();
 });

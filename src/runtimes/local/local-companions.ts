@@ -60,7 +60,7 @@ import { renderLocalProxyFiles } from "./proxy-place.ts";
 import { formatLogTail, spawnStartScript } from "./spawn-claimed.ts";
 import { getSupervisorEnv } from "../state/environment.ts";
 
-/** The companions of a cluster, as plain processes. */
+/** Creates the host that runs a cluster's auxiliary services as local processes. */
 export function createLocalAuxServices(
   topology: Topology,
   paths: StatePaths,
@@ -72,10 +72,10 @@ export function createLocalAuxServices(
     : new LocalAuxServices(topology, paths, secrets, onExit);
 }
 
-/** Alertmanager's web configuration, beside its other one. */
+/** Alertmanager's web configuration file, next to its main configuration. */
 const WEB_CONFIG_FILE = "web.yml";
 
-/** Longer than `spawnClaimed` waits: ms. */
+/** How long to wait for the proxy's start lock, in ms. Must exceed the timeout of `spawnStartScript`. */
 const START_LOCK_TIMEOUT_MS = 15_000;
 
 class LocalAuxServices implements AuxServiceHost {
@@ -134,8 +134,9 @@ class LocalAuxServices implements AuxServiceHost {
 
   async start(id: NodeId): Promise<{ pid: number; already: boolean }> {
     if (id !== PROXY_ID) return this.startUnlessRunning(id);
-    // HAProxy shares its ports (SO_REUSEPORT). Started by a command and by the steward at once, two would stay, and the one
-    // that the pid file does not name would lead clients by its first configuration for ever.
+    // HAProxy shares its ports (`SO_REUSEPORT`). If a command and the supervisor started it concurrently, two
+    // instances would run, and the one missing from the PID file would route clients with its initial
+    // configuration forever.
     const startLock = await acquireLock(this.paths.lockDir("proxy"), `start ${id}`, START_LOCK_TIMEOUT_MS);
     if (startLock === null)
       throw new VedetteError(`starting ${id}: somebody else is at it`, { next: "vedette up" });
@@ -180,7 +181,7 @@ class LocalAuxServices implements AuxServiceHost {
 
   async drainProxy(): Promise<void> {
     const running = findLiveProcess(PROXY_ID, this.paths);
-    // One of an earlier version would never end.
+    // A proxy configured by an older version would never finish draining.
     const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG_FILE)) ?? "";
     if (running === null || !conf.includes(HAPROXY_HARD_STOP)) return;
     signalProcess(running.pid, "SIGUSR1");
@@ -201,13 +202,13 @@ class LocalAuxServices implements AuxServiceHost {
     return to;
   }
 
-  /** Looked up anew each time: it may be installed later. */
+  /** Finds a service's binary. The lookup is not cached, because the binary may be installed later. */
   private findServiceBinary({ kind }: AuxService): FoundBinary | { missing: string } {
     return kind === "console" ? getConsoleCommand(this.topology) : findAuxServiceBinary(kind, process.env);
   }
 
   private async computeFingerprint(auxService: AuxService): Promise<AuxServiceFingerprint> {
-    // It works with all that the steward works with.
+    // The console depends on the same settings and secrets as the supervisor.
     if (auxService.kind === "console")
       return computeAuxServiceFingerprint(
         getAuxServiceUrl(this.topology, auxService),
@@ -215,7 +216,7 @@ class LocalAuxServices implements AuxServiceHost {
         [],
       );
     const files = await this.renderFiles(auxService);
-    // Only these read their files again when they are told to.
+    // Only these services can reload their configuration.
     const canReload = auxService.kind === "prometheus" || auxService.kind === "alertmanager";
     const content = files.map((each) => each.content);
     return computeAuxServiceFingerprint(
@@ -240,9 +241,12 @@ class LocalAuxServices implements AuxServiceHost {
     });
   }
 
-  /** Which nobody else on this machine may read, unlike arguments. */
+  /**
+   * Builds a service's environment variables. Unlike arguments, they are not visible to other users of the
+   * host.
+   */
   private buildEnv({ target, kind }: AuxService): Record<string, string> {
-    // The commands that the console starts may need all of it.
+    // The commands that the console starts may need the supervisor's full environment.
     if (kind === "console") return getSupervisorEnv(this.topology);
     const { passwords, tls } = this.secrets;
     if (target === null || this.topology.security.auth === "off") return {};
@@ -269,7 +273,10 @@ class LocalAuxServices implements AuxServiceHost {
     return [...files, ...this.renderAlertmanagerAuthFiles(auxService.kind)];
   }
 
-  /** The list of users who may ask Alertmanager, for Alertmanager itself, and the password for Prometheus. */
+  /**
+   * Renders the files for Alertmanager authentication: the user list for Alertmanager, and the password for
+   * Prometheus.
+   */
   private renderAlertmanagerAuthFiles(kind: AuxService["kind"]): RenderedFile[] {
     if (requireMonitoring(this.topology).alertmanager === null) return [];
     const getPassword = () => getAlertmanagerPassword(this.paths.root);
@@ -285,7 +292,10 @@ class LocalAuxServices implements AuxServiceHost {
   }
 }
 
-/** Its pages are small, and V8 would otherwise keep what it can; what runs once a second never earns back what it costs to optimize it. */
+/**
+ * Limits the console's memory use. Its pages are small, but V8 would keep as much memory as it can.
+ * Optimizing code that runs once a second costs more than it saves.
+ */
 const CONSOLE_NODE_FLAGS = [
   "--max-old-space-size=64",
   "--max-semi-space-size=1",
@@ -293,7 +303,7 @@ const CONSOLE_NODE_FLAGS = [
   "--no-opt",
 ];
 
-/** The console is a program of our own, run by the Node that runs us. */
+/** Returns the command that runs the console, which is part of Vedette, with the current Node.js binary. */
 function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: string[] } {
   const fileArgs = file === null ? [] : ["-f", file];
   return {

@@ -6,7 +6,7 @@ import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
 import { LocalNodeData } from "./local-data.ts";
 import { getStatePaths } from "../state/paths.ts";
 
-it("sets all files aside that their manifest names, though a server writes them anew meanwhile", async () => {
+it("pins all files that the manifest lists while the server rewrites its AOF", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "vedette-held-"));
   onTestFinished(() => rm(dataDir, { recursive: true }));
   const { topology } = buildDefaultCluster();
@@ -14,7 +14,7 @@ it("sets all files aside that their manifest names, though a server writes them 
   node.dataDir = dataDir;
   const from = join(dataDir, "aof");
   await mkdir(from);
-  // As Redis does: the new file, then the manifest that names it, then the old one goes.
+  // Mimics Redis: write the new file, then the manifest that lists it, then delete the old file.
   const rewriteAof = async (round: number) => {
     await writeFile(join(from, `${round}.incr.aof`), `${round}`);
     await writeFile(join(from, "temp"), `file ${round}.incr.aof`);

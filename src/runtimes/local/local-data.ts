@@ -28,13 +28,16 @@ import type { StatePaths } from "../state/paths.ts";
 import { findLiveProcess } from "./process-table.ts";
 import { syncToDisk } from "../disk-sync.ts";
 
-/** Says that what lay in the place of the old data is gone, so that a second attempt deletes none of what is back. */
+/**
+ * The marker that records that the newer data has been deleted, so that a retry does not delete files that
+ * are already restored.
+ */
 const RESTORING_MARKER = ".returning";
 
-/** A server does not write its files anew so often. */
+/** A server does not rewrite its AOF this many times in quick succession. */
 const MAX_PIN_ATTEMPTS = 5;
 
-/** Data directories of this machine. */
+/** Access to node data in local directories. */
 export class LocalNodeData implements NodeData {
   constructor(
     private readonly topology: Topology,
@@ -96,7 +99,10 @@ export class LocalNodeData implements NodeData {
     }
   }
 
-  /** A server replaces such a file by renaming, and never changes it: another name for it is enough, and costs neither time nor room. */
+  /**
+   * Hard-links the file if possible, which costs neither time nor space. This is safe because the server
+   * replaces such a file by renaming and never modifies it.
+   */
   async fetch(id: NodeId, name: string, to: string): Promise<void> {
     const from = join(this.requireRedisNode(id).dataDir, name);
     try {
@@ -112,7 +118,7 @@ export class LocalNodeData implements NodeData {
     const names = await readdir(path).catch(fallbackOnErrorCode<string[]>("ENOENT", []));
     const files = await Promise.all(
       names.map(async (name) => {
-        const stats = await stat(join(path, name)).catch(fallbackOnErrorCode("ENOENT", null)); // deleted meanwhile
+        const stats = await stat(join(path, name)).catch(fallbackOnErrorCode("ENOENT", null)); // deleted concurrently
         return stats?.isFile() === true ? [{ name, bytes: stats.size, modifiedAtMs: stats.mtimeMs }] : [];
       }),
     );
@@ -149,7 +155,7 @@ export class LocalNodeData implements NodeData {
     const linkFile = async (name: string) => {
       await rm(join(dir, prefix + name), { force: true });
       await link(join(dataDir, from, name), join(dir, prefix + name))
-        .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted meanwhile
+        .catch(fallbackOnErrorCode("ENOENT", undefined)) // deleted concurrently
         .catch(fallbackOnErrorCode("EEXIST", undefined)); // the start script has just created the same link
     };
     await mkdir(dir, { recursive: true, mode: 0o700 });
@@ -158,9 +164,9 @@ export class LocalNodeData implements NodeData {
       const before = manifest === undefined ? null : await readTextOrNull(join(dataDir, from, manifest));
       for (const name of await listNames()) if (!isManifest(name)) await linkFile(name);
       if (manifest === undefined) return;
-      // Last, for whoever finds it takes the others for whole.
+      // Link the manifest last, because readers take it as a sign that the other files are complete.
       await linkFile(manifest);
-      // Written anew meanwhile, it names files that were not there yet.
+      // If the manifest changed meanwhile, it lists files that were not linked, so try again.
       if (before !== null && (await readTextOrNull(join(dir, prefix + manifest))) === before) return;
     }
   }
@@ -204,7 +210,10 @@ export class LocalNodeData implements NodeData {
   }
 }
 
-/** Data that was set aside lies below the data directory itself: it may be a mount, and a rename stays within one. */
+/**
+ * Returns true for the name of a directory with set-aside data. It is inside the data directory, which may be
+ * a mount point, because a rename cannot cross file systems.
+ */
 function isAsideDirName(name: string): boolean {
   return /^aside-\d+$/.test(name);
 }

@@ -8,7 +8,8 @@ import { pollUntil } from "../../clock.ts";
 import type { Topology } from "../../topology/model.ts";
 import { LocalRuntime } from "./local-runtime.ts";
 
-// Real processes, stubs in the place of Redis: no Sentinel answers, so a data node waits to start.
+// These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to
+// start.
 
 const SENTINEL = "redis-sentinel-1";
 const NODE = "redis-slave-1";
@@ -57,24 +58,24 @@ const countStarts = (): number =>
   existsSync(join(dir, "starts")) ? readFileSync(join(dir, "starts"), "utf8").trim().split("\n").length : 0;
 
 describe("start", () => {
-  it("starts a process once", async () => {
+  it("does not start a second process for a running node", async () => {
     const first = await start(SENTINEL);
     expect(first.already).toBe(false);
     expect(await start(SENTINEL)).toEqual({ pid: first.pid, already: true });
     expect(await getState(SENTINEL)).toBe("running");
   });
 
-  it("says what to install when Redis is missing, and starts nothing", async () => {
+  it("fails with an error that names the binary if Redis is not installed", async () => {
     process.env["PATH"] = "/nowhere";
     await expect(runtime.prepare(SENTINEL, INITIAL_MASTER)).rejects.toThrow(
       "looking for redis-server: it is not on PATH",
     );
   });
 
-  it("says what the server said when it ends at once", async () => {
+  it("reports the exit code and output of a server that exits immediately", async () => {
     writeFileSync(join(dir, "bin", "redis-server"), "#!/bin/sh\necho 'bad directive' >&2; exit 3\n");
     await runtime.prepare(SENTINEL, INITIAL_MASTER);
-    // It may have claimed its pid file before it ended.
+    // The process may have written its PID file before it exited.
     const outcome = await runtime.start(SENTINEL).then(
       () => "",
       (error: unknown) => String(error),
@@ -87,21 +88,21 @@ describe("start", () => {
   });
 });
 
-describe("a node that is forced to be master", () => {
-  it("starts without any Sentinel, and the order is used up", async () => {
+describe("forced start as master", () => {
+  it("starts without any Sentinel and consumes the force file", async () => {
     await start(NODE, { force: true });
     expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
   });
 
-  it("may be waiting already", async () => {
+  it("starts a node that is already waiting", async () => {
     await start(NODE);
     await waitForState(NODE, "waiting");
     expect(await start(NODE, { force: true })).toMatchObject({ already: true });
     expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
   });
 
-  it("is not forced at a later start, when it ran already as it was told", async () => {
+  it("does not force a later start if the node was already running", async () => {
     await start(NODE, { force: true });
     await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
     expect(await start(NODE, { force: true })).toMatchObject({ already: true });
@@ -113,7 +114,7 @@ describe("a node that is forced to be master", () => {
     expect(countStarts()).toBe(1);
   });
 
-  it("is not forced by an order that an earlier start left behind", async () => {
+  it("ignores a force file left by an earlier start", async () => {
     await runtime.prepare(NODE, INITIAL_MASTER);
     writeFileSync(runtime.paths.force(NODE), "");
     await runtime.start(NODE);
@@ -123,7 +124,7 @@ describe("a node that is forced to be master", () => {
 });
 
 describe("stop", () => {
-  it("ends a process politely, and one that does not listen by force", async () => {
+  it("stops a process gracefully, and kills one that ignores SIGTERM", async () => {
     await start(SENTINEL);
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toEqual({
@@ -141,13 +142,13 @@ describe("stop", () => {
     expect(await getState(SENTINEL)).toBe("stopped");
   });
 
-  it("ends a process that hangs", async () => {
+  it("stops a hung process gracefully", async () => {
     await start(SENTINEL);
     await runtime.injectFault(SENTINEL, "hang");
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
   });
 
-  it("does not kill a node that has not saved what it holds", async () => {
+  it("does not kill a node with unsaved data", async () => {
     const node = topology.redis.nodes.find(({ id }) => id === NODE)!;
     node.appendOnly = false;
     writeStub(
@@ -162,7 +163,7 @@ describe("stop", () => {
     expect(await getState(NODE)).toBe("running");
   });
 
-  it("notes a clean stop of a server, not of a node that only waited to become one", async () => {
+  it("records a clean stop for a running server but not for a node that was waiting to start", async () => {
     const cleanStopFile = join(runtime.paths.redis(NODE), "clean-stop");
     await start(NODE);
     await waitForState(NODE, "waiting");
@@ -174,13 +175,13 @@ describe("stop", () => {
     expect(existsSync(cleanStopFile)).toBe(true);
   });
 
-  it("has no process to send a fault to", async () => {
+  it("rejects a fault for a node without a process", async () => {
     await expect(runtime.injectFault(SENTINEL, "kill")).rejects.toThrow(/it has no process/);
   });
 });
 
-describe("a hold", () => {
-  it("keeps a node back in one line, in whole seconds, rounded up", async () => {
+describe("restart hold", () => {
+  it("writes the hold as one line, with its expiry rounded up to full seconds", async () => {
     await runtime.hold(NODE, 1_001, "a\nreason");
     expect(readFileSync(runtime.paths.hold(NODE), "utf8")).toBe("2 a reason\n");
     await runtime.releaseHold(NODE);
@@ -188,8 +189,8 @@ describe("a hold", () => {
   });
 });
 
-describe("what a cluster leaves", () => {
-  it("is its state directory and data kept elsewhere, each once", async () => {
+describe("owned resources", () => {
+  it("lists the state directory and external data directories, each once", async () => {
     expect(await runtime.listOwnedResources()).toEqual([]);
     await runtime.prepare(NODE, INITIAL_MASTER);
     const listNames = async () => (await runtime.listOwnedResources()).map(({ name }) => name);

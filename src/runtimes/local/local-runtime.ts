@@ -59,10 +59,13 @@ import { formatLogTail, spawnStartScript } from "./spawn-claimed.ts";
 import { preserveRunningBinary, buildLocalInvocation, collectLocalBinaryInfo } from "./programs-here.ts";
 import { LocalWorkingCopy } from "./working-copy.ts";
 
-/** How long what `up` has seen of a cluster without data counts: until its nodes have been started, and no longer. */
+/**
+ * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only
+ * needs to last until the nodes have started.
+ */
 const BOOTSTRAP_PERIOD_MS = 30_000;
 
-/** Nodes as plain processes of this machine, which outlive whoever started them. */
+/** Runs nodes as local processes that outlive the process that started them. */
 export class LocalRuntime extends ControlPlane implements Runtime {
   readonly runsHere = true;
   readonly restartsByItself = false;
@@ -106,7 +109,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   protected async updateAddresses(lastAddresses: readonly NodeAddress[]): Promise<void> {
-    // Those that run have been told themselves.
+    // Running nodes have already been reconfigured directly.
     const stopped = listAllNodes(this.topology).filter(({ id }) => findLiveProcess(id, this.paths) === null);
     for (const { id } of stopped) this.getWorkingCopy(id).readdress(lastAddresses);
   }
@@ -144,7 +147,10 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return [...findDataDirConflicts(this.topology, this.paths), ...ports.map(describePortConflict)];
   }
 
-  /** Nodes rewrite their configuration where it was when they were started: by now that may be another cluster's place. */
+  /**
+   * Acquires the operation lease, but allows only stopping if the cluster's directory was moved while nodes
+   * run. They still rewrite their configuration at the old path, which may now belong to another cluster.
+   */
   override async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
     const from = getPreviousStateDir(this.paths);
     if (from === null || kind === "stop" || !(await this.inspect()).some(({ pid }) => pid !== null))
@@ -174,7 +180,8 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
     const node = this.requireNode(id);
     const running = findLiveProcess(id, this.paths);
-    // The order to start as master is for this start alone: left behind, it would make a master of the next one.
+    // The force file must apply to this start only. If it were left behind, the next start would also become
+    // master.
     const isStarting = running === null || existsSync(this.paths.wait(id));
     if (options.force && isStarting) replaceFile(this.paths.force(id), "");
     else rmSync(this.paths.force(id), { force: true });
@@ -198,7 +205,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async stop(id: NodeId, mode: StopMode, timeoutMs: number): Promise<StopResult> {
-    const node = findNode(this.topology, id); // null for one that the topology has dropped
+    const node = findNode(this.topology, id); // null if the node was removed from the topology
     const startedAt = this.clock.monotonic();
     const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
     const target = findLiveProcess(id, this.paths);
@@ -214,11 +221,12 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     const waitForExit = () =>
       pollUntil(hasExited, { timeoutMs, intervalMs: mode === "briefly" ? 5 : 20, progress });
     if (mode !== "kill") {
-      // A stopped (SIGSTOP) process sees SIGTERM only once it goes on.
+      // A stopped (SIGSTOP) process handles SIGTERM only after it is resumed.
       signalProcess(target.pid, "SIGTERM");
       signalProcess(target.pid, "SIGCONT");
       if (await waitForExit()) {
-        // A node that only waited to start has saved nothing: how it ended before is what counts.
+        // A node that was only waiting to start has saved nothing, so the record of its previous shutdown
+        // still applies.
         if (node?.kind === "redis" && wasServing) replaceFile(`${this.paths.nodeDir(node)}/clean-stop`, "");
         return { node: id, outcome: "graceful", durationMs: getElapsedMs() };
       }
@@ -270,7 +278,10 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     await removeTree(name);
   }
 
-  /** How the node's last process ended, if this very process started it, or the kernel did it. */
+  /**
+   * Returns why a node's last process exited. The reason is known only if this process started it or the OOM
+   * killer killed it.
+   */
   getExitReason(id: NodeId, pid: number | null): string | null {
     const identity = readPidFile(this.paths.pid(id));
     const oomKill = identity === null || identity.pid !== pid ? null : findOomKill(identity);
@@ -289,7 +300,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     return new Map();
   }
 
-  /** The last lines of a node's log as an appendix to an error message, or "". */
+  /** Returns the last lines of a node's log, formatted for appending to an error message, or "". */
   formatLogTail(id: NodeId): string {
     return formatLogTail(this.requireNode(id).id, this.paths);
   }

@@ -12,7 +12,7 @@ import { getServerEnv } from "../state/environment.ts";
 import { withFileErrorAdvice, removeTree } from "../state/files.ts";
 import { resolvePackageFile } from "../state/package-root.ts";
 
-/** A directory of its own on this machine. */
+/** Returns a validation sandbox that runs the local binaries in a temporary directory. */
 export function createLocalSandbox(topology: Topology, { server, cli }: RedisBinaries): ValidationSandbox {
   const file = realpathSync(server);
   const { size, mtimeMs } = statSync(file);
@@ -37,7 +37,10 @@ export function createLocalSandbox(topology: Topology, { server, cli }: RedisBin
   };
 }
 
-/** The process that ends us may end all processes of our group; the script goes on for a moment, and deletes its directory. */
+/**
+ * Runs a shell script and returns its output. The script is detached, so it can finish and delete its
+ * directory even if this process group is killed.
+ */
 async function runDetachedScript(args: readonly string[]): Promise<string> {
   const child = spawnDetached("sh", args, { env: getServerEnv(), stdio: ["ignore", "pipe", "pipe"] });
   const { stdout, stderr } = child;

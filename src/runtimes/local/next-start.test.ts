@@ -11,7 +11,7 @@ import { renderStartEnv } from "./next-start.ts";
 
 const BINARIES = { server: "/opt/my redis/redis-server", cli: "/opt/my redis/redis-cli" };
 
-/** A variable as a shell has it after it sourced the file. */
+/** Returns the value of a variable after a shell has sourced the node's `start.env`. */
 function readShellVariable(topology: Topology, node: ClusterNode, name: string): string {
   const file = join(mkdtempSync(join(tmpdir(), "vedette-env-")), "start.env");
   writeFileSync(file, renderStartEnv(topology, node, getStatePaths(topology), BINARIES));
@@ -22,7 +22,7 @@ describe("start.env", () => {
   const { topology } = buildDefaultCluster();
   const [node] = topology.redis.nodes;
 
-  it("gives a shell exactly what was meant, whatever the path holds", () => {
+  it("preserves paths that contain shell metacharacters", () => {
     const stateDir = `/srv/it's "my" $HOME \`id\` \\ dir/new\nline`;
     const odd = { ...topology, stateDir };
     expect(readShellVariable(odd, node, "CONF")).toBe(`${stateDir}/redis/redis-master/redis.conf`);
@@ -44,12 +44,12 @@ describe("start.env", () => {
     [2, "2"],
     [3, "2"],
     [5, "3"],
-  ])("asks for a majority of %i Sentinels", (count, majority) => {
+  ])("computes the majority of %i Sentinels", (count, majority) => {
     const small = createClusterBuilder().master("redis-master").sentinels(count).topology;
     expect(readShellVariable(small, small.redis.nodes[0], "MAJORITY")).toBe(majority);
   });
 
-  it("knows where the data is, also under names of the user's", () => {
+  it("sets the data file names, including custom ones", () => {
     const { topology } = createClusterBuilder()
       .master("redis-master", {}, { appendOnly: false, directives: { dbfilename: ["my dump.rdb"] } })
       .sentinels(1);
@@ -59,7 +59,7 @@ describe("start.env", () => {
     expect(readShellVariable(topology, customNode, "AOF_DIR")).toBe("appendonlydir");
   });
 
-  it("tells a Sentinel what to start and nothing of safe start", () => {
+  it("gives a Sentinel its configuration path but no safe start variables", () => {
     const [sentinel] = topology.sentinel.nodes;
     expect(readShellVariable(topology, sentinel, "CONF")).toContain(
       "/sentinel/redis-sentinel-1/sentinel.conf",
@@ -81,7 +81,7 @@ describe("reachableBind", () => {
     [["-::1"], "::1"],
     [["-127.0.0.1"], "127.0.0.1"],
     [[], "127.0.0.1"],
-  ])("of %j is %s", (bind, address) => {
+  ])("maps bind %j to %s", (bind, address) => {
     expect(getLocalConnectHost({ ...buildDefaultCluster().topology.redis.nodes[0], bind })).toBe(address);
   });
 });

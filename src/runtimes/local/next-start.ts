@@ -15,13 +15,16 @@ import { LocalWorkingCopy, type WorkingCopyContext } from "./working-copy.ts";
 import { buildNodeStartEnv, buildTlsEnv, renderShellVariables } from "../../render/start-facts.ts";
 import type { TlsFiles } from "../../topology/security.ts";
 
-/** Of whom the nodes are. */
+/** The cluster's settings, secrets and store, from which the start files are written. */
 interface StartSetup extends WorkingCopyContext {
   secrets: Secrets;
   store: Pick<ClusterStore, "read">;
 }
 
-/** The files that a node's next start reads beside its configuration: whom to ask, and with which password. */
+/**
+ * Writes the files that a node's next start needs in addition to its configuration: the addresses to query,
+ * the password, and the start script.
+ */
 export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Promise<void> {
   const { topology, paths, secrets, store } = setup;
   const { passwords, tls } = secrets;
@@ -35,6 +38,7 @@ export async function writeStartFiles(setup: StartSetup, node: ClusterNode): Pro
   installStartScript(paths);
 }
 
+/** Creates the access migration support for nodes that run as local processes. */
 export function createLocalAccessMigration(
   setup: StartSetup,
   getNode: (id: NodeId) => ClusterNode,
@@ -55,9 +59,9 @@ export function createLocalAccessMigration(
 }
 
 /**
- * The facts that assets/node-start.sh needs, as a file that a shell sources.
+ * Renders `start.env`, the shell variables that assets/node-start.sh sources.
  *
- * @param guest a server that is adopted, which may be master
+ * @param externalMaster the server that is being adopted, which may be the master
  */
 export function renderStartEnv(
   topology: Topology,

@@ -23,33 +23,33 @@ function writePidFile(text: string): void {
   writeFileSync(paths.pid(node.id), text);
 }
 
-describe("a pid file", () => {
-  it("names a living process", () => {
+describe("PID file", () => {
+  it("identifies a live process", () => {
     writePidFile(`${pid} ${start} ${boot}\n`);
     expect(findLiveProcess(node.id, paths)).toEqual({ pid, start, boot });
   });
 
   it.each([
-    ["of a later process", `${pid} 1 ${boot}`],
-    ["of another boot", `${pid} ${start} 0-0`],
-    ["of pid 1", `1 ${start} ${boot}`],
-    ["with a pid alone", `${pid}`],
+    ["whose PID was reused", `${pid} 1 ${boot}`],
+    ["from another boot", `${pid} ${start} 0-0`],
+    ["with PID 1", `1 ${start} ${boot}`],
+    ["with only a PID", `${pid}`],
     ["that is empty", ""],
-    ["that is damaged", "x y z"],
-    ["of a whole group", `-${pid} ${start} ${boot}`],
-  ])("%s names none", (_, text) => {
+    ["that is corrupt", "x y z"],
+    ["with a process group ID", `-${pid} ${start} ${boot}`],
+  ])("finds no process for a file %s", (_, text) => {
     writePidFile(text);
     expect(findLiveProcess(node.id, paths)).toBeNull();
   });
 
-  it("names no proxy that somebody else has retired, though it lives on", () => {
+  it("does not return a live proxy that another process has disowned", () => {
     writeFileSync(paths.pid(PROXY_ID), `${pid} ${start} ${boot}\n`);
     expect(findLiveProcess(PROXY_ID, paths)).not.toBeNull();
     rmSync(paths.pid(PROXY_ID));
     expect(findLiveProcess(PROXY_ID, paths)).toBeNull();
   });
 
-  it("is found of nodes that nobody names any more", () => {
+  it("lists nodes that are no longer in the topology", () => {
     writeFileSync(paths.pid("redis-slave-9"), "");
     writeFileSync(join(paths.run, "redis-slave-9.wait"), "");
     expect(listNodesWithPidFile(paths)).toEqual(["redis-slave-9"]);
@@ -57,10 +57,10 @@ describe("a pid file", () => {
   });
 });
 
-describe("what is known of a process", () => {
+describe("local process status", () => {
   const getStatus = () => getLocalProcessStatus(node, paths, { [node.id]: true }, readRestartState(paths));
 
-  it("is nothing before its first start", () => {
+  it("reports stopped before the first start", () => {
     expect(getLocalProcessStatus(node, paths, {}, {})).toEqual({
       node: node.id,
       state: "stopped",
@@ -73,7 +73,7 @@ describe("what is known of a process", () => {
     });
   });
 
-  it("is that it runs, since its pid file", () => {
+  it("reports running, with the PID file's modification time as the start time", () => {
     writePidFile(`${pid} ${start} ${boot}\n`);
     expect(getStatus()).toMatchObject({
       state: "running",
@@ -83,18 +83,18 @@ describe("what is known of a process", () => {
     });
   });
 
-  it("is why it waits, while it lives", () => {
+  it("reports the wait reason while the process is alive", () => {
     writePidFile(`${pid} ${start} ${boot}\n`);
     writeFileSync(paths.wait(node.id), "no Sentinel answers\n");
     expect(getStatus()).toMatchObject({ state: "waiting", reason: "no Sentinel answers" });
   });
 
-  it("is not why it waited, once it is gone", () => {
+  it("omits the wait reason after the process has exited", () => {
     writeFileSync(paths.wait(node.id), "no Sentinel answers\n");
     expect(getStatus()).toMatchObject({ state: "stopped", reason: null });
   });
 
-  it("is that the steward gave it up, until its note is dropped", () => {
+  it("reports that the supervisor gave up until the node's restart state is cleared", () => {
     writeFileSync(
       paths.restartState,
       JSON.stringify({
@@ -108,15 +108,15 @@ describe("what is known of a process", () => {
     expect(readRestartState(paths)).toHaveProperty("b");
   });
 
-  it("is not that it was given up, when it runs all the same", () => {
+  it("does not report that the supervisor gave up while the node is running", () => {
     writeFileSync(paths.restartState, JSON.stringify({ [node.id]: { gaveUp: true, reason: "x" } }));
     writePidFile(`${pid} ${start} ${boot}\n`);
     expect(getStatus().gaveUp).toBe(false);
   });
 });
 
-describe("damaged notes", () => {
-  it.each(["{", "[]", '{"a":"x"}', "null"])("%s hold nothing", (text) => {
+describe("corrupt state files", () => {
+  it.each(["{", "[]", '{"a":"x"}', "null"])("treats %s as empty", (text) => {
     writeFileSync(paths.desiredState, text);
     writeFileSync(paths.restartState, text);
     expect(readDesiredState(paths)).toEqual({});

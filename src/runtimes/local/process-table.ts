@@ -10,10 +10,13 @@ import { getCrashLoopStatus, type RestartState } from "../state/supervision.ts";
 import type { Clock } from "../../clock.ts";
 import { getErrorCode, VedetteError } from "../../errors.ts";
 
-/** Processes that were alive when last asked, by pid file: it cannot change while its process lives. */
+/** Caches the last live process of each PID file. The file cannot change while its process is alive. */
 const liveProcessCache = new Map<string, ProcessIdentity>();
 
-/** The process that a node's pid file names, if it is alive, the same one, and not that of a directory copied here. */
+/**
+ * Returns the process in a node's PID file. Returns null if it has exited, its PID was reused, or the file
+ * was copied here from another cluster's directory.
+ */
 export function findLiveProcess(node: NodeId, paths: StatePaths): ProcessIdentity | null {
   const file = paths.pid(node);
   const cached = liveProcessCache.get(file);
@@ -23,18 +26,22 @@ export function findLiveProcess(node: NodeId, paths: StatePaths): ProcessIdentit
     liveProcessCache.delete(file);
     return null;
   }
-  // A proxy that was retired lives on beside the next one, and another process than this one may have disowned it.
+  // Do not cache the proxy: a draining proxy stays alive next to its successor, and another process may have
+  // disowned it.
   if (node !== PROXY_ID) liveProcessCache.set(file, identity);
   return identity;
 }
 
-/** Forgets a process that is to end by itself, so that another one may take its place before. */
+/** Deletes the PID file of a process that will exit by itself, so that its replacement can start first. */
 export function disownProcess(id: NodeId, paths: StatePaths): void {
   rmSync(paths.pid(id), { force: true });
   liveProcessCache.delete(paths.pid(id));
 }
 
-/** Deletes a pid file that came here with a copy of a directory: the start script would take its process for the node's. */
+/**
+ * Deletes a PID file that was copied from another cluster's directory. The start script would mistake that
+ * process for this node.
+ */
 export function removeCopiedPidFile(node: NodeId, paths: StatePaths): void {
   const file = paths.pid(node);
   const identity = readLiveProcess(file);
@@ -47,14 +54,17 @@ function readLiveProcess(file: string): ProcessIdentity | null {
   return identity !== null && isProcessAlive(identity) ? identity : null;
 }
 
-/** The process that a pid file names, whether it still lives or not. */
+/**
+ * Returns the process identity in a PID file, whether or not the process is alive. Returns null if the file
+ * is missing or invalid.
+ */
 export function readPidFile(file: string): ProcessIdentity | null {
   const [pid, start, boot] = (readText(file) ?? "").trim().split(" ");
   const identity = { pid: Number(pid), start: start ?? "", boot: boot ?? "" };
   return Number.isInteger(identity.pid) && identity.pid > 1 ? identity : null;
 }
 
-/** The nodes that have a pid file, whether the topology still names them or not. */
+/** Returns the nodes that have a PID file, including those that are no longer in the topology. */
 export function listNodesWithPidFile(paths: StatePaths): NodeId[] {
   if (!existsSync(paths.run)) return [];
   return readdirSync(paths.run).flatMap((name) =>
@@ -62,7 +72,7 @@ export function listNodesWithPidFile(paths: StatePaths): NodeId[] {
   );
 }
 
-/** The state of a node's process, as far as it is known without asking Redis. */
+/** Derives the status of a node's local process from its files, without querying Redis. */
 export function getLocalProcessStatus(
   node: { id: NodeId },
   paths: StatePaths,
@@ -80,7 +90,7 @@ export function getLocalProcessStatus(
     reason: waitReason?.trim() ?? nodeRestartState?.reason ?? null,
     wanted: desired[node.id] === true,
     ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
-    serves: process?.pid ?? null, // the start script becomes the server
+    serves: process?.pid ?? null, // the start script execs the server, so they share the PID
   };
 }
 
@@ -95,12 +105,12 @@ export const FAULT_SIGNALS = {
   continue: "SIGCONT",
 } as const;
 
-/** ms. */
 const SIGTERM_REPEAT_INTERVAL_MS = 1_000;
 
 /**
- * Asks a process to end once more whenever a second has passed, and is to be called until it has. A replica that writes its first
- * append-only file, as after a copy of all data, does not end then, and forgets that it was asked (prepareForShutdown).
+ * Returns a function that resends SIGTERM at most once a second. Call it repeatedly until the process exits.
+ * A replica that is writing its first AOF, for example after a full resync, refuses to shut down and discards
+ * the request (`prepareForShutdown`).
  */
 export function createSigtermRepeater(pid: number, clock: Clock): () => void {
   let lastSentAt = clock.monotonic();
@@ -111,7 +121,7 @@ export function createSigtermRepeater(pid: number, clock: Clock): () => void {
   };
 }
 
-/** Sends a signal; to a process that is gone already it is no error. */
+/** Sends a signal to a process. It is not an error if the process has already exited. */
 export function signalProcess(pid: number, name: NodeJS.Signals): void {
   try {
     process.kill(pid, name);

@@ -21,19 +21,20 @@ import { createPrivateDir } from "../state/files.ts";
 import type { StatePaths } from "../state/paths.ts";
 import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./companion-programs.ts";
 
-/** A program that hangs must not hold the answer back: ms. */
+/** The timeout for a version query, in ms, so that a hung binary cannot block the result. */
 const VERSION_TIMEOUT_MS = 2_000;
 
 /**
- * Becomes the program that is named behind it. Another kernel has no such file. Whoever started it may be killed, too: then
- * its input ends, and somebody must end a server that nobody knows of any more.
+ * A wrapper that raises its OOM score and then execs the given command. `oom_score_adj` exists only on Linux.
+ * The wrapper also kills the command when standard input closes, so that no orphaned server remains if the
+ * parent is killed.
  */
 const EXPENDABLE_WRAPPER_SCRIPT = `{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
 exec 3<&0
 ( (cat <&3; kill -KILL $$) >/dev/null 2>&1 & )
 exec "$0" "$@" 3<&- </dev/null`;
 
-/** One of Redis' own programs, to be run on this machine. */
+/** Returns the command that runs a Redis binary on this host. */
 export function buildLocalInvocation(
   topology: Topology,
   { tls }: Secrets,
@@ -42,7 +43,8 @@ export function buildLocalInvocation(
 ): BinaryInvocation {
   const path = requireBinary(name, getEnvWithBinariesPath(topology));
   return {
-    // Before it is the program: loading takes memory at once, and Redis would set its own score only afterwards.
+    // Set the OOM score before the exec: loading allocates memory immediately, and Redis sets its own score
+    // only afterwards.
     ...(expendable ? { path: "/bin/sh", args: ["-c", EXPENDABLE_WRAPPER_SCRIPT, path] } : { path, args: [] }),
     tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(tls.files),
     getAddress: ({ reach }) => reach,
@@ -50,8 +52,9 @@ export function buildLocalInvocation(
 }
 
 /**
- * The directory of the server that a process runs; null where the kernel does not tell. A package that was upgraded has replaced it: then
- * it is written down from the process, which has the last copy.
+ * Returns the directory of the server binary that a process runs, or null if `/proc` does not show it. If a
+ * package upgrade has replaced the binary, saves the running process's copy to the state directory and
+ * returns that location.
  */
 export function preserveRunningBinary(pid: number, { replacedBinaries }: StatePaths): string | null {
   const exe = `/proc/${pid}/exe`;
@@ -62,16 +65,16 @@ export function preserveRunningBinary(pid: number, { replacedBinaries }: StatePa
   const dir = join(replacedBinaries, createHash("sha256").update(binary).digest("hex").slice(0, 12));
   const server = join(dir, "redis-server");
   if (existsSync(server)) return dir;
-  rmSync(dir, { recursive: true, force: true }); // half of one, from a call that was killed
+  rmSync(dir, { recursive: true, force: true }); // remove a partial copy from an interrupted call
   createPrivateDir(dir);
-  // One program under several names, which looks how it was called.
+  // These are the same binary, which chooses its mode from the name that it is invoked with.
   for (const name of ["redis-check-rdb", "redis-check-aof"]) symlinkSync("redis-server", join(dir, name));
   writeFileSync(`${server}.new`, binary, { mode: 0o700 });
   renameSync(`${server}.new`, server);
   return dir;
 }
 
-/** The programs of this machine with which a cluster runs, and what they say of their version. Never throws. */
+/** Returns the local binaries that a cluster uses, with their versions. Never throws. */
 export async function collectLocalBinaryInfo(topology: Topology): Promise<BinaryInfo[]> {
   const redis = ["redis-server", "redis-cli"].map((name) => ({
     name,
@@ -99,7 +102,7 @@ export async function collectLocalBinaryInfo(topology: Topology): Promise<Binary
 function readVersionLine(path: string, versionFlag: string): Promise<string | null> {
   return new Promise((resolve) => {
     execFile(path, [versionFlag], { timeout: VERSION_TIMEOUT_MS }, (_, stdout, stderr) => {
-      // The exporter tells it among its log lines.
+      // The exporter prints its version among its log lines.
       const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => /\d+\.\d+/.test(line));
       resolve(lines[0]?.trim().slice(0, 200) ?? null);
     });

@@ -13,7 +13,7 @@ import type { Secrets } from "../secrets.ts";
 import { readText } from "../state/files.ts";
 import { withProxyOverrides } from "../state/proxy-for-now.ts";
 
-/** All files of the proxy. `dir` is its own directory, in which it is started. */
+/** Renders all files of a local proxy. `dir` is the proxy's working directory. */
 export function renderLocalProxyFiles(
   topology: Topology,
   { passwords }: Secrets,
@@ -28,7 +28,10 @@ export function renderLocalProxyFiles(
   ];
 }
 
-/** HAProxy wants a certificate and its key in one file, or beside each other under names that the user's need not have. */
+/**
+ * Combines the proxy's certificate and key in one PEM file. HAProxy accepts separate files only with specific
+ * names, which user-provided files may not have.
+ */
 function renderProxyPem(tls: TlsSettings | null): RenderedFile[] {
   if (tls === null) return [];
   const { cert, key } = getTlsFiles(tls, PROXY_ID);

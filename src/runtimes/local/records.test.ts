@@ -32,8 +32,8 @@ function writeConf(text: string): void {
 const readRedisRecord = () => readLocalRecords(topology, paths, []).redis[0];
 const readSentinelRecord = () => readLocalRecords(topology, paths, []).sentinels[0];
 
-describe("a node's record", () => {
-  it("is empty before its first preparation", () => {
+describe("Redis node record", () => {
+  it("is empty before the node is first prepared", () => {
     expect(readRedisRecord()).toEqual({
       node: "redis-master",
       known: false,
@@ -51,12 +51,12 @@ describe("a node's record", () => {
     ["replicaof 127.0.0.1 6380\n", { host: "127.0.0.1", port: 6380 }],
     ['replicaof "::1" 6380\nslaveof db-2.example 7\n', { host: "db-2.example", port: 7 }],
     ["# replicaof 127.0.0.1 6380\n", null],
-  ])("tells from %j whom it followed", (text, replicaOf) => {
+  ])("parses the master from configuration %j", (text, replicaOf) => {
     writeConf(text);
     expect(readRedisRecord()).toMatchObject({ known: true, follows: replicaOf });
   });
 
-  it("tells who wrote its data, from its first bytes", () => {
+  it("detects the data format from the first bytes", () => {
     const data = join(topology.stateDir, "data");
     writeConf(`dir "${data}"\nappendonly yes\n`);
     write(
@@ -67,14 +67,14 @@ describe("a node's record", () => {
     expect(readRedisRecord()?.format).toMatchObject({ rdb: "REDIS0012", inParts: true });
   });
 
-  it("has data when its append-only directory is not empty, whatever lies beside it", () => {
+  it("reports data if the AOF directory is not empty, and ignores an RDB file next to it", () => {
     write(join(topology.stateDir, "data", "dump.rdb"), "REDIS");
     expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonlydir", "appendonly.aof.manifest"), "x");
     expect(readRedisRecord()?.hasData).toBe(true);
   });
 
-  it("has data in an append-only file of Redis before 7, and under names of its own", () => {
+  it("reports data in a pre-7 AOF and in a custom AOF directory", () => {
     write(join(topology.stateDir, "data", "appendonly.aof"), "");
     expect(readRedisRecord()?.hasData).toBe(false);
     write(join(topology.stateDir, "data", "appendonly.aof"), "x");
@@ -89,7 +89,7 @@ describe("a node's record", () => {
     expect(readRedisRecord()?.hasData).toBe(true);
   });
 
-  it("has data in its dump when it keeps no append-only file", () => {
+  it("reports data in the configured RDB file when AOF is off", () => {
     const directives = { dbfilename: ["my.rdb"] };
     useCluster(
       createClusterBuilder().master("redis-master", {}, { appendOnly: false, directives }).sentinels(1),
@@ -100,26 +100,26 @@ describe("a node's record", () => {
     expect(readRedisRecord()?.hasData).toBe(true);
   });
 
-  it("names its data set", () => {
+  it("includes the data set ID", () => {
     write(join(topology.stateDir, "data", "vedette-data-id"), "a-b-c\n");
     expect(readRedisRecord()?.dataId).toBe("a-b-c");
   });
 
-  it("does not read empty files as a master at epoch 0 with a named data set", () => {
+  it("does not read empty files as a master at epoch 0 with a data set ID", () => {
     writeConf("");
     write(join(paths.redis("redis-master"), "started"), "");
     write(join(topology.stateDir, "data", "vedette-data-id"), "");
     expect(readRedisRecord()).toMatchObject({ known: false, epoch: null, dataId: null });
   });
 
-  it("has lived through the epoch of its start", () => {
+  it("reports the epoch from the start record", () => {
     writeConf("replicaof 127.0.0.1 6380\n");
     write(join(paths.redis("redis-master"), "started"), "4 replica 127.0.0.1 6380\n");
     expect(readRedisRecord()?.epoch).toBe(4);
   });
 });
 
-describe("livedEpoch", () => {
+describe("reached epoch", () => {
   const master = { host: "h", port: 1 };
   it.each([
     [null, null, 0],
@@ -131,23 +131,23 @@ describe("livedEpoch", () => {
     ["3 master \n", null, 3],
     ["3 master \n", master, 4], // demoted
     ["3 replica h 1\n", master, 3],
-    ["3 replica h 1\n", { host: "h", port: 2 }, 4], // told to follow another
+    ["3 replica h 1\n", { host: "h", port: 2 }, 4], // repointed to another master
     ["3 replica h 1\n", null, 4], // promoted
     ["3 forced \n", null, 3],
-    ["3 forced \n", master, 3], // demoted, but by Sentinels that never meant it to be master
-  ])("of %j following %o is %j", (started, replicaOf, epoch) => {
+    ["3 forced \n", master, 3], // demoted, but by Sentinels that never chose it as master
+  ])("maps start record %j and master %o to %j", (started, replicaOf, epoch) => {
     expect(computeReachedEpoch(started, replicaOf)).toBe(epoch);
   });
 });
 
-describe("a Sentinel's record", () => {
+describe("Sentinel record", () => {
   const getConfPath = () => join(paths.sentinel("redis-sentinel-1"), "sentinel.conf");
 
-  it("is empty before its first preparation", () => {
+  it("is empty before the Sentinel is first prepared", () => {
     expect(readSentinelRecord()).toEqual({ node: "redis-sentinel-1", known: false, master: null, epoch: 0 });
   });
 
-  it("is what it rewrote", () => {
+  it("parses the master and epoch from the rewritten configuration", () => {
     write(
       getConfPath(),
       "port 1\nsentinel monitor mymaster 127.0.0.1 6381 2\nsentinel config-epoch mymaster 12\n",
@@ -161,7 +161,7 @@ describe("a Sentinel's record", () => {
     expect(readSentinelRecord()).toMatchObject({ master: { host: "::1", port: 6381 }, epoch: 0 });
   });
 
-  it("says nothing of another cluster's master", () => {
+  it("ignores the master of another cluster", () => {
     write(getConfPath(), "sentinel monitor other 127.0.0.1 6381 2\n");
     expect(readSentinelRecord()).toMatchObject({ known: true, master: null });
   });
@@ -173,13 +173,13 @@ describe("recorded positions", () => {
     ['{"at":1,"epoch":2', null],
     ['{"epoch":"2","master":null,"nodes":{}}', null],
     ["[]", null],
-  ])("of %j", (text, positions) => {
+  ])("parses %j, or returns null if it is invalid", (text, positions) => {
     write(paths.positions, text);
     expect(readLocalRecords(topology, paths, []).positions).toEqual(positions);
   });
 });
 
-it("finds a command as clients have typed it, also across two chunks, and no key of that name", () => {
+it("finds a command in an AOF regardless of case or chunk boundaries, and ignores a similar key", () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-aof-"));
   const edge = 4 * 1024 * 1024 - 5;
   writeFileSync(join(dir, "a.1.incr.aof"), `${"x".repeat(edge)}\r\nFlushAll\r\n*2\r\n$7\r\nflushdb.\r\n`);

@@ -21,13 +21,13 @@ const LOCAL_FILE_PROBES: DataFileProbes = {
   containsCommand: aofContainsCommand,
 };
 
-/** Reads what every node and Sentinel of this machine has written down of itself. */
+/** Reads the roles and epochs that the local data nodes and Sentinels have recorded on disk. */
 export function readLocalRecords(
   topology: Topology,
   paths: StatePaths,
   lastAddresses: readonly NodeAddress[],
 ): NodeRecords {
-  // Passwords say nothing of roles and data.
+  // No secrets are needed, because passwords do not affect roles or data.
   const getWorkingCopy = (node: ClusterNode) =>
     new LocalWorkingCopy({ topology, paths, secrets: NO_SECRETS }, node);
   const relocate = (conf: string | null) =>
@@ -52,7 +52,7 @@ export function readLocalRecords(
   };
 }
 
-/** The names of the data sets that Redis nodes hold. */
+/** Returns the ID of the data set that each local Redis node holds. */
 export function readLocalDataIds(topology: Topology): Record<NodeId, string | null> {
   return Object.fromEntries(topology.redis.nodes.map((node) => [node.id, readDataId(node)?.trim() || null]));
 }
@@ -61,7 +61,10 @@ function readDataId({ dataDir }: RedisNode): string | null {
   return readText(join(dataDir, "vedette-data-id"));
 }
 
-/** A configuration whose `dir` is where a project that was moved or copied has it: the old one may be another cluster's. */
+/**
+ * Updates the `dir` directive after the project was moved or copied, because the old path may belong to
+ * another cluster.
+ */
 function relocateDirDirective(conf: string, { baseDir }: Topology, paths: StatePaths): string {
   const oldRoot = getPreviousStateDir(paths);
   const file = readStateMarker(paths)?.topology;
@@ -81,7 +84,7 @@ function getPathSize(path: string): number {
     const stat = statSync(path, { throwIfNoEntry: false });
     return stat?.isDirectory() ? readdirSync(path).length : (stat?.size ?? 0);
   } catch (error) {
-    if (getErrorCode(error) === "ENOTDIR") return 0; // there is a file in the place of its directory
+    if (getErrorCode(error) === "ENOTDIR") return 0; // a parent in the path is a file
     throw error;
   }
 }
@@ -97,7 +100,10 @@ function readFileHead(path: string): string {
 
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
-/** Whether an append-only file in a directory has this command: a server that does not know it cannot start from them. */
+/**
+ * Returns true if an AOF in the directory contains the command. A server that does not know the command
+ * cannot load that AOF.
+ */
 export function aofContainsCommand(dir: string, command: string): boolean {
   if (!existsSync(dir)) return false;
   const files = readdirSync(dir).filter((name) => name.endsWith(".aof"));
@@ -113,6 +119,6 @@ function fileContains(fd: number, needle: string): boolean {
     if (bytes === 0) return false;
     const text = overlap + chunk.toString("latin1", 0, bytes).toLowerCase();
     if (text.includes(needle)) return true;
-    overlap = text.slice(-needle.length); // it may lie across two chunks
+    overlap = text.slice(-needle.length); // a match may span two chunks
   }
 }

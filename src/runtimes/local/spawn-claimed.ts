@@ -10,25 +10,26 @@ import type { StatePaths } from "../state/paths.ts";
 import { removeCopiedPidFile, findLiveProcess } from "./process-table.ts";
 import { spawnLogged, describeProcessExit } from "../state/detached-process.ts";
 
-/** How long a process may take to claim its pid file; a loaded machine needs tens of milliseconds. */
+/** How long a process may take to write its PID file. A busy host needs tens of milliseconds. */
 const PID_FILE_TIMEOUT_MS = 10_000;
 
 const TAIL_LINES = 6;
 
-/** A start script, run for the process `id`. */
+/** Describes the start script to run for the process `id`. */
 interface StartScriptSpec {
   id: NodeId;
-  /** Its path and its arguments. */
+  /** The script's path and arguments. */
   script: readonly string[];
-  /** Where it works. */
+  /** The working directory. */
   dir: string;
-  /** Beside what every process gets of our environment. */
+  /** Variables to add to the environment that every server inherits. */
   env?: Record<string, string>;
 }
 
 /**
- * Runs a start script so that it outlives us, and returns its pid once it has claimed the pid file of its `id`; null when
- * it has ended by then. Whether what it becomes works is for whoever observes the cluster.
+ * Runs a start script as a detached process, and returns its PID once it has written the PID file for `id`.
+ * Returns null if it has already exited by then. Does not check that the server works; observe the cluster
+ * for that.
  */
 export async function spawnStartScript(
   { id, script, dir, env = {} }: StartScriptSpec,
@@ -59,7 +60,10 @@ export async function spawnStartScript(
   });
 }
 
-/** Puts the start script where it stays readable while it waits, even if the package is replaced meanwhile. */
+/**
+ * Copies the start script to the state directory, so that a waiting script stays readable if the package is
+ * upgraded.
+ */
 export function installStartScript(paths: StatePaths): void {
   const source = resolvePackageFile("assets/node-start.sh");
   if (readText(paths.startScript) === readFileSync(source, "utf8")) return;
@@ -69,7 +73,7 @@ export function installStartScript(paths: StatePaths): void {
   renameSync(tempFile, paths.startScript);
 }
 
-/** The last lines of a node's log, to be appended to an error. */
+/** Returns the last lines of a node's log, formatted for appending to an error message. */
 export function formatLogTail(id: NodeId, paths: StatePaths): string {
   const tail = (readText(paths.log(id)) ?? "").trimEnd().split("\n").slice(-TAIL_LINES);
   return tail.join("").trim() === ""

@@ -15,7 +15,7 @@ import type { StatePaths } from "../state/paths.ts";
 
 const KILL_TIMEOUT_MS = 10_000;
 
-/** A cluster with a directory and ports of its own, which must not outlive this process. */
+/** A cluster with its own directory and ports that must not outlive this process. */
 export class TemporaryCluster {
   private constructor(
     private readonly dir: string,
@@ -24,7 +24,7 @@ export class TemporaryCluster {
     private readonly dismissReaper: () => Promise<void>,
   ) {}
 
-  /** From now on everything goes, however this process ends. */
+  /** Starts the reaper, which kills the cluster and deletes `dir` however this process exits. */
   static async createWithReaper(
     dir: string,
     ports: PortBlock,
@@ -33,9 +33,10 @@ export class TemporaryCluster {
     return new TemporaryCluster(dir, ports, runtime, await startReaper(dir, runtime.paths));
   }
 
-  /** Ends every process and deletes the directory. */
+  /** Kills every process of the cluster, deletes its directory and releases its ports. */
   async destroy(): Promise<void> {
-    // The steward first: it would bring nodes back. The data goes with them, so nothing needs to be saved.
+    // Stop the supervisor first, or it would restart the nodes. The data is deleted, so the nodes need not
+    // save it.
     await this.runtime.stopSupervisor(KILL_TIMEOUT_MS);
     const { topology } = this.runtime;
     const nodes = [...listAllNodes(topology), ...listAuxServices(topology)];
@@ -48,8 +49,9 @@ export class TemporaryCluster {
 }
 
 /**
- * Gives a directory a small file system of its own, so that it can be full without harm to anybody else. False where
- * that is not allowed; only Linux has it, and only root may.
+ * Mounts a small tmpfs on `dir`, so that the directory can fill up without affecting the host.
+ *
+ * @returns false if mounting is not possible; it requires Linux and root
  */
 export function mountSmallDisk(dir: string, megabytes: number): boolean {
   if (process.platform !== "linux" || process.getuid?.() !== 0) return false;
@@ -70,12 +72,13 @@ function listMountsUnder(dir: string): string[] {
 }
 
 /**
- * Nodes outlive whoever starts them, on purpose. A cluster for a test must not: should this process end in any way
- * (a crash, SIGKILL by a test runner) before the reaper is dismissed, all its nodes are killed and `dir` is deleted.
+ * Starts a reaper process that kills all nodes and deletes `dir` if this process exits before dismissing it.
  *
- * An exit handler would be simpler and would miss just those ends; a pipe closes at every one of them.
+ * Nodes normally outlive the process that starts them, but a test cluster must not. An exit handler would
+ * miss a crash or a test runner's SIGKILL, so the reaper watches a pipe, which closes on any exit.
  *
- * @returns what dismisses it once everything is down, and resolves when it has gone too
+ * @returns a function that dismisses the reaper once the cluster is down, and resolves when the reaper has
+ *   exited
  */
 async function startReaper(dir: string, paths: StatePaths): Promise<() => Promise<void>> {
   const child = spawnDetached("/bin/sh", [resolvePackageFile("assets/reaper.sh"), dir, paths.run], {
@@ -90,7 +93,7 @@ async function startReaper(dir: string, paths: StatePaths): Promise<() => Promis
     throw new VedetteError("starting the reaper, which ends the cluster should this process die", { cause });
   }
   const { stdin } = child;
-  stdin?.on("error", () => {}); // it was killed: nothing is left to tell it
+  stdin?.on("error", () => {}); // the reaper was killed, so there is nothing to dismiss
   child.unref();
   if (stdin instanceof Socket) stdin.unref();
   return async () => {

@@ -2,19 +2,19 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { tryOrNull } from "../../errors.ts";
 
-/** Memory and processor time of a process. */
+/** Memory and CPU time used by a process. */
 export interface ProcessUsage {
   rssBytes: number;
-  /** User and system time together, ms. */
+  /** User plus system CPU time, in ms. */
   cpuMs: number;
 }
 
-/** USER_HZ, in which the kernel shows times: 100 on every architecture that Node runs on. */
+/** Length of a kernel clock tick, in ms. USER_HZ is 100 on every architecture that Node.js supports. */
 const TICK_MS = 10;
 
-/** Memory and CPU time of a living process, or null if it is gone. */
+/** Returns the memory and CPU time of a process, or null if it has exited. */
 export function getProcessUsage(pid: number): ProcessUsage | null {
-  // Of one that is gone there are no files, and ps exits 1.
+  // An exited process has no files in /proc, and `ps` exits with status 1.
   return tryOrNull(() => (process.platform === "linux" ? readUsageFromProc(pid) : readUsageFromPs(pid)));
 }
 
@@ -23,16 +23,20 @@ function readUsageFromProc(pid: number): ProcessUsage | null {
   return parseProcUsage(readFileSync(`${dir}/stat`, "utf8"), readFileSync(`${dir}/status`, "utf8"));
 }
 
-/** In a container Docker's init stands in front of the server and does nothing. */
+/**
+ * Returns the PID of the server itself. In a container, `pid` is the idle `docker-init` and the server is its
+ * child.
+ */
 function resolveServerPid(pid: number): number {
   if (readFileSync(`/proc/${pid}/comm`, "utf8").trim() !== "docker-init") return pid;
   const [child] = readFileSync(`/proc/${pid}/task/${pid}/children`, "utf8").split(" ");
   return child === undefined || child === "" ? pid : Number(child);
 }
 
-/** From `/proc/PID/stat` (times) and `status` (VmRSS, in kB whatever the page size). */
+/** Parses the CPU time from `/proc/PID/stat` and the memory from `/proc/PID/status` (VmRSS, always in kB). */
 export function parseProcUsage(stat: string, status: string): ProcessUsage | null {
-  // The command stands in parentheses and may hold spaces and parentheses itself: the fields follow the last one.
+  // The command name is in parentheses and may contain spaces and parentheses, so the fields start after the
+  // last ")".
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   const ticks = Number(fields[11]) + Number(fields[12]);
   const kilobytes = /^VmRSS:\s+(\d+) kB$/m.exec(status)?.[1];
@@ -45,7 +49,10 @@ function readUsageFromPs(pid: number): ProcessUsage | null {
   return parsePsUsage(execFileSync("ps", ["-o", "rss=,time=", "-p", String(pid)], { encoding: "utf8" }));
 }
 
-/** `  3456   1-02:03:04.56`: kilobytes and [[days-]hours:]minutes:seconds. */
+/**
+ * Parses a `ps` line such as `3456 1-02:03:04.56`: RSS in kB, then CPU time as
+ * [[days-]hours:]minutes:seconds.
+ */
 export function parsePsUsage(line: string): ProcessUsage | null {
   const [, kilobytes, days = "0", clock = ""] = /^\s*(\d+)\s+(?:(\d+)-)?([\d:.]+)\s*$/.exec(line) ?? [];
   if (kilobytes === undefined) return null;

@@ -38,7 +38,7 @@ function prepareCopy(
   copy.createOrUpdate(initialMaster);
 }
 
-/** All lines of a directive, unquoted. */
+/** Returns the unquoted arguments of every line with the directive `name`. */
 function readValues(node: ClusterNode, name: string): string[] {
   return parseRedisConf(readFileSync(paths.conf(node), "utf8"))
     .filter((line) => line.name === name)
@@ -52,14 +52,14 @@ function rewriteConf(node: ClusterNode, change: (text: string) => string): void 
 
 const getRedis = (index: number) => topology.redis.nodes[index]!;
 
-describe("a first working copy", () => {
-  it("follows the chosen master, not the topology's first node", () => {
+describe("a new working copy", () => {
+  it("replicates from the given initial master instead of the first configured node", () => {
     for (const node of topology.redis.nodes) prepareCopy(node);
     const masters = topology.redis.nodes.map((node) => readValues(node, "replicaof"));
     expect(masters).toEqual([["127.0.0.1 6381"], ["127.0.0.1 6381"], [], ["127.0.0.1 6381"]]);
   });
 
-  it("of a Sentinel watches the chosen master, from the highest epoch on record", () => {
+  it("makes a Sentinel monitor the initial master, starting at the highest recorded epoch", () => {
     const [sentinel] = topology.sentinel.nodes;
     prepareCopy(sentinel, { ...INITIAL_MASTER, epoch: 7 });
     const lines = readValues(sentinel, "sentinel");
@@ -74,14 +74,14 @@ describe("a first working copy", () => {
     );
   });
 
-  it("names paths so that Redis reads them as they are, and is its owner's alone", () => {
+  it("quotes paths correctly and is accessible only to its owner", () => {
     prepareCopy(getRedis(0));
     expect(readValues(getRedis(0), "dir")).toEqual([getRedis(0).dataDir]);
     expect(readValues(getRedis(0), "logfile")).toEqual([paths.log("redis-master")]);
     expect(statSync(paths.conf(getRedis(0))).mode & 0o777).toBe(0o600);
   });
 
-  it("has the password in every direction", () => {
+  it("sets the password for incoming and outgoing connections", () => {
     const password = `it's "a" secret`;
     prepareCopy(getRedis(0), INITIAL_MASTER, password);
     expect([...readValues(getRedis(0), "requirepass"), ...readValues(getRedis(0), "masterauth")]).toEqual([
@@ -96,7 +96,7 @@ describe("a first working copy", () => {
     );
   });
 
-  it("is not made without knowing the master", () => {
+  it("is not created if the initial master is unknown", () => {
     expect(() => prepareCopy(getRedis(0), null)).toThrow(VedetteError);
     expect(existsSync(paths.conf(getRedis(0)))).toBe(false);
   });
@@ -109,7 +109,7 @@ describe("a working copy that Redis has rewritten", () => {
     }
   };
 
-  it("keeps what Redis wrote and gets what the topology changed", () => {
+  it("keeps the lines that Redis wrote and applies the configuration changes", () => {
     setMaxMemory("1gb");
     prepareCopy(getRedis(0));
     rewriteConf(
@@ -127,7 +127,7 @@ describe("a working copy that Redis has rewritten", () => {
     expect(createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
   });
 
-  it("is not touched when nothing changed, whatever first master is offered", () => {
+  it("stays unchanged if the configuration is unchanged, even with a different initial master", () => {
     prepareCopy(getRedis(0));
     const rewritten = "port 6379\ndir /data\n";
     rewriteConf(getRedis(0), () => rewritten);
@@ -135,7 +135,7 @@ describe("a working copy that Redis has rewritten", () => {
     expect(readFileSync(paths.conf(getRedis(0)), "utf8")).toBe(rewritten);
   });
 
-  it("counts as up to date once changes are in force on the server", () => {
+  it("has no pending changes once they are marked as applied", () => {
     setMaxMemory("1gb");
     prepareCopy(getRedis(0));
     setMaxMemory("2gb");
@@ -143,7 +143,7 @@ describe("a working copy that Redis has rewritten", () => {
     expect(createCopy(getRedis(0)).listPendingChanges()).toEqual([]);
   });
 
-  it("logs in and saves as the topology has it, whatever was set on the running server", () => {
+  it("restores the configured authentication and save settings after changes at runtime", () => {
     const saves = { name: "save", args: ["3600", "1"], origin: { from: "default" } } as const;
     for (const node of topology.redis.nodes) node.directives = [{ ...saves, args: [...saves.args] }];
     prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
@@ -165,7 +165,7 @@ describe("a working copy that Redis has rewritten", () => {
     expect(readValues(sentinel, "sentinel")).toContain("auth-pass mymaster secret");
   });
 
-  it("has users of its own as they are meant, and leaves others alone", () => {
+  it("restores the managed ACL users and leaves other users unchanged", () => {
     topology = { ...topology, security: { ...topology.security, auth: "acl" } };
     prepareCopy(getRedis(0), INITIAL_MASTER, "secret");
     rewriteConf(
@@ -182,7 +182,7 @@ describe("a working copy that Redis has rewritten", () => {
     ]);
   });
 
-  it("gets a new password in force: CONFIG REWRITE has kept the old one in a user line too", () => {
+  it("drops the old password that CONFIG REWRITE saved in the default user's line", () => {
     prepareCopy(getRedis(0), INITIAL_MASTER, "old");
     rewriteConf(
       getRedis(0),

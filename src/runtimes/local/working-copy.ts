@@ -25,14 +25,17 @@ import {
   type WorkingCopy,
 } from "../working-text.ts";
 
-/** Of whom the nodes are. */
+/** The cluster that a local working copy belongs to. */
 export interface WorkingCopyContext {
   topology: Topology;
   paths: StatePaths;
   secrets: AcceptedPasswords;
 }
 
-/** The working copy of a node of this machine, and what the node remembers beside it. */
+/**
+ * Manages a local node's working copy (the configuration file that Redis rewrites) and its record of the last
+ * start.
+ */
 export class LocalWorkingCopy {
   private readonly topology: Topology;
   private readonly files: Record<"live" | "installed" | "started", string>;
@@ -59,17 +62,25 @@ export class LocalWorkingCopy {
     createPrivateDir(paths.run);
   }
 
-  /** Changes of the topology since it was last brought up to date. Empty without a copy. */
+  /**
+   * Returns the configuration changes since the working copy was last updated; empty if there is no working
+   * copy.
+   */
   listPendingChanges(): ConfChange[] {
     return listPendingConfChanges(this.read(), this.renderTemplate());
   }
 
-  /** The configuration with which the node would start after an `up`; null without a copy. */
+  /**
+   * Returns the configuration that the node would start with after `up`, or null if there is no working copy.
+   */
   renderNextConf(): string | null {
     return previewNextConfig(this.read(), this.renderTemplate());
   }
 
-  /** Makes it if there is none, else carries over what changed; never overwrites it. */
+  /**
+   * Creates the working copy, or merges configuration changes into the existing one. Preserves what Redis
+   * wrote to it.
+   */
   createOrUpdate(initialMaster: InitialMaster | null): void {
     const [copy, next] = [this.read(), this.renderTemplate()];
     const live = buildUpdatedConfig(this.topology, this.node, copy, next, initialMaster);
@@ -77,7 +88,7 @@ export class LocalWorkingCopy {
     replaceFile(this.files.installed, next);
   }
 
-  /** Has that of a node that is about to start say what holds for now. */
+  /** Applies the temporary overrides to the working copy of a node that is about to start. */
   applyOverrides(overrides: TemporaryOverrides): void {
     const conf = readNonEmptyText(this.files.live);
     if (conf === null) return;
@@ -85,7 +96,7 @@ export class LocalWorkingCopy {
     if (next !== conf) replaceFile(this.files.live, next);
   }
 
-  /** Overrules what a stopped node remembers of roles and epochs. */
+  /** Resets the role and epochs that a stopped node has saved. */
   setInitialMaster(initialMaster: InitialMaster): void {
     const next = this.renderTemplate();
     replaceFile(
@@ -95,26 +106,32 @@ export class LocalWorkingCopy {
     replaceFile(this.files.installed, next);
   }
 
-  /** The node's notes, with the others where they are now. */
+  /** Returns the node's saved state, updated with the current addresses of the other nodes. */
   getReaddressedState(addresses: readonly NodeAddress[]): PersistedNodeState {
     return rewriteNodeAddresses(this.topology, this.readSavedState(), addresses);
   }
 
-  /** Writes that down, for a stopped node. */
+  /** Writes the current addresses of the other nodes to a stopped node's saved state. */
   readdress(addresses: readonly NodeAddress[]): void {
     const { conf, startRecord } = this.getReaddressedState(addresses);
     if (startRecord !== null) replaceFile(this.files.started, startRecord);
     if (conf !== null) replaceFile(this.files.live, conf);
   }
 
-  /** Has a node that is to be told of its master's new address not take that for a failover at its next start. */
+  /**
+   * Prepares the node for a change of its master's address, so that its next start does not mistake the
+   * change for a failover.
+   */
   expectMasterAddressChange(): void {
     const { conf, startRecord } = this.readSavedState();
     if (conf !== null && startRecord !== null)
       replaceFile(this.files.started, toEpochOnlyStartRecord(conf, startRecord));
   }
 
-  /** Notes that a running node has taken these changes, and no others, and that all nodes are where the topology has them. */
+  /**
+   * Records that the running node has applied exactly `changes`, and that all nodes are at their configured
+   * addresses.
+   */
   markAppliedWithAddresses(changes: readonly ConfChange[]): void {
     const { live } = this.read();
     if (live !== null) replaceFile(this.files.live, withAddressComments(this.topology, live));
@@ -128,7 +145,7 @@ export class LocalWorkingCopy {
     else if (installed !== null) replaceFile(this.files.installed, applyConfChanges(installed, changes));
   }
 
-  /** The rendered configuration plus what only this machine knows. */
+  /** Renders the node's configuration, including the host-specific log path and the passwords. */
   private renderTemplate(): string {
     const { topology, node, context } = this;
     const rendered =

@@ -22,7 +22,7 @@ const BYE = logLine("# Redis is now ready to exit, bye bye...");
 const parseLines = (lines: readonly string[]) => lines.map((line) => parseLogLine("a", line, null));
 const describeExit = (...lines: string[]) => describeExitReason(parseLines(lines));
 
-// As Redis 7.0.15 wrote them.
+// Messages captured from Redis 7.0.15.
 it.each([
   [
     [START, MODE, WARNED, logLine(`# ${BAD}: make a backup of your AOF file, then use ./redis-check-aof`)],
@@ -154,7 +154,7 @@ it.each([
     ],
     "Internal error in RDB reading offset 0, function at rdb.c -> Unexpected EOF reading RDB file",
   ],
-  // Its start is out of sight.
+  // The server's start is not among the lines.
   [
     [
       "",
@@ -168,16 +168,16 @@ it.each([
     [logLine("# Guru Meditation: Unknown type #object.c:1"), "Backtrace:"],
     "Guru Meditation: Unknown type #object.c:1",
   ],
-])("the last words of %j", (lines, expected) => {
+])("extracts the exit reason from %j", (lines, expected) => {
   expect(describeExit(...lines)).toBe(expected);
 });
 
 it.each([
-  ["was killed while it read", [START, WARNED]],
-  ["was killed when it had read a part", [START, WARNED, logLine("* RDB is base AOF")]],
+  ["was killed while loading data", [START, WARNED]],
+  ["was killed after loading part of its data", [START, WARNED, logLine("* RDB is base AOF")]],
   ["was killed before it wrote a line", [START, READY, SCRIPT]],
   [
-    "was killed when it had cut off the torn end of its file",
+    "was killed after truncating an incomplete AOF",
     [
       START,
       MODE,
@@ -185,22 +185,22 @@ it.each([
     ],
   ],
   [
-    "ended later, with whatever words",
+    "exited after it became ready",
     [START, READY, logLine("# Error moving temp append only file: disk full")],
   ],
   [
-    "could not start before, but has since started anew",
+    "failed to start earlier but has restarted since",
     [START, MODE, logLine(`# ${BAD}`), START, MODE, WARNED],
   ],
-  ["ended long after its start, which is out of sight,", [MODE, FULL]],
-  ["does not say when it is ready, by its loglevel,", [START, WARNED, FULL]],
-  ["was told to end", [START, READY, logLine("# User requested shutdown..."), BYE]],
+  ["started before the first available line", [MODE, FULL]],
+  ["does not log readiness at its log level", [START, WARNED, FULL]],
+  ["was shut down on request", [START, READY, logLine("# User requested shutdown..."), BYE]],
   ["has no log", []],
-])("one that %s has none", (_, lines) => {
+])("finds no exit reason for a server that %s", (_, lines) => {
   expect(describeExit(...lines)).toBeNull();
 });
 
-it("a replica says why it has no link, and forgets it once it has one", () => {
+it("reports a replication error only until the next resync or restart", () => {
   const refused = logLine("# MASTER aborted replication with an error: NOAUTH Authentication required.", "S");
   const lost = logLine("# Connection with master lost.", "S");
   const synced = logLine("* MASTER <-> REPLICA sync: Finished with success", "S");
@@ -224,7 +224,7 @@ it.each([
     "listen tcp 127.0.0.1:9121: in use",
   ],
   ["panic: Unable to create mmap-ed active query log", "panic: Unable to create mmap-ed active query log"],
-])("a companion says why it ended: %s", (line, expected) => {
+])("extracts the error of an auxiliary service from %s", (line, expected) => {
   const after = ["panic: gave up", "", "goroutine 1 [running]:", "main.main()"].slice(
     /err=/.test(line) ? 0 : 1,
   );
@@ -235,7 +235,7 @@ it.each([
   expect(findAuxServiceError(parseLines([undelivered]))).toBeNull();
 });
 
-it("a node says why it cannot write its files", () => {
+it("extracts the causes of RDB and AOF write failures", () => {
   const child = logLine("# Write error saving DB on disk: No space left on device", "C");
   const parent = logLine("# Background saving error");
   expect(findRdbSaveError(parseLines([child, parent, FULL]))).toContain("No space left");
@@ -259,7 +259,7 @@ it.each([
     ["nflog", "silences"],
   ],
   ['ts=2026-12-21T02:52:04.469Z caller=main.go:312 level=error err="unexpected EOF"', ["nflog", "silences"]],
-  // Of a receiver that hangs up, and of a port that is taken.
+  // Unrelated to data files: a receiver that closes the connection, and a port in use.
   ['ts=2026-12-21T02:52:04.469Z caller=notify.go:745 level=error err="unexpected EOF"', []],
   [
     'ts=2026-12-21T02:52:04.469Z caller=main.go:1 level=error err="listen tcp: bind: address already in use"',
@@ -269,6 +269,6 @@ it.each([
     'ts=2026-12-21T02:51:48.012Z caller=main.go:823 level=warn msg="Received SIGTERM, exiting gracefully..."',
     [],
   ],
-])("what a companion has ended on, by %s", (line, expected) => {
+])("lists the corrupt data files, if any, for the log line %s", (line, expected) => {
   expect(findCorruptDataFiles(parseLines([line, ""]))).toEqual(expected);
 });

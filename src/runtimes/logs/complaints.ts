@@ -1,41 +1,52 @@
 import type { LogLine } from "./log-lines.ts";
 
-/** A server's message may go on for a paragraph: characters. */
+/** Maximum length of an extracted message, in characters. A server message can be a whole paragraph. */
 const MAX_MESSAGE_LENGTH = 300;
 
-/** The first line of a server, and the last of the script that becomes one. */
+/**
+ * Matches a server's first log line, or the last line that the start script logs before it executes the
+ * server.
+ */
 const START_PATTERN = /^oO0OoO0OoO0Oo|^starts as /;
 const SHUTDOWN_PATTERN = /ready to exit, bye bye/;
 const READY_PATTERN = /^(?:Ready to accept|Sentinel ID is)/;
-/** Written before the log is open. */
+/** Header of a configuration error, which Redis prints before it opens its log. */
 const FATAL_CONFIG_HEADER = "*** FATAL CONFIG FILE ERROR";
-/** Last words of a start script, and of a Sentinel that has not said that it starts. */
+/** Matches a fatal error of the start script, or of a Sentinel that has not logged its start yet. */
 const PRE_START_ERROR = /^(?:cannot |Sentinel (?:config file|needs config))/;
-/** Of what most servers warn, and start all the same. */
+/** Matches common warnings that do not prevent a server from starting. */
 const HARMLESS_WARNING =
   /^(?:WARNING|Redis version|Configuration loaded|Server initialized|You requested maxclients|Received SIG|User requested|!!! |AOF .*loaded anyway|Revert incomplete)/;
-/** That it has failed, and not why. */
+/** Matches messages that report a failure without giving its cause. */
 const GENERIC_FAILURE =
   /^(?:Failed listening|Can't load module from|Fatal error loading|Critical error while loading|Error reading the RDB (?:preamble|base file)|Unrecoverable error reading the append only file|Terminating server|Background (?:saving|AOF rewrite) (?:error|terminated with error)|Connection with master lost)/;
-/** Words after which a server goes no further: with `loglevel warning` there are no others to tell it by. */
+/**
+ * Matches messages after which a server exits. With `loglevel warning`, they are the only sign of a failed
+ * start.
+ */
 const FATAL_MESSAGE =
   /abort|exiting|terminating|fatal|unrecoverable|bad file format|unexpected (?:end of file|EOF)|unable to obtain|invalid AOF|wrong signature|can't (?:open|load|handle)|unknown command/i;
-/** From here on a replica gets its master's data, or goes on where it was. */
+/**
+ * Matches a server start or a replica's full or partial resync. Replication errors before such a line are
+ * outdated.
+ */
 const LINK_RESET_PATTERN =
   /^oO0OoO0OoO0Oo|^starts as |^Full resync from master|^MASTER <-> REPLICA sync: (?:receiving|Fin|Succ|Master accepted)/;
 
-/** A server's own reason for its end. */
+/** The reason that a server logged for exiting. */
 export interface ExitReason {
   words: string;
-  /** The line of a configuration file that it will not have, as the server shows it. */
+  /** The configuration line that the server rejected, as it printed it; null for other errors. */
   line: string | null;
 }
 
 /**
- * Why the last process of a node ended, in its own words: before it was ready, or in a crash. Null when they do not tell:
- * one that was killed leaves no word, and one whose start is not in sight may have ended for any reason.
+ * Returns the logged reason why a node's last process crashed or exited during startup.
  *
- * @param lines the last of its log
+ * Returns null if the log gives no reason. A killed process logs nothing, and if the start is not among
+ * `lines`, only a crash can be identified.
+ *
+ * @param lines the last lines of the node's log
  */
 export function describeExitReason(lines: readonly LogLine[]): string | null {
   const reason = findExitReason(lines);
@@ -43,7 +54,10 @@ export function describeExitReason(lines: readonly LogLine[]): string | null {
   return reason.line === null ? reason.words : shortenMessage(`'${reason.line}': ${reason.words}`);
 }
 
-/** The same, with the line of its configuration by itself. */
+/**
+ * Finds the logged reason for an exit like `describeExitReason`, but returns the rejected configuration line
+ * separately.
+ */
 export function findExitReason(lines: readonly LogLine[]): ExitReason | null {
   const last = lines.at(-1)?.message ?? "";
   if (PRE_START_ERROR.test(last)) return { words: shortenMessage(last), line: null };
@@ -57,15 +71,18 @@ export function findExitReason(lines: readonly LogLine[]): ExitReason | null {
   return cause === null ? null : { words: shortenMessage(cause), line: null };
 }
 
-/** A companion's last error message: Prometheus, Alertmanager, Grafana and exporters have a form in common. */
+/**
+ * Returns the last error in an auxiliary service's log. Prometheus, Alertmanager, Grafana and the exporters
+ * share a log format.
+ */
 export function findAuxServiceError(lines: readonly LogLine[]): string | null {
   const errors = lines.filter(
     ({ message }) =>
       /\b(?:level=(?:error|fatal)|panic:|lvl=eror)/i.test(message) &&
-      // That a message reached nobody has never ended an Alertmanager, and tells the link that it was sent to.
+      // A failed notification never makes Alertmanager exit, and its log line reveals the receiver's URL.
       !/\bcomponent=dispatcher\b/.test(message),
   );
-  // Go's panic that ends it says less than what has led to it.
+  // The final Go panic is less informative than the error that caused it.
   const last = errors.findLast(({ message }) => /\berr(?:or)?=/.test(message)) ?? errors.at(-1);
   if (last === undefined) return null;
   const values = [...last.message.matchAll(/\b(?:msg|err(?:or)?)=(?:"((?:[^"\\]|\\.)*)"|(\S+))/g)];
@@ -74,8 +91,11 @@ export function findAuxServiceError(lines: readonly LogLine[]): string | null {
 }
 
 /**
- * The parts of a companion's own data that have ended it, by its last line: names below its data directory. Prometheus says which block or
- * file it is; Alertmanager has two, and says of neither that it is the one.
+ * Returns the corrupt files that made an auxiliary service exit, according to its last log line. Paths are
+ * relative to its data directory.
+ *
+ * Prometheus names the block or file. Alertmanager does not say which of its two files is corrupt, so both
+ * are returned.
  */
 export function findCorruptDataFiles(lines: readonly LogLine[]): string[] {
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message ?? "";
@@ -86,18 +106,21 @@ export function findCorruptDataFiles(lines: readonly LogLine[]): string[] {
   return /\berr="?(?:proto: |unexpected EOF)/.test(last) ? ["nflog", "silences"] : [];
 }
 
-/** Why a replica has no link to its master: its last warning since it had one. */
+/**
+ * Returns why a replica's link to its master is down: the last replication warning since its last start or
+ * resync.
+ */
 export function findReplicationError(lines: readonly LogLine[]): string | null {
   const resetIndex = lines.findLastIndex(({ message }) => LINK_RESET_PATTERN.test(message));
   return findLastWarning(lines.slice(resetIndex + 1), /master|sync|RDB|replica/i);
 }
 
-/** Why it could not save its data set. */
+/** Returns the last logged reason for a failed RDB save, or null. */
 export function findRdbSaveError(lines: readonly LogLine[]): string | null {
   return findLastWarning(lines, /\b(?:R?DB|sav\w+|fork)\b/);
 }
 
-/** Why it could not write its append-only file, or write it anew. */
+/** Returns the last logged reason for a failed AOF write or rewrite, or null. */
 export function findAofWriteError(lines: readonly LogLine[]): string | null {
   return findLastWarning(lines, /\b(?:AOF|append only|fork)\b/);
 }
@@ -109,7 +132,10 @@ function findLastWarning(lines: readonly LogLine[], topic: RegExp): string | nul
   return warning === undefined ? null : shortenMessage(warning.message);
 }
 
-/** Below `*** FATAL …`: the number of the line, `>>> 'maxmemory x'`, and `argument must be a memory value`. */
+/**
+ * Parses the lines after `*** FATAL …`: the line number, the directive (`>>> 'maxmemory x'`) and the reason
+ * (`argument must be a memory value`).
+ */
 function parseConfigError(lines: readonly LogLine[]): ExitReason {
   const [, directive = "", reason = ""] = lines.map(({ message }) => message.trim());
   return {
@@ -118,7 +144,10 @@ function parseConfigError(lines: readonly LogLine[]): ExitReason {
   };
 }
 
-/** By a signal, by its own panic (_serverPanic), or by an assertion (_serverAssert). */
+/**
+ * Returns the message of a crash caused by a signal, a panic (`_serverPanic`) or an assertion
+ * (`_serverAssert`).
+ */
 function findCrashMessage(processLines: readonly LogLine[]): string | null {
   const CRASH = /crashed by signal|^Guru Meditation|OUT OF MEMORY|^==> .* is not true$/;
   return processLines.find(({ message }) => CRASH.test(message))?.message ?? null;
@@ -127,7 +156,7 @@ function findCrashMessage(processLines: readonly LogLine[]): string | null {
 function findStartupError(processLines: readonly LogLine[]): string | null {
   if (processLines.some(({ message }) => READY_PATTERN.test(message))) return null;
   const serverLines = processLines.filter(({ pid }) => pid !== null);
-  // No server at all: what the shell or the linker says of it.
+  // The server never ran, so return the error from the shell or the dynamic linker.
   if (serverLines.length === 0)
     return processLines.findLast(({ message }) => message.trim() !== "")?.message ?? null;
   const last = serverLines.at(-1);
@@ -145,7 +174,7 @@ function findStartupError(processLines: readonly LogLine[]): string | null {
   return (cause ?? last).message;
 }
 
-/** Up to where Redis goes on with what one could do. */
+/** Shortens a log message: drops the advice that Redis appends and limits the length. */
 function shortenMessage(message: string): string {
   const [first = ""] = message
     .replace(/^Warning: /, "")

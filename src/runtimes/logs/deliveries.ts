@@ -1,24 +1,24 @@
 import type { LogLine } from "./log-lines.ts";
 
-/** Why Alertmanager could not hand a message over. */
+/** The reason why Alertmanager could not deliver a notification. */
 export interface NotificationFailure {
   reason: string;
-  /** It tries this message no more; another attempt may still reach somebody otherwise. */
+  /** True if Alertmanager has given up on this notification; otherwise a retry may still deliver it. */
   final: boolean;
 }
 
-/** At the first attempt, and whenever the reason changes. */
+/** Matches a failed attempt, which Alertmanager logs the first time and whenever the reason changes. */
 const FAILED_ATTEMPT =
   /\bintegration="?(\w+\[\d+\])"?.*\bmsg="Notify attempt failed|\bmsg="Notify attempt failed.*\bintegration="?(\w+\[\d+\])"?/;
 const ERROR_FIELD = /\berr="((?:[^"\\]|\\.)*)"/;
-/** Of several ways in one line. */
+/** Matches an abandoned notification. One log line can list several integrations. */
 const RETRY_CANCELED =
   /(\w+)\/(\w+\[\d+\]): notify retry canceled (?:due to unrecoverable error )?after \d+ attempts?: /g;
 
 /**
- * The failures in Alertmanager's log of messages that reached nobody, the last of each way (`webhook[0]`).
+ * Returns the last failed notification of each integration (such as `webhook[0]`) in the Alertmanager log.
  *
- * @param receiver only those to one of its receivers
+ * @param receiver if set, only notifications to this receiver count
  */
 export function findNotificationFailures(
   lines: readonly LogLine[],
@@ -44,7 +44,7 @@ function isForReceiver(message: string, receiver: string | null): boolean {
   return receiver === null || new RegExp(`\\breceiver="?${receiver}\\b`).test(message);
 }
 
-/** Without the link, which may end in what is as good as a password. */
+/** Removes URLs from an error message, because a webhook URL may contain a secret. */
 function redactUrls(error: string): string {
   return error
     .replaceAll(/\b(?:Post|Get) "[^"]*": /g, "")

@@ -4,7 +4,7 @@ import { mergeLogsByTime, parseLogLine, type LogLine } from "./log-lines.ts";
 const getTime = (ms: number) => new Date(2026, 10, 23, 9, 2, 5, ms).getTime();
 const parse = (text: string, previous: number | null = null) => parseLogLine("redis-master", text, previous);
 
-describe("a log line", () => {
+describe("parseLogLine", () => {
   it.each([
     ["77:M 23 Nov 2026 09:02:05.123 * Ready", { role: "master", level: "notice", pid: 77, message: "Ready" }],
     ["7:S 23 Nov 2026 09:02:05.123 # lost", { role: "replica", level: "warning", pid: 7, message: "lost" }],
@@ -21,15 +21,15 @@ describe("a log line", () => {
       { role: "child", level: "notice", time: getTime(123), message: "done" },
     ],
     ["7:signal-handler (1700000000) Received SIGTERM", { time: null, role: null, stamped: false }],
-  ])("of Redis is read: %s", (text, expected) => {
+  ])("parses the Redis or Valkey line %s", (text, expected) => {
     expect(parse(text)).toMatchObject(expected);
   });
 
-  it("has the local time with its milliseconds", () => {
+  it("parses Redis timestamps as local time with milliseconds", () => {
     expect(parse("77:M 23 Nov 2026 09:02:05.123 * Ready").time).toBe(getTime(123));
   });
 
-  it("of the start script has whole seconds", () => {
+  it("parses a start script line, whose timestamp has no milliseconds", () => {
     expect(parse("23 Nov 2026 09:02:05 vedette[redis-master]: waits: no majority")).toEqual({
       node: "redis-master",
       time: getTime(0),
@@ -41,7 +41,7 @@ describe("a log line", () => {
     });
   });
 
-  it("of the steward is in UTC", () => {
+  it("parses supervisor timestamps as UTC", () => {
     const line = parse("2026-11-23T09:02:05.123Z node-up redis-slave-1 pid 7");
     expect(line).toMatchObject({
       time: Date.UTC(2026, 10, 23, 9, 2, 5, 123),
@@ -50,20 +50,20 @@ describe("a log line", () => {
   });
 
   it.each(["------ STACK TRACE ------", "", "77:M 23 Foo 2026 09:02:05.123 * no such month"])(
-    "of another form keeps the time before: %s",
+    "keeps the previous time for a line in an unknown format: %s",
     (text) => {
       expect(parse(text, 42)).toMatchObject({ time: 42, message: text, level: null, stamped: false });
     },
   );
 });
 
-describe("merging", () => {
+describe("merging logs", () => {
   const line = (node: string, time: number | null, message: string): LogLine => ({
     ...parseLogLine(node, message, time),
   });
   const mergeMessages = (nodes: LogLine[][]) => mergeLogsByTime(nodes).map(({ message }) => message);
 
-  it("goes by time over all nodes", () => {
+  it("sorts the lines of all nodes by time", () => {
     expect(
       mergeMessages([
         [line("a", 1, "1"), line("a", 4, "4")],
@@ -72,7 +72,7 @@ describe("merging", () => {
     ).toEqual(["1", "2", "3", "4"]);
   });
 
-  it("keeps a node's own order where its clock goes back or a time is missing", () => {
+  it("keeps a node's order if its clock goes back or a timestamp is missing", () => {
     const back = [line("a", 5, "a5"), line("a", 3, "a3"), line("a", null, "a-"), line("a", 7, "a7")];
     expect(mergeMessages([back, [line("b", 4, "b4"), line("b", 6, "b6")]])).toEqual([
       "b4",

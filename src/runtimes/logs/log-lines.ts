@@ -1,16 +1,19 @@
 import type { NodeId } from "../../topology/model.ts";
 
-/** One line of a node's log, or of the steward's. */
+/** A parsed line from the log of a node or the supervisor. */
 export interface LogLine {
   node: NodeId;
-  /** Wall clock ms. A line that carries no time (a stack trace) has that of the line before; null before any. */
+  /**
+   * Unix time in ms. A line without a timestamp (such as a stack trace) inherits the previous line's time;
+   * null if there is none.
+   */
   time: number | null;
   pid: number | null;
-  /** The role of the process when it wrote the line; null where the line does not say. */
+  /** The role of the process when it wrote the line; null if the line has no role. */
   role: "master" | "replica" | "sentinel" | "child" | null;
   level: "debug" | "verbose" | "notice" | "warning" | null;
   message: string;
-  /** False when the line had no time of its own: it goes on with the one before. */
+  /** False if the line has no timestamp and therefore continues the previous line. */
   stamped: boolean;
 }
 
@@ -30,7 +33,7 @@ const LEVELS = new Map<string, LogLine["level"]>([
   ["#", "warning"],
 ]);
 
-/** As Valkey calls them in logfmt (serverLogRaw). */
+/** Maps Valkey's logfmt role and level names (`serverLogRaw`) to the Redis symbols. */
 const LOGFMT_SYMBOLS = new Map<string, string>([
   ["primary", "M"],
   ["replica", "S"],
@@ -46,19 +49,22 @@ const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "
 
 const REDIS_LINE =
   /^(\d+):([A-Z]) (\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d\.\d{3}|\d{4}-\d\d-\d\dT\S+|\d{13}) ([.\-*#]) (.*)$/;
-/** Valkey's `log-format logfmt`. */
+/** Matches a line in Valkey's `log-format logfmt`. */
 const LOGFMT_LINE = /^pid=(\d+) role=(\S+) timestamp="([^"]+)" level=(\w+) message="(.*)"$/;
 const SCRIPT_LINE = /^(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d) vedette\[[^\]]*\]: (.*)$/;
 const SUPERVISOR_LINE = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (.*)$/;
 
-/** Reads one line. Never throws: a form that is unknown (a crash report, a child's own words) is all message. */
+/**
+ * Parses one log line. Never throws: a line in an unknown format (a crash report, a child's output) becomes
+ * the message as is.
+ */
 export function parseLogLine(node: NodeId, text: string, previousTime: number | null): LogLine {
   const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseSupervisorLine(text);
   if (parsed !== null) return { node, ...parsed, stamped: true };
   return { node, time: previousTime, pid: null, role: null, level: null, message: text, stamped: false };
 }
 
-/** `4242:M 23 Nov 2026 09:02:05.123 * Ready to accept connections` */
+/** Parses a line such as `4242:M 23 Nov 2026 09:02:05.123 * Ready to accept connections`. */
 function parseRedisLine(text: string): ParsedFields | null {
   const [, pid, role = "", stamp = "", level = "", message = ""] =
     REDIS_LINE.exec(text) ?? LOGFMT_LINE.exec(text) ?? [];
@@ -73,21 +79,24 @@ function parseRedisLine(text: string): ParsedFields | null {
   };
 }
 
-/** By Valkey's `log-timestamp-format`: `legacy`, which is Redis', `iso8601` or `milliseconds`. */
+/**
+ * Parses a timestamp in any of Valkey's `log-timestamp-format` values: `legacy` (the Redis format), `iso8601`
+ * or `milliseconds`.
+ */
 function parseTimestamp(stamp: string): number | null {
   if (/^\d+$/.test(stamp)) return Number(stamp);
   const absolute = stamp.includes("T") ? Date.parse(stamp) : NaN;
   return Number.isNaN(absolute) ? parseLocalTime(stamp) : absolute;
 }
 
-/** `23 Nov 2026 09:02:05 vedette[redis-slave-1]: waits: …`, from the start script. */
+/** Parses a start script line such as `23 Nov 2026 09:02:05 vedette[redis-slave-1]: waits: …`. */
 function parseScriptLine(text: string): ParsedFields | null {
   const [, stamp, message = ""] = SCRIPT_LINE.exec(text) ?? [];
   const time = parseLocalTime(stamp ?? "");
   return time === null ? null : { time, pid: null, role: null, level: "notice", message };
 }
 
-/** `2026-11-23T09:02:05.123Z steward started` */
+/** Parses a supervisor line: an ISO timestamp such as `2026-11-23T09:02:05.123Z`, then the message. */
 function parseSupervisorLine(text: string): ParsedFields | null {
   const [, stamp, message = ""] = SUPERVISOR_LINE.exec(text) ?? [];
   return stamp === undefined
@@ -95,7 +104,7 @@ function parseSupervisorLine(text: string): ParsedFields | null {
     : { time: Date.parse(stamp), pid: null, role: null, level: "notice", message };
 }
 
-/** Redis writes the local time of the machine, which is ours. */
+/** Parses a Redis timestamp, which is in the local time zone of this host. */
 function parseLocalTime(stamp: string): number | null {
   const [day, name, year, clock = ""] = stamp.split(" ");
   const month = MONTHS.indexOf(name ?? "");
@@ -114,8 +123,8 @@ function parseLocalTime(stamp: string): number | null {
 }
 
 /**
- * Merges the nodes' lines by time. Each node's lines keep their own order, also where its clock was set back or
- * a line has no milliseconds.
+ * Merges the log lines of several nodes by time. Preserves each node's order, even if its clock was set back
+ * or a timestamp has no milliseconds.
  */
 export function mergeLogsByTime(nodes: readonly (readonly LogLine[])[]): LogLine[] {
   return nodes

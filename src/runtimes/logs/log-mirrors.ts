@@ -5,24 +5,29 @@ import type { NodeId } from "../../topology/model.ts";
 
 interface Mirror {
   file: string;
-  /** The stamp of the last line: nanoseconds, as text. */
+  /** Timestamp of the last mirrored line: an ISO date with nanoseconds. */
   lastTimestamp: string;
 }
 
 /**
- * Reads what a container has said since `since` (an ISO date, "" for all), each line behind the time at which it was said; null when there
- * is no such container.
+ * Reads a container's log from `since` (an ISO date, or "" for the whole log), with each line prefixed by its
+ * timestamp. Returns null if the container does not exist.
  */
 type ReadLog = (node: NodeId, container: string, since: string) => Promise<string | null>;
 
-/** Copies of containers' logs as files, for those who read logs; they end with this process. */
+/**
+ * Mirrors container logs to temporary files for log readers. The files are deleted when this process exits.
+ */
 export class LogMirrors {
   private dir: string | null = null;
   private readonly mirrors = new Map<string, Mirror>();
 
   constructor(private readonly read: ReadLog) {}
 
-  /** The copy of a container's log, brought up to date; none when there is no such container. */
+  /**
+   * Updates the mirror of a container's log and returns its path in a list; empty if the container does not
+   * exist.
+   */
   async getLogFiles(node: NodeId, container: string | null): Promise<string[]> {
     const file = container === null ? null : await this.update(node, container);
     return file === null ? [] : [file];
@@ -37,7 +42,7 @@ export class LogMirrors {
     appendFileSync(mirror.file, lines.map(({ text }) => `${text}\n`).join(""));
     mirror.lastTimestamp = lines.at(-1)?.stamp ?? mirror.lastTimestamp;
     const written = new Date(mirror.lastTimestamp);
-    utimesSync(mirror.file, written, written); // readers pass over logs that ended before what they look for
+    utimesSync(mirror.file, written, written); // readers skip logs last modified before the time they search for
     return mirror.file;
   }
 
@@ -68,7 +73,10 @@ interface TimestampedLine {
   text: string;
 }
 
-/** `2026-11-26T09:02:05.123456789Z the line itself`: those with a later stamp. Exported for its test. */
+/**
+ * Parses lines such as `2026-11-26T09:02:05.123456789Z text` and returns those later than `last`. Exported
+ * for tests.
+ */
 export function parseLogLinesAfter(log: string, last: string): TimestampedLine[] {
   return log.split("\n").flatMap((line) => {
     const separator = line.indexOf(" ");
@@ -81,7 +89,10 @@ const REDIS_LINE = /^(\d+:[A-Z] )(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d(?:\.\d{3})?
 const VALKEY_LINE = /^(pid=\d+ role=\S+ timestamp=")(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d(?:\.\d{3})?)(".*)$/;
 const SCRIPT_LINE = /^()(\d{1,2} \w{3} \d{4} \d\d:\d\d:\d\d)( vedette\[.*)$/;
 
-/** Containers have no time zone but UTC, and readers of logs take the times in them for this machine's. */
+/**
+ * Converts a line's timestamp to local time. Containers log in UTC, but log readers assume the host's time
+ * zone.
+ */
 function toLocalTime(text: string): string {
   const [, before, time = "", after] =
     REDIS_LINE.exec(text) ?? VALKEY_LINE.exec(text) ?? SCRIPT_LINE.exec(text) ?? [];

@@ -14,7 +14,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-/** As the runtime lists them: `.2`, `.1`, then the log itself. */
+/** Lists the log files in the same order as the runtime: `.2`, `.1`, then the current log. */
 const listFiles = async () =>
   readdirSync(dir)
     .toSorted((a, b) => b.length - a.length || b.localeCompare(a))
@@ -25,8 +25,8 @@ const numberedLines = (from: number, to: number) =>
   Array.from({ length: to - from + 1 }, (_, i) => `line ${from + i}`);
 const joinLines = (lines: string[]) => lines.map((line) => `${line}\n`).join("");
 
-describe("the last lines of a log", () => {
-  it("reach back into rotated files", async () => {
+describe("tailing a log", () => {
+  it("includes lines from rotated files", async () => {
     writeFileSync(`${log}.2`, joinLines(numberedLines(1, 3)));
     writeFileSync(`${log}.1`, joinLines(numberedLines(4, 6)));
     writeFileSync(log, joinLines(numberedLines(7, 8)));
@@ -35,12 +35,12 @@ describe("the last lines of a log", () => {
     expect(await createReader().tail(0)).toEqual([]);
   });
 
-  it("are found in a log much larger than one read", async () => {
+  it("reads a log that is much larger than one chunk", async () => {
     writeFileSync(log, joinLines(numberedLines(1, 30_000)));
     expect(getMessages(await createReader().tail(20_000))).toEqual(numberedLines(10_001, 30_000));
   });
 
-  it("are whole: one that is still written comes later, once", async () => {
+  it("returns a partial line only once it is complete", async () => {
     writeFileSync(log, "first\nsec");
     const logs = createReader();
     expect(getMessages(await logs.tail(5))).toEqual(["first"]);
@@ -51,8 +51,8 @@ describe("the last lines of a log", () => {
   });
 });
 
-describe("following", () => {
-  it("begins with a node that has no log yet", async () => {
+describe("following a log", () => {
+  it("picks up a log that is created later", async () => {
     const logs = createReader();
     expect(await logs.tail(5)).toEqual([]);
     expect(await logs.readNewLines()).toEqual([]);
@@ -60,7 +60,7 @@ describe("following", () => {
     expect(getMessages(await logs.readNewLines())).toEqual(["born"]);
   });
 
-  it("survives rotation, and what is written to the file that was moved aside", async () => {
+  it("follows rotations, including later writes to a rotated file", async () => {
     writeFileSync(log, joinLines(["one"]));
     const logs = createReader();
     expect(getMessages(await logs.tail(5))).toEqual(["one"]);
@@ -75,7 +75,7 @@ describe("following", () => {
     expect(getMessages(await logs.readNewLines())).toEqual(["five"]);
   });
 
-  it("repeats nothing when a file was renamed while it was being opened", async () => {
+  it("repeats no lines if a file is renamed between listing and opening", async () => {
     writeFileSync(log, joinLines(["one", "two"]));
     const listings = [[log], [], [`${log}.1`]];
     const logs = new LogReader("a", async () => listings.shift() ?? []);
@@ -85,7 +85,7 @@ describe("following", () => {
     expect(await logs.readNewLines()).toEqual([]);
   });
 
-  it("begins again in a file that was emptied", async () => {
+  it("starts over when a file is truncated", async () => {
     writeFileSync(log, joinLines(numberedLines(1, 5)));
     const logs = createReader();
     await logs.tail(5);
@@ -94,12 +94,12 @@ describe("following", () => {
     expect(getMessages(await logs.readNewLines())).toEqual(["anew"]);
   });
 
-  it("passes over a file that went between listing and opening", async () => {
+  it("skips a file that disappears between listing and opening", async () => {
     const logs = new LogReader("a", async () => [join(dir, "gone")]);
     expect(await logs.readNewLines()).toEqual([]);
   });
 
-  it("says when a log may not be read", async () => {
+  it("throws if a log is unreadable", async () => {
     const logs = new LogReader("a", async () => [dir]);
     const failure = await logs.readNewLines().catch((error: unknown) => error);
     expect(getErrorCode(failure)).toBe("EISDIR");

@@ -6,14 +6,14 @@ import { withOpenFile, readBytesAt } from "../file-reads.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const NEWLINE = 10;
-/** For how many looks a file that is gone is remembered. */
+/** Number of polls for which the read offset of a missing file is kept. */
 const OFFSET_RETENTION_POLLS = 8;
 
 /**
- * Reads one node's log files: first their last lines, then whatever is written afterwards.
+ * Reads a node's log files: first the last lines, then the lines appended later.
  *
- * A file is known by its inode and not by its name, so that a rotation (which renames) neither repeats nor
- * loses a line: what a process still writes to the file that was moved aside is read from there.
+ * Files are tracked by inode instead of name, so rotation neither repeats nor loses lines, even if a process
+ * still writes to the renamed file.
  */
 export class LogReader {
   private readonly offsets = new Map<string, { offset: number; poll: number }>();
@@ -22,11 +22,11 @@ export class LogReader {
 
   constructor(
     readonly node: NodeId,
-    /** The node's log files, oldest first; none while it has no log. */
+    /** Lists the node's log files, oldest first; empty if it has no log yet. */
     private readonly listFiles: () => Promise<string[]>,
   ) {}
 
-  /** The last `count` lines there are; from now on `fresh` gives what follows them. */
+  /** Returns the last `count` lines. `LogReader.readNewLines` then continues after them. */
   async tail(count: number): Promise<LogLine[]> {
     const texts: string[] = [];
     for (const file of (await this.listFiles()).toReversed()) {
@@ -39,20 +39,20 @@ export class LogReader {
     return this.parse(texts);
   }
 
-  /** Lines completed since the last call. */
+  /** Returns the lines completed since the last call. */
   async readNewLines(): Promise<LogLine[]> {
     const texts: string[] = [];
     const poll = (this.pollCount += 1);
     for (const file of await this.listFiles()) {
       this.withLog(file, (fd, key, size) => {
         const known = this.offsets.get(key)?.offset ?? 0;
-        const from = known > size ? 0 : known; // somebody emptied it
+        const from = known > size ? 0 : known; // the file was truncated
         const { lines, end } = readLinesFrom(fd, from, size);
         texts.push(...lines);
         this.offsets.set(key, { offset: end, poll });
       });
     }
-    // Not at once: a file that is renamed between listing and opening is missed for one look.
+    // Keep offsets for a few polls: a file renamed between listing and opening is missing from one poll.
     for (const [key, { poll: last }] of this.offsets)
       if (last < poll - OFFSET_RETENTION_POLLS) this.offsets.delete(key);
     return this.parse(texts);
@@ -70,28 +70,32 @@ export class LogReader {
     try {
       withOpenFile(file, (fd) => {
         const { dev, ino, birthtimeMs, size } = fstatSync(fd);
-        // With the birth time, since the inode of a deleted log may be the next one's.
+        // Include the birth time, because a new log may reuse the inode of a deleted one.
         use(fd, `${dev}:${ino}:${birthtimeMs}`, size);
       });
     } catch (error) {
-      if (getErrorCode(error) === "ENOENT") return; // rotated away since it was listed: found under its new name next time
+      // rotated since it was listed; the next poll finds it under its new name
+      if (getErrorCode(error) === "ENOENT") return;
       throw error;
     }
   }
 }
 
-/** Whole lines from `from` on. `end` is behind the last newline: the rest is still being written. */
+/**
+ * Reads the complete lines starting at offset `from`. `end` is the offset after the last newline; the rest is
+ * still being written.
+ */
 function readLinesFrom(fd: number, from: number, size: number): { lines: string[]; end: number } {
   const bytes = readBytesAt(fd, from, size - from);
   const end = bytes.lastIndexOf(NEWLINE) + 1;
   return { lines: splitLines(bytes.subarray(0, end)), end: from + end };
 }
 
-/** The last `count` whole lines, read from the end backwards: a log may be large. */
+/** Reads the last `count` complete lines, backward from the end because the log may be large. */
 function readLastLines(fd: number, size: number, count: number): { lines: string[]; end: number } {
   let bytes = Buffer.alloc(0);
   let from = size;
-  // One newline more than lines: the one in front of the first of them.
+  // One extra newline is needed to find the start of the first line.
   while (from > 0 && countNewlines(bytes) <= Math.max(count, 1)) {
     const length = Math.min(CHUNK_BYTES, from);
     from -= length;

@@ -4,7 +4,7 @@ import { delimiter, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { findOnPath } from "./binaries.ts";
 
-test("Valkey's programs are found by their own names, after Redis' of the same directory and before those of later ones", () => {
+test("finds Valkey binaries after Redis binaries in the same directory, but before those in later directories", () => {
   const [first, second] = ["a", "b"].map((name) => mkdtempSync(join(tmpdir(), `vedette-${name}-`)));
   onTestFinished(() => [first, second].forEach((dir) => rmSync(dir ?? "", { recursive: true })));
   const createBinary = (dir = "", name = "") => {

@@ -4,16 +4,19 @@ import { VedetteError } from "../../errors.ts";
 import type { Topology } from "../../topology/model.ts";
 import { assertTrustedBinaries } from "./trusted-programs.ts";
 
-/** Absolute paths of the real programs. `redis-server --sentinel` is Sentinel: no second binary is needed. */
+/**
+ * Absolute paths of the Redis binaries. Sentinel runs as `redis-server --sentinel`, so it needs no separate
+ * binary.
+ */
 export interface RedisBinaries {
   server: string;
   cli: string;
 }
 
 /**
- * This process's environment, with the programs that the topology names before all others.
+ * Returns this process's environment with the configured `programs` directory prepended to PATH.
  *
- * @throws {UsageError} if another user can replace them
+ * @throws {UsageError} if another user can replace the binaries in that directory
  */
 export function getEnvWithBinariesPath({ programs }: Pick<Topology, "programs">): NodeJS.ProcessEnv {
   // PATH treats a name with a colon as several directories.
@@ -22,11 +25,15 @@ export function getEnvWithBinariesPath({ programs }: Pick<Topology, "programs">)
   return programs === null ? process.env : { ...process.env, PATH: `${programs}${delimiter}${PATH}` };
 }
 
-/** Looks the Redis programs up on PATH. Throws with what to install if one is missing. */
+/** Finds `redis-server` and `redis-cli` on PATH. Throws with installation instructions if one is missing. */
 export function requireRedisBinaries(env: NodeJS.ProcessEnv): RedisBinaries {
   return { server: requireBinary("redis-server", env), cli: requireBinary("redis-cli", env) };
 }
 
+/**
+ * Returns the absolute path of a binary on PATH. Throws with instructions for installing Redis if it is
+ * missing.
+ */
 export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   const found = findOnPath(name, env);
   if (found !== null) return found;
@@ -35,7 +42,10 @@ export function requireBinary(name: string, env: NodeJS.ProcessEnv): string {
   });
 }
 
-/** The absolute path of a program on PATH, or null. Valkey's do for Redis': its packages need not have the old names as well. */
+/**
+ * Returns the absolute path of a binary on PATH, or null. Accepts `valkey-*` for `redis-*`, because Valkey
+ * packages may not provide the Redis names.
+ */
 export function findOnPath(name: string, env: NodeJS.ProcessEnv): string | null {
   const names = [name, name.replace(/^redis-/, "valkey-")];
   const dirs = (env["PATH"] ?? "").split(delimiter);
@@ -44,7 +54,7 @@ export function findOnPath(name: string, env: NodeJS.ProcessEnv): string | null 
 }
 
 function isExecutable(path: string): boolean {
-  if (!existsSync(path)) return false; // most are not there, and an exception costs more than a look
+  if (!existsSync(path)) return false; // most candidates do not exist, and this check is cheaper than an exception
   try {
     accessSync(path, constants.X_OK);
     return true;

@@ -10,7 +10,7 @@ import { replaceFile } from "./files.ts";
 
 const YEAR_MS = 365 * 86_400_000;
 
-it("are made anew a month before their end, whoever passes by", async () => {
+it("renews certificates a month before they expire", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-certificates-"));
   const { topology } = parseTopology("security: on", join(dir, "vedette.yaml"), "x");
   const now = Date.now();
@@ -20,7 +20,7 @@ it("are made anew a month before their end, whoever passes by", async () => {
   rmSync(dir, { recursive: true });
 });
 
-it("have the addresses of this machine where the console listens on all of them", async () => {
+it("includes the host's addresses in the console certificate if the console binds to 0.0.0.0", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-certificates-"));
   const yaml = "security: on\nconsole: { bind: 0.0.0.0 }";
   const { topology } = parseTopology(yaml, join(dir, "vedette.yaml"), "x");
@@ -36,7 +36,7 @@ it("have the addresses of this machine where the console listens on all of them"
   rmSync(dir, { recursive: true });
 });
 
-it("are made anew for a client whose old one a server could show, and for nobody else", async () => {
+it("reissues only the client certificate if it is also valid for servers", async () => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-certificates-"));
   const { topology } = parseTopology("security: { auth: acl, tls: on }", join(dir, "vedette.yaml"), "x");
   const now = Date.now();

@@ -28,7 +28,7 @@ import { DAY_MS } from "../../topology/units.ts";
 const CA_VALIDITY_DAYS = 3650;
 const CERTIFICATE_VALIDITY_DAYS = 365;
 
-/** The authority's, the client's and those of all nodes; null for a cluster without TLS. */
+/** Reads the CA, client and server certificates of a cluster. Returns null if TLS is disabled. */
 export function readCertificates(topology: Topology): CertificateStatus[] | null {
   const { tls } = topology.security;
   if (tls === null) return null;
@@ -47,10 +47,11 @@ export function readCertificates(topology: Topology): CertificateStatus[] | null
 }
 
 /**
- * Makes what is missing, ends soon or lacks a name; `renew` makes all anew, but for the authority. The user's own are looked at.
+ * Issues the certificates that are missing, expire soon or lack a host name. With `renew`, reissues all
+ * except the CA. User-supplied certificates are only validated.
  *
- * @param note told what is wrong with those, and keeps nobody from starting
- * @returns whose certificates are new
+ * @param onWarning receives warnings about user-supplied certificates that do not prevent a start
+ * @returns the owners of the newly issued certificates
  */
 export async function ensureCertificates(
   topology: Topology,
@@ -103,7 +104,7 @@ async function loadOrCreateCa({ name }: Topology, tls: TlsSettings, now: number)
   return created;
 }
 
-/** The key first: a certificate without its key would be taken for one that is ready. */
+/** Writes the key before the certificate, because a certificate without its key would look ready to use. */
 function writeKeyPair(files: Pick<TlsFiles, "cert" | "key">, { cert, key }: PemKeyPair): void {
   replaceFile(files.key, key);
   replaceFile(files.cert, cert);
@@ -120,16 +121,20 @@ function isCertificateUsable(
   if (ca === null || cert === null || key === null) return false;
   try {
     const isClient = hosts.length === 0;
-    if (isClient && canActAsServer(cert)) return false; // as they were made once
+    // older versions issued client certificates that were also valid for servers
+    if (isClient && canActAsServer(cert)) return false;
     const facts = parseCertificateInfo(cert);
     if (isRenewalDue(facts.notAfter, now) || findUncoveredHosts(facts, hosts).length > 0) return false;
     return findKeyPairProblem(ca, { cert, key }, now, isClient) === null;
   } catch {
-    return false; // not a certificate: half a file, or another one's
+    return false; // truncated file, or not a certificate
   }
 }
 
-/** A client's certificate names nobody: whoever has its key may come from anywhere. */
+/**
+ * Lists each certificate owner with its host names. The client certificate has none, because clients may
+ * connect from anywhere.
+ */
 function listCertificateOwners(topology: Topology): { owner: string; hosts: string[] }[] {
   const nodes = listAllNodes(topology).map((node) => ({
     owner: node.id,
@@ -151,7 +156,11 @@ function listCertificateOwners(topology: Topology): { owner: string; hosts: stri
   return [...nodes, ...proxy, ...webConsole, { owner: "client", hosts: [] }];
 }
 
-/** @param signed of several authorities in a file the one is meant that this certificate rests on */
+/**
+ * Parses a PEM certificate.
+ * @param issuedCert if set, `text` is a CA bundle, and the CA that issued this certificate is selected from
+ *   it
+ */
 function parseCertificateFile(file: string, text: string, issuedCert: string | null): CertificateInfo {
   try {
     return parseCertificateInfo(issuedCert === null ? text : findTrustAnchor(text, issuedCert));

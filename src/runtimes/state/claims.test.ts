@@ -18,8 +18,8 @@ function acquire(name = "up") {
   return result;
 }
 
-describe("claims", () => {
-  it("are held by one and name their holder", () => {
+describe("file locks", () => {
+  it("allows only one holder and reports it to other contenders", () => {
     acquire("up");
     const second = tryAcquireLock(dir, "down", 2000);
     expect(isLockAcquired(second)).toBe(false);
@@ -27,7 +27,7 @@ describe("claims", () => {
     expect(getLockHolder(dir)).toMatchObject({ name: "up" });
   });
 
-  it("give a growing token, also after release", () => {
+  it("increases the token after a release", () => {
     const first = acquire();
     first.release();
     expect(getLockHolder(dir)).toBeNull();
@@ -35,7 +35,7 @@ describe("claims", () => {
     expect(second.token).toBe(first.token + 1);
   });
 
-  it("end with their holder's life", async () => {
+  it("frees the lock when its holder exits", async () => {
     const child = spawn("sleep", ["60"]);
     const identity = getProcessIdentity(child.pid!);
     acquire().release();
@@ -49,7 +49,7 @@ describe("claims", () => {
     expect(acquire("down").token).toBe(3);
   });
 
-  it("are not inherited by a later process with the same pid", () => {
+  it("does not mistake a later process with the same PID for the holder", () => {
     const identity = { ...getProcessIdentity(process.pid)!, start: "1" };
     acquire().release();
     writeFileSync(
@@ -61,12 +61,12 @@ describe("claims", () => {
   });
 
   it.skipIf(process.platform !== "linux")(
-    "are released where no byte can be written, and leave no litter there",
+    "releases a lock even if writes fail, and leaves no temporary files",
     () => {
       const setFileSizeLimit = (bytes: string) =>
         execFileSync("prlimit", [`--pid=${process.pid}`, `--fsize=${bytes}:`]);
       const held = acquire();
-      process.on("SIGXFSZ", () => {}); // write-file-atomic ends the process at a signal that nobody else hears
+      process.on("SIGXFSZ", () => {}); // write-file-atomic exits on a signal that has no other listener
       setFileSizeLimit("0");
       try {
         held.release();
@@ -79,7 +79,7 @@ describe("claims", () => {
     },
   );
 
-  it("survive a damaged file without going back in tokens", () => {
+  it("keeps tokens increasing after a corrupt lock file", () => {
     acquire().release();
     writeFileSync(join(dir, "00000007.json"), "{ half");
     expect(acquire().token).toBe(8);

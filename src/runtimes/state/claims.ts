@@ -14,38 +14,41 @@ import { isProcessAlive, getOwnProcessIdentity, type ProcessIdentity } from "./i
 import { tryReadDir } from "../file-reads.ts";
 
 /**
- * Exclusive claims: one steward per cluster, one operation at a time.
+ * The contents of a lock file. Locks ensure one supervisor per cluster and one operation at a time.
  *
- * A claim is a numbered file, made with link(2) so that of two claimants one wins; its number is the fencing
- * token and only grows. A claim ends when its holder says so or is no longer alive (pid, start time and boot
- * compared), so a `kill -9` frees it at once. See docs/decisions/one-claim-mechanism.md for what was rejected.
+ * A lock is a numbered file created with link(2), so only one of two contenders wins. The number is the
+ * fencing token and only increases. A lock is free once its holder releases it or exits (checked by PID,
+ * start time and boot ID), so `kill -9` frees it immediately. See docs/decisions/one-claim-mechanism.md for
+ * the rejected alternatives.
  */
 export interface LockRecord extends ProcessIdentity {
   token: number;
   name: string;
-  /** Of an operation. */
+  /** The kind of operation, if the lock is held for one. */
   kind?: OperationKind;
-  /** Wall clock ms. */
+  /** When the lock was acquired, as Unix time in ms. */
   since: number;
   released: boolean;
-  /** Its holder changes nothing now and waits for the cluster. */
+  /** True while the holder only waits for the cluster and changes nothing. */
   waits?: boolean;
 }
 
 export interface FileLock {
   token: number;
-  /** Notes whether its holder only waits. */
+  /** Records whether the holder is only waiting. */
   setWaiting(waits: boolean): void;
   release(): void;
 }
 
-/** The claim in force, or null when nobody holds one. */
+/** Returns the record of the current lock holder, or null if the lock is free. */
 export function getLockHolder(dir: string): LockRecord | null {
   const last = readLatestLock(dir);
   return last !== null && isHeld(last) ? last : null;
 }
 
-/** Claims `dir` for this process, or returns the record of the holder. */
+/**
+ * Acquires the lock in `dir` for this process. If it is already held, returns the holder's record instead.
+ */
 export function tryAcquireLock(
   dir: string,
   name: string,
@@ -75,7 +78,7 @@ export function tryAcquireLock(
   }
 }
 
-/** As `claim`, for what is held for a moment: waits its turn. Null when that has not come within `deadlineMs`. */
+/** Acquires a short-lived lock, waiting until it is free. Returns null on timeout. */
 export function acquireLock(
   dir: string,
   name: string,
@@ -89,21 +92,29 @@ export function acquireLock(
   return pollUntil(tryAcquire, { timeoutMs, intervalMs: 10, clock });
 }
 
-/** For its holder, and where that has nothing to do with this directory. */
+/**
+ * Marks a lock as released. Called by the holder, or for a copied state directory whose lock still names a
+ * process of the original.
+ */
 export function releaseLock(dir: string, record: LockRecord): void {
   try {
     updateLockFile(dir, { ...record, released: true });
   } catch {
-    // A steward would hold it for as long as it lives. An empty file takes no room on a full disk, and counts as released (`lastClaim`).
+    // Without a release, a supervisor would hold the lock until it exits. Truncating works on a full disk,
+    // and `readLatestLock` treats an empty file as released.
     withFileErrorAdvice(`releasing ${record.name}`, () => truncateSync(getLockFile(dir, record.token)));
   }
 }
 
+/** Returns true if the result is an acquired lock rather than the record of another holder. */
 export function isLockAcquired(result: FileLock | LockRecord): result is FileLock {
   return "release" in result;
 }
 
-/** A claim whose file is gone (`clean` deletes the whole state) leaves nothing to release, and nothing behind. */
+/**
+ * Updates a lock file if it still exists. `clean` deletes the whole state directory, which must not be
+ * recreated.
+ */
 function updateLockFile(dir: string, record: LockRecord): void {
   if (existsSync(getLockFile(dir, record.token))) replaceJson(getLockFile(dir, record.token), record);
 }
@@ -117,7 +128,8 @@ function readLatestLock(dir: string): LockRecord | null {
   const last = tokens.at(-1);
   if (last === undefined) return null;
   const record = readJson(getLockFile(dir, last));
-  // A damaged claim (a disk that was full) frees the cluster but still counts: tokens never go back.
+  // A corrupt lock file (after a full disk) counts as released, but keeps its token so that tokens never
+  // decrease.
   return isLockRecord(record)
     ? record
     : { token: last, name: "", pid: 0, start: "", boot: "", since: 0, released: true };
@@ -138,7 +150,10 @@ function getLockFile(dir: string, token: number): string {
   return join(dir, `${String(token).padStart(8, "0")}.json`);
 }
 
-/** No more than tells whether it holds: another version of Vedette may have made it. */
+/**
+ * Only the fields needed to decide whether a lock is held, because another Vedette version may have written
+ * the file.
+ */
 const minimalLockSchema = z.object({
   token: z.number(),
   pid: z.number(),

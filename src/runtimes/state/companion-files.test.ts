@@ -13,7 +13,7 @@ beforeEach(() => {
 describe("Grafana's password", () => {
   const getPassword = (passwordFile: string | null) => getGrafanaPassword({ port: 3000, passwordFile }, dir);
 
-  it("is made once, kept, and for its owner's eyes", () => {
+  it("is generated once and stored in a file that only its owner can read", () => {
     const generated = getPassword(null);
     expect(generated).toMatch(/^[\w-]{24}$/);
     expect(getPassword(null)).toBe(generated);
@@ -21,7 +21,7 @@ describe("Grafana's password", () => {
     expect(statSync(getGrafanaPasswordFile(dir)).mode & 0o077).toBe(0);
   });
 
-  it("is the topology's where it names a file, which must be there", () => {
+  it("is read from the configured file, which must exist", () => {
     const file = join(dir, "mine");
     expect(() => getPassword(file)).toThrow(VedetteError);
     expect(() => getPassword(file)).toThrow(file);
@@ -30,7 +30,7 @@ describe("Grafana's password", () => {
   });
 });
 
-it("refuses to start Alertmanager without the files that its first alert would need", () => {
+it("refuses to start Alertmanager if a file needed to send alerts is missing", () => {
   const file = join(dir, "url");
   expect(() => assertServiceFilesReadable("redis-alertmanager", [file])).toThrow(file);
   writeFileSync(file, "http://127.0.0.1/\n");

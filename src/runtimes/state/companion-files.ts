@@ -10,7 +10,10 @@ import type { HttpProxyResolver } from "../../render/alertmanager.ts";
 import { isLoopback } from "../../topology/names.ts";
 import { getProxyForUrl } from "../proxy-for.ts";
 
-/** Alertmanager starts without them, and fails at the first alert. */
+/**
+ * Throws if a file that a service needs is unreadable. Alertmanager would start without it and only fail at
+ * the first alert.
+ */
 export function assertServiceFilesReadable(id: NodeId, files: readonly string[]): void {
   for (const file of files) {
     try {
@@ -24,32 +27,46 @@ export function assertServiceFilesReadable(id: NodeId, files: readonly string[])
   }
 }
 
-/** The secret in such a file; "" where it cannot be read, which `assertReadable` tells of. */
+/**
+ * Returns the trimmed contents of a secret file, or "" if it is unreadable; `assertServiceFilesReadable`
+ * reports that case.
+ */
 export function readSecretOrEmpty(file: string): string {
   return tryReadText(file)?.trim() ?? "";
 }
 
-/** The administrator's password: the topology's own file, else one that is made once and kept. */
+/**
+ * Returns the Grafana admin password from the configured `passwordFile`, or else a password that is generated
+ * once and stored.
+ */
 export function getGrafanaPassword({ passwordFile }: GrafanaSettings, stateDir: string): string {
   return passwordFile === null
     ? readOrGeneratePassword(getGrafanaPasswordFile(stateDir))
     : readGrafanaPassword(passwordFile);
 }
 
-/** With which people and Prometheus come to Alertmanager: made once and kept. */
+/**
+ * Returns the password with which users and Prometheus authenticate to Alertmanager. It is generated once and
+ * stored.
+ */
 export function getAlertmanagerPassword(stateDir: string): string {
   return readOrGeneratePassword(getAlertmanagerPasswordFile(stateDir));
 }
 
+/** Returns the path of the generated Alertmanager password. */
 export function getAlertmanagerPasswordFile(stateDir: string): string {
   return join(stateDir, "alertmanager", "password");
 }
 
-/** With which people give orders at the console: made once and kept, until there is to be a new one. */
+/**
+ * Returns the password required to run jobs in the web console. It is generated once and stored until it is
+ * reset.
+ */
 export function getConsolePassword(stateDir: string): string {
   return readOrGeneratePassword(getConsolePasswordFile(stateDir));
 }
 
+/** Deletes the stored console password, so that a new one is generated on next use. */
 export function resetConsolePassword(stateDir: string): void {
   rmSync(getConsolePasswordFile(stateDir), { force: true });
 }
@@ -66,7 +83,7 @@ function readOrGeneratePassword(file: string): string {
   return generated;
 }
 
-/** Where the generated password is, for people. */
+/** Returns the path of the generated Grafana admin password, where users can look it up. */
 export function getGrafanaPasswordFile(stateDir: string): string {
   return join(stateDir, "grafana", "admin-password");
 }
@@ -83,10 +100,14 @@ function readGrafanaPassword(file: string): string {
 }
 
 /**
- * The proxies of our own environment for Alertmanager. It looks into its environment itself since 0.26 only, and an older one does not
- * start where it is told to.
+ * Returns a function that derives an Alertmanager receiver's HTTP proxy settings from this process's
+ * environment.
  *
- * @param inside it runs in a container, where a proxy that listens on this machine alone is out of reach
+ * Alertmanager can read proxy variables itself only since 0.26, and older versions fail to start with that
+ * option.
+ *
+ * @param inContainer true if Alertmanager runs in a container, which cannot reach a proxy on the host's
+ *   loopback interface
  */
 export function createHttpProxyResolver(inContainer: boolean): HttpProxyResolver {
   return (target) => {

@@ -9,16 +9,20 @@ import type { AuxServicePortChecker } from "./companion-ports.ts";
 import type { NodeProcess, AuxServiceStatus } from "../../cluster/snapshot.ts";
 import { toPlainObject } from "../file-reads.ts";
 
-/** The settings that a companion was started with: when one of them differs, it has to be told. */
+/**
+ * A fingerprint of the settings that an auxiliary service was started with. A difference requires a restart
+ * or reload.
+ */
 export interface AuxServiceFingerprint {
-  /** Its command line, or its container's definition. */
+  /** Hash of the command line or container definition. */
   command: string;
-  /** The files that it reads again when told to. */
+  /** Hash of the configuration files that the service can reload. */
   config: string;
-  /** Where it has been reached since. */
+  /** The URL that the service was started with. */
   url: string;
 }
 
+/** Computes the fingerprint of an auxiliary service from its URL, command and configuration file contents. */
 export function computeAuxServiceFingerprint(
   url: string,
   command: unknown,
@@ -29,6 +33,7 @@ export function computeAuxServiceFingerprint(
   return { command: hash(command), config: hash(config), url };
 }
 
+/** Saves the fingerprint that an auxiliary service was started with. */
 export function saveAuxServiceFingerprint(
   paths: StatePaths,
   id: NodeId,
@@ -37,12 +42,15 @@ export function saveAuxServiceFingerprint(
   replaceJson(getFingerprintFile(paths, id), fingerprint);
 }
 
-/** It was told to read its files, and goes on as it was started otherwise. */
+/** Records the configuration hash after a reload. The rest of the service's fingerprint is unchanged. */
 export function recordAuxServiceReload(paths: StatePaths, id: NodeId, config: string): void {
   replaceJson(getFingerprintFile(paths, id), { ...readFingerprint(paths, id), config });
 }
 
-/** The action needed for a running companion that is to be as `mark` says. */
+/**
+ * Returns whether a running auxiliary service needs a restart or a reload to match the fingerprint; null if
+ * it already matches.
+ */
 export function getAuxServiceChange(
   paths: StatePaths,
   id: NodeId,
@@ -53,7 +61,10 @@ export function getAuxServiceChange(
   return before.config === fingerprint.config ? null : { id, how: "reload" };
 }
 
-/** Companions as a look tells of them: with where they are reached, and what keeps those that could be started from listening. */
+/**
+ * Returns the status of each auxiliary service, including its URL and, if it is stopped, any reason why it
+ * cannot listen on its ports.
+ */
 export async function getAuxServiceStatuses(
   topology: Topology,
   paths: StatePaths,
@@ -67,7 +78,7 @@ export async function getAuxServiceStatuses(
   return services.map(({ auxService, process, missing }) => ({
     ...process,
     kind: auxService.kind,
-    // A companion that runs may still be where the topology had it when it was started.
+    // A running service keeps the URL that it was started with, even if the configuration has changed.
     url:
       (process.pid === null ? null : readFingerprint(paths, auxService.id).url) ??
       getAuxServiceUrl(topology, auxService),

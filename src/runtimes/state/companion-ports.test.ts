@@ -23,7 +23,7 @@ const createExporter = (id: string, port: number): AuxService => ({
   target: null,
 });
 
-it("names whoever has the port of a companion, looks again only after a while, and at once for another question", async () => {
+it("names the process that holds a service's port, and caches the result briefly for the same services", async () => {
   const [taken, free] = [await startListener(), await startListener()];
   free.server.close();
   const ports = new AuxServicePortChecker(parseYaml(""), "/nowhere");
@@ -39,7 +39,7 @@ it("names whoever has the port of a companion, looks again only after a while, a
   expect([...(await ports.findConflicts([one, other], 20_000))]).toEqual([]);
 });
 
-it("knows every port of a proxy", async () => {
+it("checks every port of the proxy", async () => {
   const [write, read] = [await startListener(), await startListener()];
   write.server.close();
   const topology = parseYaml(`proxy: { writePort: ${write.port}, readPort: ${read.port} }`);
@@ -50,7 +50,7 @@ it("knows every port of a proxy", async () => {
   expect(found.get("redis-proxy")).toContain(`port ${read.port} is taken by`);
 });
 
-it("knows an address that this machine lacks, where a connection would wait for minutes", async () => {
+it("detects an address that the host lacks without waiting for a connection timeout", async () => {
   const topology = parseYaml("security: { auth: password }\nproxy: { bind: 192.0.2.1 }");
   const found = await new AuxServicePortChecker(topology, "/nowhere").findConflicts(
     listAuxServices(topology),

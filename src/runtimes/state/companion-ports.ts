@@ -13,27 +13,28 @@ import {
 import { resolveRealPath } from "./state-dir.ts";
 import type { Address } from "../../cluster/snapshot.ts";
 
-/** Finding the owner of a port takes a look at every process of the machine: ms. */
+/** How long results are cached, in ms. Finding the owner of a port scans every process on the host. */
 const CACHE_TTL_MS = 10_000;
 
 /**
- * Whether somebody else has the ports of companions that do not run. On this machine they are the same in every runtime.
+ * Detects other processes that use the ports of stopped auxiliary services. The host ports are the same in
+ * every runtime.
  *
- * Asked by connecting, and not by listening for a moment as before the start of a node: looks are many, and one of them
- * would take the port from a companion that is just being started.
+ * Probes by connecting, unlike the check before a node starts, which briefly listens. Observations are
+ * frequent, and listening could take the port from a service that is starting.
  */
 export class AuxServicePortChecker {
   private cachedConflicts: ReadonlyMap<NodeId, string> = new Map();
   private cacheKey = "";
   private checkedAt = -Infinity;
 
-  /** @param root the state directory: what has just been started from here is not somebody else */
+  /** @param root the state directory; a process just started from it is not a conflict */
   constructor(
     private readonly topology: Topology,
     private readonly root: string,
   ) {}
 
-  /** Why each of these cannot listen, without those that can. */
+  /** Returns the reason why each stopped service cannot listen, omitting services without a conflict. */
   async findConflicts(stopped: readonly AuxService[], now: number): Promise<ReadonlyMap<NodeId, string>> {
     const cacheKey = stopped.map(({ id }) => id).join();
     if (cacheKey === this.cacheKey && now - this.checkedAt < CACHE_TTL_MS) return this.cachedConflicts;
@@ -52,7 +53,10 @@ export class AuxServicePortChecker {
     return all.find((each) => each !== null) ?? null;
   }
 
-  /** The same for all ports that one other cluster has, so that people read it once. */
+  /**
+   * Describes the conflict on an address, or returns null. The text is identical for all ports of another
+   * cluster, so that it is shown only once.
+   */
   private async describeConflict(address: Address): Promise<string | null> {
     if (!(await isLocalAddress(address.host))) return `this machine has no address ${address.host}`;
     if (!(await isAcceptingConnections(address))) return null;
@@ -65,8 +69,8 @@ export class AuxServicePortChecker {
 }
 
 /**
- * The holder of a port that answers; null once it does not. A companion that was killed is gone a moment before its sockets are,
- * which belong to no process then.
+ * Returns the process that owns a port that accepts connections, or null once the port closes. The sockets of
+ * a killed service briefly outlive it and then belong to no process.
  */
 async function resolvePortHolder(address: Address): Promise<Pick<PortHolder, "process" | "cluster"> | null> {
   const probe = async () => {
@@ -80,7 +84,7 @@ async function resolvePortHolder(address: Address): Promise<Pick<PortHolder, "pr
 
 const UNKNOWN_HOLDER = { process: "somebody", cluster: null };
 
-/** Whether one could listen there, on some port. */
+/** Returns true if this host can listen on the address. */
 async function isLocalAddress(host: string): Promise<boolean> {
   return getErrorCode(await probeListen({ host, port: 0 })) !== "EADDRNOTAVAIL";
 }

@@ -15,7 +15,7 @@ let dir: string;
 let topology: Topology;
 let runtime: LocalRuntime;
 
-// Real processes, stubs in the place of Redis.
+// The tests start real processes, with stub scripts instead of Redis.
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-plane-")), `it's "here"`);
   const programs = join(dir, "bin");
@@ -32,8 +32,8 @@ afterEach(async () => {
   rmSync(join(dir, ".."), { recursive: true, force: true });
 });
 
-describe("notes for whoever comes next", () => {
-  it("are merged, not replaced", async () => {
+describe("desired node state", () => {
+  it("merges updates instead of replacing earlier entries", async () => {
     await runtime.setDesiredState({ [NODE]: true });
     await runtime.setDesiredState({ [SENTINEL]: true });
     await runtime.setDesiredState({ [NODE]: false });
@@ -43,7 +43,7 @@ describe("notes for whoever comes next", () => {
 });
 
 describe("the state directory", () => {
-  it("is taken to other addresses while nothing runs, and by nobody while a node does", async () => {
+  it("accepts new node addresses only while no node is running", async () => {
     await runtime.bindStateDir();
     for (const id of ["redis-master", NODE, SENTINEL]) await runtime.prepare(id, INITIAL_MASTER);
     topology.redis.nodes[0].port = 7000;

@@ -57,8 +57,8 @@ import { resolvePackageFile } from "./package-root.ts";
 import { spawnLogged } from "./detached-process.ts";
 
 /**
- * The state that every runtime keeps on the machine where its commands are typed, wherever the nodes themselves run: who holds
- * the cluster, which nodes are meant to be up, a pause, the steward.
+ * Base class for runtimes that keep state on the host where commands run, regardless of where the nodes run.
+ * Manages the operation lease, the desired state of the nodes, pauses and the supervisor process.
  */
 export abstract class ControlPlane {
   readonly paths: StatePaths;
@@ -81,7 +81,7 @@ export abstract class ControlPlane {
     return { running: true, pid: lock.pid, startedAt: lock.since, unserved };
   }
 
-  /** Whether a cluster was ever started from this state directory. */
+  /** Returns true if a cluster was ever started from this state directory. */
   wasStarted(): boolean {
     return readStateMarker(this.paths) !== null;
   }
@@ -98,19 +98,19 @@ export abstract class ControlPlane {
     await this.applyConfiguredAddresses();
   }
 
-  /** From now on the nodes are where the topology has them. */
+  /** Makes the configured addresses effective: updates the nodes' saved state and the state marker. */
   protected async applyConfiguredAddresses(): Promise<void> {
     if (listChangedAddresses(this.topology, this.paths).length > 0)
       await this.updateAddresses(this.getRecordedAddresses());
     writeStateMarker(this.topology, this.paths);
   }
 
-  /** Where the nodes were when the cluster was last brought up. */
+  /** Returns the node addresses from the last `up`. */
   protected getRecordedAddresses(): NodeAddress[] {
     return readStateMarker(this.paths)?.nodes ?? [];
   }
 
-  /** Has all that stopped nodes remember of one another say where they are now. */
+  /** Rewrites the saved state of the stopped nodes with each other's current addresses. */
   protected abstract updateAddresses(previousAddresses: readonly NodeAddress[]): Promise<void>;
 
   abstract inspect(): Promise<NodeProcess[]>;
@@ -127,7 +127,10 @@ export abstract class ControlPlane {
     return node === undefined ? null : this.readEffectiveAccess(await this.data.readConfig(node));
   }
 
-  /** @param conf what a running node has rewritten its configuration to */
+  /**
+   * Returns the effective access settings, or null if the cluster was never started.
+   * @param conf the configuration file as a running node has rewritten it
+   */
   protected readEffectiveAccess(conf: string | null): EffectiveAccess | null {
     const marker = readStateMarker(this.paths);
     return marker === null
@@ -208,7 +211,7 @@ export abstract class ControlPlane {
   }
 
   async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
-    // Stopping is about processes, wherever they listen.
+    // A stop acts on processes, so their addresses do not matter.
     if (kind !== "stop" && kind !== "new-way") await this.assertNoAddressDrift(`beginning ${name}`);
     return this.store.acquireLease(name, kind, wait);
   }
@@ -240,8 +243,10 @@ export abstract class ControlPlane {
 }
 
 /**
- * Starts assets/pause-timer.sh so that it outlives us and our terminal. Its text is handed over whole: a shell reads
- * a script as it goes, and in the hours of a pause the package may be replaced.
+ * Starts `assets/pause-timer.sh` detached from this process and its terminal.
+ *
+ * Passes the script as an argument, because a shell reads a script file incrementally and the package may be
+ * upgraded during a long pause.
  */
 function startPauseTimer(topology: Topology, paths: StatePaths): void {
   const record = readStateRecord(paths.root, PAUSE_RECORD);
@@ -260,5 +265,5 @@ function startPauseTimer(topology: Topology, paths: StatePaths): void {
     log: paths.log("pause"),
     env: getHelperEnv(),
   });
-  child.on("error", () => {}); // there is no sh: the steward and every command put things back as well
+  child.on("error", () => {}); // `sh` is missing; the supervisor and every command also end an expired pause
 }

@@ -5,15 +5,15 @@ import { tryReadText } from "../file-reads.ts";
 import { findOnPath } from "./binaries.ts";
 import { createPrivateDir } from "./files.ts";
 
-/** O_CLOEXEC as /proc/PID/fdinfo shows it. */
+/** The O_CLOEXEC flag in `/proc/PID/fdinfo`. */
 const O_CLOEXEC = 0o2000000;
 
 /**
- * Starts a process that outlives us, and hands it no open files but its own 0, 1 and 2.
+ * Starts a process that outlives this one and inherits no file descriptors except 0, 1 and 2.
  *
- * Whoever typed our command may have opened others: with `(flock -n 9 && vedette up) 9>lock` the whole cluster would
- * keep the lock. Node hands on what it was handed above 16 (uv_disable_stdio_inheritance stops at the first gap), and
- * cannot close a file in the child alone; bash can, in the moment in which it becomes the program.
+ * The caller may have opened others: with `(flock -n 9 && vedette up) 9>lock`, the whole cluster would keep
+ * the lock. Node.js passes on inherited descriptors above 16 (`uv_disable_stdio_inheritance` stops at the
+ * first gap) and cannot close one only in the child, so bash closes them on `exec`.
  */
 export function spawnDetached(command: string, args: readonly string[], options: SpawnOptions): ChildProcess {
   const detached = { ...options, detached: true };
@@ -24,14 +24,17 @@ export function spawnDetached(command: string, args: readonly string[], options:
   return spawn(bash, ["-c", `exec "$0" "$@" ${redirections}`, command, ...args], detached);
 }
 
-/** Where a process writes, and what else it is started with. */
+/** Spawn options for a process that writes to a log file. */
 interface LoggedSpawnOptions extends Pick<SpawnOptions, "cwd" | "env"> {
-  /** Its output is appended to this file. */
+  /** The file that stdout and stderr are appended to. */
   log: string;
   stdin?: "ignore" | "pipe";
 }
 
-/** The same for one that has a log, and that we do not wait for at our own end. */
+/**
+ * Starts a detached process with its output appended to a log file. This process can exit without waiting for
+ * it.
+ */
 export function spawnLogged(
   command: string,
   args: readonly string[],
@@ -45,12 +48,15 @@ export function spawnLogged(
   return child;
 }
 
-/** How a child has ended, by what its `exit` event tells. */
+/** Describes how a child process exited, given the arguments of its `exit` event. */
 export function describeProcessExit(code: number | null, signal: NodeJS.Signals | null): string {
   return signal === null ? `exit code ${code}` : `ended by ${signal}`;
 }
 
-/** Files of ours that a child would get, beside 0, 1 and 2. Where the system does not tell, all that are open. */
+/**
+ * Lists the file descriptors above 2 that a child would inherit. Except on Linux, the flags are unknown, so
+ * all open ones are listed.
+ */
 function listInheritableFds(): number[] {
   const linux = process.platform === "linux";
   const open = readdirSync(linux ? "/proc/self/fd" : "/dev/fd").map(Number);
@@ -58,7 +64,7 @@ function listInheritableFds(): number[] {
 }
 
 function isInheritable(fd: number): boolean {
-  // There is nothing of the directory that was just read.
+  // The descriptor used to list the directory is already closed and has no fdinfo.
   const flags = /^flags:\s*(\d+)/m.exec(tryReadText(`/proc/self/fdinfo/${fd}`) ?? "")?.[1];
   return flags !== undefined && (Number.parseInt(flags, 8) & O_CLOEXEC) === 0;
 }

@@ -6,7 +6,7 @@ const parseBackupConfig = (backup: string) =>
   parseTopology(`backup: { ${backup} }\n`, "/srv/vedette.yaml", "vedette.yaml").topology;
 const sessionEnv = { AWS_SESSION_TOKEN: "x" };
 
-it("credentials that end are told of where the steward makes backups with them", () => {
+it("reports expiring credentials only if the supervisor uses them for S3 backups", () => {
   const nightly = parseBackupConfig('s3: { url: s3://bucket/redis }, schedule: "0 2 * * *"');
   expect(usesExpiringS3Credentials(nightly, sessionEnv)).toBe(true);
   expect(usesExpiringS3Credentials(nightly, { AWS_ACCESS_KEY_ID: "x" })).toBe(false);
@@ -18,7 +18,7 @@ it("credentials that end are told of where the steward makes backups with them",
 
 afterEach(() => vi.unstubAllEnvs());
 
-it("servers keep to the policy for TLS of whoever starts them, and see none of his secrets", () => {
+it("passes the caller's OpenSSL policy to servers, but no secrets", () => {
   vi.stubEnv("OPENSSL_CONF", "/etc/company/openssl.cnf");
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "x");
   expect(getServerEnv()).toMatchObject({ OPENSSL_CONF: "/etc/company/openssl.cnf" });

@@ -1,29 +1,37 @@
 import type { Topology } from "../../topology/model.ts";
 
 /**
- * Variables that servers may see. Nothing else of the caller's environment reaches them, secrets least of all. Without `OPENSSL_CONF` a
- * policy for TLS would hold for commands, and not for the nodes that they start.
+ * The only environment variables passed to servers, so that the caller's secrets never reach them.
+ * `OPENSSL_CONF` is included so that a TLS policy applies to the nodes as well as to the commands that start
+ * them.
  */
 const SERVER_VARIABLES = ["PATH", "HOME", "LANG", "LC_ALL", "TZ", "TMPDIR", "USER", "OPENSSL_CONF"];
 
-/** The variables by which the docker programs find their engine; a Redis server has no use for them. */
+/** The variables that the Docker CLI uses to find its engine. Redis servers do not need them. */
 const DOCKER_VARIABLES = ["DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG", "XDG_RUNTIME_DIR"];
 
+/** Returns the allowlisted environment for server processes. */
 export function getServerEnv(): Record<string, string> {
   return pickEnv(SERVER_VARIABLES);
 }
 
-/** The variables that tell a program where its engine is, and which time a schedule means: it has to be replaced when they change. */
+/**
+ * Returns the variables that select the Docker engine and the time zone of schedules. A long-running process
+ * must be restarted when they change.
+ */
 export function getRestartSensitiveEnv(isDocker: boolean): Record<string, string> {
   return pickEnv([...(isDocker ? DOCKER_VARIABLES : []), "TZ"]);
 }
 
-/** For programs of our own that outlive us, and for docker's. */
+/** Returns the environment for Vedette's detached helper processes and for the Docker CLI. */
 export function getHelperEnv(): Record<string, string> {
   return pickEnv([...SERVER_VARIABLES, ...DOCKER_VARIABLES]);
 }
 
-/** The variables needed to make backups into a bucket, and to reach it and people who get alerts, where the topology has such. */
+/**
+ * Returns the AWS, CA and HTTP proxy variables needed for S3 backups and alert notifications, if those are
+ * configured.
+ */
 export function getOutboundEnv({ backup, monitoring }: Topology): Record<string, string> {
   const [usesS3, sendsAlerts] = [backup.s3 !== null, monitoring?.alertmanager != null];
   return pickEnv(
@@ -35,14 +43,20 @@ export function getOutboundEnv({ backup, monitoring }: Topology): Record<string,
   );
 }
 
-/** All that the steward has, and a command that may start one: with the variable that holds the password, where the topology names one. */
+/**
+ * Returns the environment for the supervisor and for commands that may start it, including the configured
+ * password variable, if any.
+ */
 export function getSupervisorEnv(topology: Topology): Record<string, string> {
   const { password } = topology.security;
   const passwordVariables = password?.from === "environment" ? [password.name] : [];
   return { ...getHelperEnv(), ...getOutboundEnv(topology), ...pickEnv(passwordVariables) };
 }
 
-/** Whether the steward gets credentials that end within hours, and would make backups with them for as long as it runs. */
+/**
+ * Returns true if the supervisor would run automatic S3 backups with AWS session credentials, which expire
+ * within hours.
+ */
 export function usesExpiringS3Credentials({ backup }: Topology, environment: NodeJS.ProcessEnv): boolean {
   const isAutomatic = backup.schedule !== null || backup.pointInTime;
   return backup.s3 !== null && isAutomatic && Boolean(environment["AWS_SESSION_TOKEN"]);

@@ -32,7 +32,7 @@ const COUNTS: StateRecord<Record<string, number>> = {
 const stateDir = mkdtempSync(join(tmpdir(), "vedette-store-"));
 afterEach(() => rmSync(stateDir, { recursive: true, force: true }));
 
-it("changes a note after whoever is changing it, and loses nothing of what he has written", async () => {
+it("waits for a concurrent update of a state record and keeps both changes", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const paths = getStatePaths(topology);
   const store = new FileStore(topology, paths, systemClock);
@@ -44,7 +44,7 @@ it("changes a note after whoever is changing it, and loses nothing of what he ha
   expect(await store.read(COUNTS)).toEqual({ theirs: 1, ours: 1 });
 });
 
-it("replaces bytes whole or not at all, for nobody else to read", async () => {
+it("replaces stored bytes atomically, readable only by the owner", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const store = new FileStore(topology, getStatePaths(topology), systemClock);
   const bytes = store.getBlob("kept/a.aof");
@@ -67,7 +67,7 @@ it("replaces bytes whole or not at all, for nobody else to read", async () => {
   expect(readdirSync(join(stateDir, "kept"))).toEqual(["a.json"]);
 });
 
-it("follows its history: whole lines, none that is damaged, and none lost when the file is moved aside", async () => {
+it("follows the history across rotation and skips partial or corrupt lines", async () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const paths = getStatePaths(topology);
   const store = new FileStore(topology, paths, systemClock);
@@ -89,11 +89,11 @@ it("follows its history: whole lines, none that is damaged, and none lost when t
   expect(await reader.readNew()).toEqual([]);
 });
 
-describe("the lease", () => {
+describe("the operation lease", () => {
   const topology = { ...buildDefaultCluster().topology, stateDir };
   let runtime: LocalRuntime;
 
-  it("is one at a time, and its refusal names the holder", async () => {
+  it("allows one holder at a time and names the holder when it refuses", async () => {
     const clock = { now: () => 1, monotonic: () => (ticks += 1_000), sleep: async () => {} };
     let ticks = 0;
     runtime = new LocalRuntime(topology, NO_SECRETS, clock);
@@ -109,7 +109,7 @@ describe("the lease", () => {
     await next.release();
   });
 
-  it("is waited for while the steward repairs, and whoever waits is told of it once", async () => {
+  it("waits for a supervisor repair and reports the wait once", async () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
     const messages: string[] = [];
     const clock = useFakeClock((ms) => ms > 20_000 && release());
@@ -120,21 +120,21 @@ describe("the lease", () => {
     await lease.release();
   });
 
-  it("is waited for while an `up` changes the way in, for that may be the stand-in of one that was killed", async () => {
+  it("waits for an access migration, which may be the recovery process of a killed `up`", async () => {
     const release = holdLeaseInOtherProcess("up", "command", "new-way");
     useFakeClock((ms) => ms > 20_000 && release());
     await expect(runtime.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow("`up` (pid");
     await (await runtime.acquireLease("down", "stop")).release();
   });
 
-  it("is refused where the steward never ends", async () => {
+  it("is refused if the supervisor never finishes", async () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
     useFakeClock();
     await expect(runtime.acquireLease("up", "change")).rejects.toThrow("`restart of redis-slave-2` (pid");
     release();
   });
 
-  it("is refused after a moment where another command has it", async () => {
+  it("is refused after a short wait if another command holds it", async () => {
     const release = holdLeaseInOtherProcess("switchover", "command");
     const clock = useFakeClock();
     await expect(runtime.acquireLease("up", "change")).rejects.toThrow("`switchover` (pid");
@@ -142,7 +142,7 @@ describe("the lease", () => {
     release();
   });
 
-  it("is not waited for any longer once whoever waits is interrupted", async () => {
+  it("stops waiting when the caller is interrupted", async () => {
     const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
     const interrupt = new AbortController();
     const clock = useFakeClock((ms) => ms > 5_000 && interrupt.abort(new Error("interrupted")));
@@ -153,7 +153,7 @@ describe("the lease", () => {
     release();
   });
 
-  it("keeps the steward waiting for its own other work no longer than for anybody's", async () => {
+  it("uses the short timeout when the supervisor waits for another of its own tasks", async () => {
     const clock = useFakeClock();
     const supervisorLock = tryAcquireLock(runtime.paths.lockDir("steward"), "steward", 0);
     const work = await runtime.acquireLease("failover of redis-master", "repair");
@@ -165,7 +165,7 @@ describe("the lease", () => {
     if (isLockAcquired(supervisorLock)) supervisorLock.release();
   });
 
-  it("leaves repairs to others while its holder only waits, and is theirs no longer than that", async () => {
+  it("allows repairs only while the holder is waiting", async () => {
     const repairing: Lease[] = [];
     let waitFinished = false;
     useFakeClock(() => waitFinished && void repairing.pop()?.release());
@@ -183,13 +183,13 @@ describe("the lease", () => {
       await expect(acquireRepairLease()).rejects.toThrow("`restart of redis-slave-2`");
       waitFinished = true;
     });
-    expect(repairing, "went on while somebody still repaired").toEqual([]);
+    expect(repairing, "the operation continued during a repair").toEqual([]);
     expect(await runtime.store.getOperation()).toMatchObject({ name: "up", waits: false });
     await expect(acquireRepairLease()).rejects.toThrow("`up`");
     await lease.release();
   });
 
-  /** Time that passes only while somebody waits for the lease. */
+  /** Recreates the runtime with a fake clock that advances only while a caller waits for the lease. */
   function useFakeClock(onTick: (ms: number) => void = () => {}): Clock {
     let ms = 0;
     const clock = { now: () => ms, monotonic: () => ms, sleep: async (by: number) => onTick((ms += by)) };
@@ -197,7 +197,10 @@ describe("the lease", () => {
     return clock;
   }
 
-  /** Another process that has the lease, be it the steward; gives what releases the lease. */
+  /**
+   * Simulates another process (the supervisor or a command) that holds the lease. Returns a function that
+   * releases it.
+   */
   function holdLeaseInOtherProcess(
     operation: string,
     by: "steward" | "command",

@@ -48,17 +48,20 @@ import { createPrivateDir, readText, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
 import { getSupervisorLock } from "./steward-process.ts";
 
-/** A change takes milliseconds, and its right ends with the process that has it: ms. */
+/**
+ * How long to wait for the lock on state records, in ms. An update takes milliseconds, and the lock is freed
+ * if its holder exits.
+ */
 const RECORD_LOCK_TIMEOUT_MS = 5_000;
 
-/** How long a command waits for another one that is about to end: ms. */
+/** How long a command waits for the lease while another command holds it, in ms. */
 const LEASE_TIMEOUT_MS = 3_000;
 /**
- * How long it waits for the steward, whose repairs end by themselves. One after an `up` that was killed may start node
- * after node, and a container takes seconds where the machine is busy: ms.
+ * How long a command waits for a supervisor repair to finish, in ms. After a killed `up`, a repair may start
+ * several nodes in turn, and each container takes seconds on a busy host.
  */
 const REPAIR_WAIT_TIMEOUT_MS = 60_000;
-/** People take a shorter silence for the command's own work: ms. */
+/** Delay before a wait for the lease is reported, in ms. Users do not notice a shorter wait. */
 const WAIT_NOTICE_DELAY_MS = 1_000;
 
 interface LeaseRequest {
@@ -66,7 +69,10 @@ interface LeaseRequest {
   kind: OperationKind;
 }
 
-/** The shared state, in files below the state directory: for all who work on the cluster from this machine. */
+/**
+ * Stores cluster state in files in the state directory, shared by all processes on this host that manage the
+ * cluster.
+ */
 export class FileStore implements ClusterStore {
   constructor(
     protected readonly topology: Topology,
@@ -101,7 +107,7 @@ export class FileStore implements ClusterStore {
 
   async getOperation(): Promise<OperationStatus | null> {
     const operationLock = getLockHolder(this.paths.lockDir("operation"));
-    // A repair beside an operation that waits is what acts.
+    // If a repair runs while an operation waits, report the repair, because it is the one making changes.
     const lock = operationLock?.waits
       ? (getLockHolder(this.paths.lockDir("repair")) ?? operationLock)
       : operationLock;
@@ -163,14 +169,15 @@ export class FileStore implements ClusterStore {
       read: () => createReadStream(file, { highWaterMark: 1024 * 1024 }),
       write: async (chunks, { synced } = { synced: true }) => {
         createPrivateDir(dirname(file));
-        // Now: a stream that opens it by itself would make it after it was removed, where `chunks` throws at once.
+        // Open the file now. If `chunks` throws immediately, a stream that opened it lazily would recreate it
+        // after the cleanup.
         const fd = openSync(part, "w", 0o600);
         try {
           await pipeline(chunks, createWriteStream(part, { fd, flush: synced }));
           renameSync(part, file);
           if (synced) await syncToDisk(dirname(file));
         } finally {
-          rmSync(part, { force: true }); // on a full disk half of them would keep the nodes from writing
+          rmSync(part, { force: true }); // a partial file could keep the disk full and block the nodes' writes
         }
       },
       delete: async () => [file, part].forEach((each) => rmSync(each, { force: true })),
@@ -195,7 +202,11 @@ export class FileStore implements ClusterStore {
   }
 }
 
-/** @param root the state directory */
+/**
+ * Reads and validates a state record. Returns null if it is missing, or if it is invalid and not critical.
+ * @param root the state directory
+ * @throws {VedetteError} if a critical record (one with `StateRecord.critical`) is invalid
+ */
 export function readStateRecord<T>(root: string, { name, schema, critical }: StateRecord<T>): T | null {
   const file = getRecordFile(root, name);
   const text = readText(file);
@@ -204,7 +215,7 @@ export function readStateRecord<T>(root: string, { name, schema, critical }: Sta
   try {
     const parsed = schema.safeParse(JSON.parse(text));
     if (parsed.success) return parsed.data;
-    const [first] = parsed.error.issues; // its own message is all of them, as JSON
+    const [first] = parsed.error.issues; // the error's own message lists all issues as JSON
     throw new Error(`${first?.path.join(".") || "all of it"} is wrong (${first?.message})`);
   } catch (cause) {
     throw new VedetteError(`reading ${file}, which tells ${critical.description}`, {
@@ -216,7 +227,10 @@ export function readStateRecord<T>(root: string, { name, schema, critical }: Sta
 
 const getRecordFile = (root: string, name: string) => join(root, `${name}.json`);
 
-/** Nobody begins to act while the steward still repairs what it began beside an operation that only waited. */
+/**
+ * Tries to acquire the operation lock. Fails while the supervisor is still running a repair that it started
+ * alongside a waiting operation.
+ */
 function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: number): FileLock | LockRecord {
   const lock = tryAcquireLock(paths.lockDir("operation"), operation.name, now, operation.kind);
   const repair = getLockHolder(paths.lockDir("repair"));
@@ -226,8 +240,11 @@ function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: numbe
 }
 
 /**
- * A repair has the lease like any operation, or a place beside one that only waits. Whoever waits says that it acts again
- * before it looks for repairs, and we look again once we have our place: of two that meet, at least one gives way.
+ * Tries to acquire the operation lock for a repair, or the separate repair lock if the current operation is
+ * only waiting.
+ *
+ * A waiting operation clears its flag before it checks for repairs, and the repair rechecks the flag after
+ * acquiring its lock. In a race, at least one of them yields.
  */
 function tryLockRepair(paths: StatePaths, repair: LeaseRequest, now: number): FileLock | LockRecord {
   const waiting = getLockHolder(paths.lockDir("operation"));
@@ -271,16 +288,19 @@ function createBusyError({ name }: Topology, operation: string, holder: LockReco
   );
 }
 
-/** The holder in words, where no person may know of it and it ends by itself; else null. */
+/**
+ * Describes the lease holder if it justifies a long wait: background work that finishes by itself and that
+ * the user may not know about. Otherwise returns null.
+ */
 function describeBackgroundHolder(
   holder: LockRecord,
   { kind }: LeaseRequest,
   paths: StatePaths,
 ): string | null {
-  // The steward itself looks again soon, and must not wait for its own other hand.
+  // The supervisor retries soon anyway and must not block on another of its own tasks.
   if (holder.pid === process.pid) return null;
   if (holder.pid === getSupervisorLock(paths)?.pid) return `the steward, which is at work: ${holder.name}`;
-  // It may be the stand-in of one that was killed.
+  // The holder may be the recovery process of an access migration that was killed.
   const isMigrating = holder.kind === "new-way" && kind !== "repair";
   return isMigrating ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
 }

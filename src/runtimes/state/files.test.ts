@@ -22,8 +22,8 @@ beforeEach(() => {
   dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
 });
 
-describe("files", () => {
-  it("are their owner's alone, and so are the directories made for them", () => {
+describe("state files", () => {
+  it("creates files and directories that only the owner can access", () => {
     const file = join(dir, "a b", "it's");
     replaceFile(file, "x");
     expect(readText(file)).toBe("x");
@@ -32,14 +32,14 @@ describe("files", () => {
     expect(readdirSync(join(dir, "a b"))).toEqual(["it's"]);
   });
 
-  it("read as nothing where there is none, also below a file", () => {
+  it("returns null for a missing file, even if its parent is a regular file", () => {
     writeFileSync(join(dir, "file"), "");
     expect(readText(join(dir, "none"))).toBeNull();
     expect(readText(join(dir, "file", "below"))).toBeNull();
     expect(() => readText(dir)).toThrow("EISDIR");
   });
 
-  it("hold JSON, or nothing when they are damaged", () => {
+  it("reads JSON, and returns null for a corrupt or missing file", () => {
     replaceJson(join(dir, "x.json"), { a: [1] });
     expect(readJson(join(dir, "x.json"))).toEqual({ a: [1] });
     writeFileSync(join(dir, "x.json"), '{ "a": [1');
@@ -47,7 +47,7 @@ describe("files", () => {
     expect(readJson(join(dir, "none.json"))).toBeNull();
   });
 
-  it("are made by one of two, and leave nothing beside them", () => {
+  it("lets only the first of two exclusive creations succeed and leaves no temporary files", () => {
     const file = join(dir, "claim");
     expect(createFileExclusively(file, "first")).toBe(true);
     expect(createFileExclusively(file, "second")).toBe(false);
@@ -60,7 +60,7 @@ describe("files", () => {
       throw Object.assign(new Error(`${code}: it refuses`), { code });
     });
 
-  it.each(["EACCES", "EROFS", "ENOSPC"])("that the disk refuses (%s) are explained", (code) => {
+  it.each(["EACCES", "EROFS", "ENOSPC"])("adds context and advice to a %s error", (code) => {
     const write = () => failWithCode(code);
     expect(write).toThrow(VedetteError);
     expect(write).toThrow("writing wanted.json");
@@ -71,18 +71,18 @@ describe("files", () => {
     }
   });
 
-  // Nobody may make files there, root neither.
-  it.each(["/sys/kernel", "/sys/kernel/vedette"])("in %s are explained as well", (parentDir) => {
+  // Not even root can create files in these directories.
+  it.each(["/sys/kernel", "/sys/kernel/vedette"])("adds context to a failed write in %s", (parentDir) => {
     const file = join(parentDir, "wanted.json");
     expect(() => replaceFile(file, "x")).toThrow(VedetteError);
     expect(() => replaceFile(file, "x")).toThrow(parentDir);
   });
 
-  it("that fail in a way nobody foresaw are left to tell it themselves", () => {
+  it("rethrows unknown errors unchanged", () => {
     expect(() => failWithCode("EMFILE")).toThrow("EMFILE: it refuses");
   });
 
-  it("go with their directory, though somebody writes there for another moment", async () => {
+  it("deletes a directory while another process is still writing to it", async () => {
     const busy = join(dir, "busy");
     mkdirSync(busy);
     const script = 'n=0; while [ $n -lt 3000 ]; do : >"$0/$n"; n=$((n + 1)); done';
@@ -94,7 +94,7 @@ describe("files", () => {
     expect(existsSync(busy)).toBe(false);
   });
 
-  it("need a directory, which may be there already", () => {
+  it("creates nested directories and accepts existing ones", () => {
     mkdirSync(join(dir, "there"));
     createPrivateDir(join(dir, "there"));
     createPrivateDir(join(dir, "there", "deep", "er"));

@@ -5,12 +5,12 @@ import writeFileAtomic from "write-file-atomic";
 import { getErrorCode, VedetteError } from "../../errors.ts";
 import { tryParseJson } from "../file-reads.ts";
 
-/** Nobody but the owner reads what Vedette keeps: configurations may hold passwords. */
+/** State files are readable only by their owner, because configurations may contain passwords. */
 const PRIVATE_FILE_MODE = 0o600;
 const SHARED_FILE_MODE = 0o644;
 const PRIVATE_DIR_MODE = 0o700;
 
-/** Advice for a file system that refuses. */
+/** Remediation advice by file system error code. */
 const REMEDIES: Record<string, string> = {
   EACCES: "work as the user who owns it, or choose another place with `stateDir` in vedette.yaml",
   EPERM: "work as the user who owns it, or choose another place with `stateDir` in vedette.yaml",
@@ -21,13 +21,17 @@ const REMEDIES: Record<string, string> = {
   EDQUOT: "the quota is used up: make room",
 };
 
+/** Creates a directory and its parents, accessible only to the owner. */
 export function createPrivateDir(path: string): void {
   withFileErrorAdvice(`making the directory ${path}`, () =>
     mkdirSync(path, { recursive: true, mode: PRIVATE_DIR_MODE }),
   );
 }
 
-/** Has a refusal of the file system say what was being done, and what helps; other errors are left as they are. */
+/**
+ * Runs `work` and wraps known file system errors with the failed action and remediation advice. Rethrows
+ * other errors unchanged.
+ */
 export function withFileErrorAdvice<T>(action: string, work: () => T): T {
   try {
     return work();
@@ -38,14 +42,17 @@ export function withFileErrorAdvice<T>(action: string, work: () => T): T {
 }
 
 /**
- * Deletes a directory with all that is in it. Who was killed may have left children that write there for another moment
- * (an append-only file that is made anew): then it is not empty yet, and is tried again.
+ * Deletes a directory recursively. Retries, because children of a killed process (such as an AOF rewrite) may
+ * briefly keep writing to it.
  */
 export async function removeTree(path: string): Promise<void> {
   await rm(path, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 }
 
-/** Readers see the old content or the new one, also after a power cut (written aside, synced, renamed). */
+/**
+ * Replaces a file atomically (write to a temporary file, fsync, rename). Readers see the old or the new
+ * content, even after a power failure.
+ */
 export function replaceFile(path: string, content: string, fsync = true): void {
   createPrivateDir(dirname(path));
   withFileErrorAdvice(`writing ${path}`, () =>
@@ -53,14 +60,16 @@ export function replaceFile(path: string, content: string, fsync = true): void {
   );
 }
 
-/** As `replaceFile`, unless the file says so already. */
+/** Replaces a file atomically, unless it already has this content. */
 export function replaceFileIfChanged(path: string, content: string): void {
   if (readText(path) !== content) replaceFile(path, content);
 }
 
 /**
- * As `replaceFile`, but not synced: for hints that are written every second and may be a little old after a power cut.
- * Its directory must be there: one that was deleted a moment ago (`clean`) must not come back.
+ * Replaces a JSON file atomically without fsync. Use it for advisory data that is written every second and
+ * may be stale after a power failure.
+ *
+ * Does not create the directory, so that a directory just deleted by `clean` does not reappear.
  */
 export function replaceAdvisoryJson(path: string, value: unknown): void {
   const options = { mode: PRIVATE_FILE_MODE, fsync: false };
@@ -69,13 +78,15 @@ export function replaceAdvisoryJson(path: string, value: unknown): void {
   );
 }
 
+/** Atomically replaces a file with `value` as formatted JSON. */
 export function replaceJson(path: string, value: unknown, fsync = true): void {
   replaceFile(path, `${JSON.stringify(value, null, 2)}\n`, fsync);
 }
 
-/** The file's text, or null if there is none. */
+/** Returns a file's text, or null if the file does not exist. */
 export function readText(path: string): string | null {
-  // The steward asks several times a second for files that are mostly absent; an exception costs more than a look.
+  // The supervisor polls mostly absent files several times per second, and this check is cheaper than an
+  // exception.
   if (!existsSync(path)) return null;
   try {
     return withFileErrorAdvice(`reading ${path}`, () => readFileSync(path, "utf8"));
@@ -90,12 +101,18 @@ export function readNonEmptyText(path: string): string | null {
   return readText(path) || null;
 }
 
-/** The file's JSON, or null if there is none or it is damaged: such files hold hints, never the only truth. */
+/**
+ * Returns a file's parsed JSON, or null if it is missing or corrupt. Use it only for advisory files that are
+ * not the sole source of truth.
+ */
 export function readJson(path: string): unknown {
   return tryParseJson(readText(path));
 }
 
-/** Makes `path` with `content` unless it exists already; false if it does. Of two callers one wins. */
+/**
+ * Atomically creates `path` with `content`. Returns false if it already exists, so only one of two concurrent
+ * callers succeeds.
+ */
 export function createFileExclusively(path: string, content: string): boolean {
   const tempPath = `${path}.${process.pid}.${Math.random().toString(36).slice(2)}`;
   try {
@@ -112,7 +129,10 @@ export function createFileExclusively(path: string, content: string): boolean {
   }
 }
 
-/** As `replaceFile`, for what a container reads as another user; the directories above keep everybody else out. */
+/**
+ * Atomically replaces a world-readable file, for a container that runs as another user. The private parent
+ * directories keep other host users out.
+ */
 export function replaceSharedFile(path: string, content: string): void {
   createPrivateDir(dirname(path));
   withFileErrorAdvice(`writing ${path}`, () =>

@@ -4,8 +4,8 @@ import { describe, expect, it } from "vitest";
 import { pollUntil } from "../../clock.ts";
 import { getProcessIdentity, isProcessAlive, getOwnProcessIdentity } from "./identity.ts";
 
-describe("the identity of a process", () => {
-  it("is its own, and stays the same while it lives", async () => {
+describe("process identity", () => {
+  it("stays valid until the process exits", async () => {
     const child = spawn("sleep", ["60"]);
     await once(child, "spawn");
     const identity = getProcessIdentity(child.pid ?? 0);
@@ -18,13 +18,13 @@ describe("the identity of a process", () => {
     expect(isProcessAlive(identity!)).toBe(false);
   });
 
-  it("is not that of another process with the same pid, nor of another boot", () => {
+  it("does not match the same PID with another start time or boot ID", () => {
     const own = getOwnProcessIdentity();
     expect(isProcessAlive({ ...own, start: "1" })).toBe(false);
     expect(isProcessAlive({ ...own, boot: "another" })).toBe(false);
   });
 
-  it("is found of a process with a name that looks like the end of one", async () => {
+  it("is parsed correctly if the command name contains a closing parenthesis", async () => {
     const child = spawn("sh", [
       "-c",
       'cp "$(command -v sleep)" "/tmp/x) R 1 $$" && exec "/tmp/x) R 1 $$" 60',
@@ -36,22 +36,19 @@ describe("the identity of a process", () => {
     spawnSync("rm", ["-f", `/tmp/x) R 1 ${child.pid}`]);
     child.kill("SIGKILL");
     await once(child, "exit");
-    // Started within this boot, after this very test process.
+    // The child started after this test process, in the same boot.
     expect(Number(identity?.start)).toBeGreaterThanOrEqual(Number(getOwnProcessIdentity().start));
   });
 
-  it.runIf(process.platform === "linux")(
-    "is none for a zombie, which nobody but its parent can end",
-    async () => {
-      // It ends only after the shell has become a sleep, which reaps nobody.
-      const parent = spawn("sh", ["-c", "sleep 0.3 & echo $!; exec sleep 60"]);
-      const [line] = (await once(parent.stdout, "data")) as [Buffer];
-      const zombie = Number(line.toString());
-      const dead = await pollUntil(async () => getProcessIdentity(zombie) === null, { timeoutMs: 5_000 });
-      const state = spawnSync("ps", ["-o", "stat=", "-p", String(zombie)], { encoding: "utf8" }).stdout;
-      parent.kill("SIGKILL");
-      expect(dead).toBe(true);
-      expect(state).toMatch(/^Z/);
-    },
-  );
+  it.runIf(process.platform === "linux")("is null for a zombie", async () => {
+    // The child exits only after the shell has been replaced by `sleep`, which never reaps it.
+    const parent = spawn("sh", ["-c", "sleep 0.3 & echo $!; exec sleep 60"]);
+    const [line] = (await once(parent.stdout, "data")) as [Buffer];
+    const zombie = Number(line.toString());
+    const dead = await pollUntil(async () => getProcessIdentity(zombie) === null, { timeoutMs: 5_000 });
+    const state = spawnSync("ps", ["-o", "stat=", "-p", String(zombie)], { encoding: "utf8" }).stdout;
+    parent.kill("SIGKILL");
+    expect(dead).toBe(true);
+    expect(state).toMatch(/^Z/);
+  });
 });

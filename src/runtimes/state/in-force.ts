@@ -11,7 +11,11 @@ import { getManagedPasswordFile } from "./rotation-files.ts";
 import { loadClientTls, getTrustedServerUids } from "./secrets.ts";
 import type { StateMarker } from "./state-dir.ts";
 
-/** @param conf what a running node has rewritten its configuration to */
+/**
+ * Returns the node addresses, credentials and TLS settings that the running cluster uses, which may differ
+ * from `vedette.yaml`.
+ * @param conf the configuration file as a running node has rewritten it
+ */
 export function readEffectiveAccessSettings(
   topology: Topology,
   paths: StatePaths,
@@ -28,7 +32,10 @@ export function readEffectiveAccessSettings(
   return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
 }
 
-/** The TLS settings that the topology file had, by the files with which Vedette comes in. */
+/**
+ * Reconstructs the TLS settings that the cluster was started with, from Vedette's client certificate files
+ * and a node's configuration.
+ */
 function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string): TlsSettings {
   const authClients = parseRedisConf(conf).find(({ name }) => name === "tls-auth-clients")?.args[0];
   const clients =
@@ -40,13 +47,19 @@ function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string)
   };
 }
 
-/** As noted; where the topology has them when none were noted, or when they were moved together with the state directory. */
+/**
+ * Returns the TLS files recorded in the state marker. Falls back to the configured paths if none were
+ * recorded or the files moved with the state directory.
+ */
 function resolveTlsFiles({ security: { tls } }: Topology, { tls: recorded }: StateMarker): TlsFiles | null {
   if (recorded === null || (recorded !== undefined && existsSync(recorded.ca))) return recorded;
   return tls && getTlsFiles(tls, "client");
 }
 
-/** Also those that nodes and containers were started with: the operator's own file may have been made anew since. */
+/**
+ * Lists the candidate operator passwords. Includes those that nodes and containers were started with, because
+ * the password file may have been regenerated since.
+ */
 function listKnownPasswords(topology: Topology, paths: StatePaths): string[] {
   const operatorFile = getManagedPasswordFile(topology, "operator");
   const nodeSecretFiles = topology.redis.nodes.map(({ id }) => join(paths.redis(id), "secret"));

@@ -13,8 +13,8 @@ function readLogs(): string[] {
   return listLogFiles(log).map((file) => readFileSync(file, "utf8"));
 }
 
-describe("logs", () => {
-  it("are moved aside once they are too long, and the oldest goes", () => {
+describe("log rotation", () => {
+  it("rotates an oversized log and deletes the oldest file", () => {
     for (const text of ["one", "two", "three", "four"]) {
       writeFileSync(log, text);
       expect(rotateLog(log, 2, 2)).toBe(true);
@@ -25,14 +25,14 @@ describe("logs", () => {
     expect(readLogs()).toEqual(["three", "four", "five"]);
   });
 
-  it("are left alone up to the limit, and when there are none", () => {
+  it("does not rotate a log that is missing or within the limit", () => {
     expect(rotateLog(log, 2, 2)).toBe(false);
     writeFileSync(log, "ab");
     expect(rotateLog(log, 2, 2)).toBe(false);
     expect(readLogs()).toEqual(["ab"]);
   });
 
-  it("may be kept not at all, or once", () => {
+  it("supports keeping zero or one old file", () => {
     writeFileSync(log, "long");
     expect(rotateLog(log, 2, 0)).toBe(true);
     expect(listLogFiles(log)).toEqual([]);

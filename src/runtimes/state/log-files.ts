@@ -1,6 +1,6 @@
 import { renameSync, rmSync, statSync } from "node:fs";
 
-/** A node's log and its rotated predecessors (`.1` is the youngest), oldest first; only those that exist. */
+/** Lists a log and its rotated files (`.1` is the newest), oldest first. Omits files that do not exist. */
 export function listLogFiles(path: string, maxRotated = 100): string[] {
   const rotated: string[] = [];
   for (let n = 1; n <= maxRotated && exists(`${path}.${n}`); n++) rotated.unshift(`${path}.${n}`);
@@ -8,8 +8,9 @@ export function listLogFiles(path: string, maxRotated = 100): string[] {
 }
 
 /**
- * Moves a log aside once it is larger than `maxBytes`, keeping `keep` old ones. Redis opens its logfile anew for
- * each line (serverLogRaw), so renaming is enough: no signal, no lost line.
+ * Rotates a log that is larger than `maxBytes`, keeping `keep` old files. Returns true if it was rotated.
+ *
+ * Redis reopens its log file for every line (`serverLogRaw`), so renaming needs no signal and loses no lines.
  */
 export function rotateLog(path: string, maxBytes: number, keep: number): boolean {
   const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;

@@ -5,9 +5,14 @@ import { resolvePackageFile } from "./package-root.ts";
 import type { StatePaths } from "./paths.ts";
 import { spawnLogged } from "./detached-process.ts";
 
-// The parts of a `NewWay` that all runtimes have in common.
+// The parts of `AccessMigrationHost` that all runtimes share.
 
-/** Rendering what four nodes are to take is a tenth of a second, and reading it out of containers more: none in which Sentinels are to rest. */
+/**
+ * Wraps `toTake` with a cache that can be filled before the Sentinels are stopped, to keep their downtime
+ * short.
+ *
+ * Rendering the new settings for four nodes takes about 0.1 s, and reading from containers takes longer.
+ */
 export function withPrecomputedSettings(
   toTake: AccessMigrationHost["getPendingMigration"],
 ): Pick<AccessMigrationHost, "prefetch" | "getPendingMigration"> {
@@ -21,10 +26,16 @@ export function withPrecomputedSettings(
   };
 }
 
-/** A line dismisses it. A pipe ends without one however its writer does, which no handler of signals would see of SIGKILL. */
+/**
+ * Shell script that exits if it reads a line, and otherwise runs its arguments. The pipe closes however its
+ * writer exits, including by SIGKILL, which no signal handler sees.
+ */
 const RUN_UNLESS_DISMISSED = 'read -r _ || exec "$@"';
 
-/** As `NewWay.standIn`: a shell that does nothing but wait, and becomes `vedette up`. What that says is in `stand-in.log`. */
+/**
+ * Starts the recovery process for `AccessMigrationHost.startRecoveryProcess`: a shell that waits and, unless
+ * dismissed, executes `vedette up`. Its output goes to `stand-in.log`.
+ */
 export function startRecoveryProcess(
   topology: Topology,
   paths: StatePaths,
@@ -50,7 +61,8 @@ export function startRecoveryProcess(
     stdin: "pipe",
     env: getSupervisorEnv(topology),
   });
-  // Without it the change goes on all the same, and one that is cut short with the next `up`.
+  // The migration can proceed without a recovery process. If it is then interrupted, the next `up` resumes
+  // it.
   child.on("error", () => {});
   child.stdin?.on("error", () => {});
   const closeStdin = (line: string) => {

@@ -5,18 +5,21 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { findClusterByPath } from "./other-clusters.ts";
 
-/** A process that has taken a port of ours says by its output where we look for whose it is: what lies there is its own. */
+/**
+ * A process that holds one of the cluster's ports chooses its own stdout, and therefore controls the marker
+ * file that is read to identify it.
+ */
 it.each<[string, (file: string) => void]>([
-  ["a pipe, at which one waits for good", (file) => execFileSync("mkfifo", [file])],
-  ["a link to what has no end", (file) => symlinkSync("/dev/zero", file)],
+  ["a FIFO that would block forever", (file) => execFileSync("mkfifo", [file])],
+  ["a symlink to an endless device", (file) => symlinkSync("/dev/zero", file)],
   [
-    "a file larger than any of ours",
+    "an oversized file",
     (file) => {
       writeFileSync(file, "");
       truncateSync(file, 3 * 1024 ** 3);
     },
   ],
-])("the cluster of another process is not asked of %s", (_, createMarker) => {
+])("ignores a marker that is %s", (_, createMarker) => {
   const dir = mkdtempSync(join(tmpdir(), "vedette-other-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   createMarker(join(dir, "cluster.json"));

@@ -5,18 +5,18 @@ import { isStateMarker, resolveRealPath, type StateMarker } from "./state-dir.ts
 import { tryReadLink, tryParseJson, withOpenFile } from "../file-reads.ts";
 import { tryOrNull } from "../../errors.ts";
 
-/** A cluster of Vedette's on this machine. */
+/** A Vedette cluster on this host. */
 export interface OtherCluster {
-  /** Its state directory. */
+  /** The cluster's state directory. */
   root: string;
   marker: StateMarker;
 }
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
-/** Ours have some kilobytes: bytes. */
+/** Maximum size of a state marker, in bytes. Real markers are a few kilobytes. */
 const MAX_MARKER_BYTES = 1024 * 1024;
 
-/** The cluster in whose state a path lies, or null. */
+/** Returns the cluster whose state directory contains `path`, or null. */
 export function findClusterByPath(path: string): OtherCluster | null {
   const marker = readUntrustedMarker(join(path, "cluster.json"));
   if (isStateMarker(marker)) return { root: path, marker };
@@ -24,8 +24,10 @@ export function findClusterByPath(path: string): OtherCluster | null {
 }
 
 /**
- * The JSON of a file that another user may have put there: a process says by its output where we look. A pipe, or what has no end,
- * would hold the steward for good.
+ * Reads a marker's JSON, accepting only a small regular file.
+ *
+ * The path comes from another process's stdout, so another user may control it. A FIFO or an endless file
+ * would block the supervisor forever.
  */
 function readUntrustedMarker(file: string): unknown {
   const read = (fd: number) => {
@@ -35,34 +37,43 @@ function readUntrustedMarker(file: string): unknown {
   return tryParseJson(tryOrNull(() => withOpenFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)));
 }
 
-/** `NAME in DIRECTORY`, for messages. Another user may have written the marker, so never load the topology that it names. */
+/**
+ * Formats a cluster as `NAME in DIRECTORY` for messages. Another user may have written the marker, so never
+ * load the configuration file that it names.
+ */
 export function formatClusterLocation({ root, marker }: OtherCluster): string {
   return `${marker.name} in ${dirname(join(root, marker.topology))}`;
 }
 
-/** ` of cluster NAME in DIRECTORY`; "" for none. */
+/** Returns the message suffix " of cluster NAME in DIRECTORY", or "" if `cluster` is null. */
 export function formatClusterSuffix(cluster: OtherCluster | null): string {
   return cluster === null ? "" : ` of cluster ${formatClusterLocation(cluster)}`;
 }
 
 /**
- * The cluster that a process works for: nodes and stewards write their logs into its state, and the kernel tells where that
- * is now. Null for others, and where there is no /proc.
+ * Returns the cluster that a process belongs to, or null for unrelated processes and on systems without
+ * /proc.
+ *
+ * Nodes and supervisors send stdout to a log in their state directory, and /proc shows that file's current
+ * path.
  */
 export function findClusterByPid(pid: number): OtherCluster | null {
   const log = getStdoutPath(pid);
   return log === null ? null : findClusterByPath(dirname(log));
 }
 
-/** Null for another user's process, and one that is gone. */
+/** Returns the path of a process's stdout, or null if the process has exited or belongs to another user. */
 function getStdoutPath(pid: number): string | null {
   return tryReadLink(`/proc/${pid}/fd/1`);
 }
 
-/** Whether a process that is on record in a state directory works for another one, of which this is a copy. */
+/**
+ * Returns true if a process recorded in the state directory `root` belongs to another cluster, which happens
+ * when `root` is a copy of that cluster's directory.
+ */
 export function isProcessOfOriginalCluster(pid: number, root: string): boolean {
   const [log, realRoot] = [getStdoutPath(pid), resolveRealPath(root)];
-  // Each look asks this of every process: mostly the path says it, and no file is read.
+  // Fast path that reads no marker, because every observation runs this check for every process.
   if (log === null || dirname(log) === getLogDir(realRoot)) return false;
   const cluster = findClusterByPath(dirname(log));
   return cluster !== null && cluster.root !== realRoot;

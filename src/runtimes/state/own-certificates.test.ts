@@ -37,7 +37,7 @@ async function collectStartWarnings(topology: Topology): Promise<string> {
   return warnings.join("\n");
 }
 
-it("may be a whole chain, for servers alone, of an authority whose root is named", async () => {
+it("accepts a server-only chain if the CA file has the root and client certificates are not required", async () => {
   const chain = await issueCertificateChain({ usages: ["server"] });
   writeCertificates(chain);
   expect(await collectStartWarnings(createTopology())).toBe("");
@@ -52,7 +52,7 @@ it("may be a whole chain, for servers alone, of an authority whose root is named
   );
 });
 
-it("must have the names of nodes, also as *.example.com, but for those that ran with them before", async () => {
+it("requires the nodes' host names or a matching wildcard, but only warns for nodes that already ran", async () => {
   const names = "redis: { replicas: 1 }\nsentinel: { count: 1 }\nannounce: a.example.com\nbind: 127.0.0.1\n";
   const topology = createTopology("", names);
   writeCertificates(await issueCertificateChain({ hosts: ["*.example.com"] }));
@@ -65,7 +65,7 @@ it("must have the names of nodes, also as *.example.com, but for those that ran 
   expect(await collectStartWarnings(topology)).toContain("not good for a.example.com");
 });
 
-it("are how Vedette knows its nodes, and are not shown to who would refuse them", async () => {
+it("recognizes nodes by the supplied certificate, and does not send a server-only certificate as a client", async () => {
   const chain = await issueCertificateChain({ usages: ["server"], hosts: ["redis.example.com"] });
   writeCertificates(chain);
   const [ca, cert, key] = ["ca.crt", "redis.crt", "redis.key"].map((name) => join(dir, name));

@@ -8,14 +8,17 @@ import { readText } from "./files.ts";
 import { getStatePaths } from "./paths.ts";
 import { readStateMarker } from "./state-dir.ts";
 
-/** Something to mend in the user's own certificates. */
+/** A problem with the user-supplied certificates. */
 export interface UserCertificateProblem extends CertificateProblem {
   file: string;
-  /** Whether nothing may be started with them. */
+  /** True if the problem prevents the cluster from starting. */
   blocksStart: boolean;
 }
 
-/** The first fault that keeps nodes from one another, else all that others will stumble over. */
+/**
+ * Validates the user-supplied certificates. Returns the first problem that prevents connections between
+ * nodes, or else all missing host names, which affect clients.
+ */
 export async function checkUserCertificates(
   topology: Topology,
   now: number,
@@ -55,7 +58,11 @@ export async function checkUserCertificates(
   }));
 }
 
-/** @param note told what keeps nobody from starting */
+/**
+ * Validates the user-supplied certificates before a start.
+ * @param onWarning receives warnings that do not prevent the start
+ * @throws {UsageError} if a problem prevents the start
+ */
 export async function assertUserCertificatesValid(
   topology: Topology,
   now: number,
@@ -71,8 +78,11 @@ export async function assertUserCertificatesValid(
 }
 
 /**
- * As those compare who go there: `*.example.com` has many. Nodes do not, so a renewal that lost a name must not keep down what ran
- * with these files before.
+ * Finds node addresses that the certificate does not cover, matching as clients do (including wildcards such
+ * as `*.example.com`).
+ *
+ * Nodes do not verify host names, so a name lost in a renewal does not block a node that already ran with
+ * these files.
  */
 function findMissingHostNames(
   topology: Topology,

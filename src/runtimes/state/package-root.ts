@@ -3,7 +3,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { VedetteError } from "../../errors.ts";
 
-/** A file that ships with the package, whether we run from `src/` or bundled from `dist/`. */
+/**
+ * Returns the absolute path of a file in the Vedette package, whether running from `src/` or from the bundle
+ * in `dist/`.
+ */
 export function resolvePackageFile(relative: string): string {
   let dir = dirname(fileURLToPath(import.meta.url));
   for (;;) {

@@ -27,8 +27,8 @@ function readFromFile(path: string | null): string | null {
   return readPassword(createTopology(path === null ? null : { from: "file", path }));
 }
 
-describe("a password that is generated", () => {
-  it("is made once, for its owner alone, and is none before", () => {
+describe("a generated password", () => {
+  it("is null until it is generated, and is generated only once, in an owner-only file", () => {
     const path = join(file, "..", "secrets", "password");
     const topology = createTopology({ from: "generated", path });
     expect(readPassword(topology)).toBeNull();
@@ -43,10 +43,10 @@ describe("a password that is generated", () => {
   });
 });
 
-describe("a password from elsewhere", () => {
+describe("a password from the environment or a command", () => {
   afterEach(() => vi.unstubAllEnvs());
 
-  it("is what an environment variable holds", () => {
+  it("is read from the configured environment variable", () => {
     const topology = createTopology({ from: "environment", name: "VEDETTE_TEST_PASSWORD" });
     expect(() => readPassword(topology)).toThrow(/\$VEDETTE_TEST_PASSWORD: it is not set/);
     vi.stubEnv("VEDETTE_TEST_PASSWORD", "from-outside");
@@ -55,7 +55,7 @@ describe("a password from elsewhere", () => {
     expect(() => readPassword(topology)).toThrow(/one line/);
   });
 
-  it("is the first line that a command prints, and no error tells it", () => {
+  it("is the first line of the command's output and never appears in errors", () => {
     const readFromCommand = (command: string) => readPassword(createTopology({ from: "command", command }));
     expect(readFromCommand("echo s3cret; echo more")).toBe("s3cret");
     expect(() => readFromCommand("echo s3cret; exit 3")).toThrow(/ended with 3/);
@@ -68,32 +68,32 @@ describe("a password from elsewhere", () => {
   });
 });
 
-describe("the password", () => {
-  it("is none without a file", () => expect(readFromFile(null)).toBeNull());
+describe("a password file", () => {
+  it("returns null if no password is configured", () => expect(readFromFile(null)).toBeNull());
 
   it.each([
     ["secret\n", "secret"],
     ["secret\r\n", "secret"],
     ["c3Vy/ZQ+=#$", "c3Vy/ZQ+=#$"],
-  ])("is the one line of %j", (text, password) => {
+  ])("reads the single line of %j", (text, password) => {
     writeFileSync(file, text, { mode: 0o600 });
     expect(readFromFile(file)).toBe(password);
   });
 
-  it.each([["\n"], [""], ["one\ntwo\n"], ["nul\0\n"]])("is not %j", (text) => {
+  it.each([["\n"], [""], ["one\ntwo\n"], ["nul\0\n"]])("rejects the content %j", (text) => {
     writeFileSync(file, text, { mode: 0o600 });
     expect(() => readFromFile(file)).toThrow(/one line, the password/);
   });
 
   it.each(["two words", 'a"quote', "it's", "back\\slash", "end "])(
-    "is not %j, which Sentinel cannot keep",
+    "rejects %j, which Sentinel cannot store",
     (text) => {
       writeFileSync(file, text, { mode: 0o600 });
       expect(() => readFromFile(file)).toThrow(/which Sentinel cannot keep/);
     },
   );
 
-  it("is refused from a file that others may read, that is missing or is a directory", () => {
+  it("rejects a file that is readable by others, is missing or is a directory", () => {
     writeFileSync(file, "secret\n", { mode: 0o640 });
     expect(() => readFromFile(file)).toThrow(/others than its owner may read it/);
     expect(() => readFromFile(`${file}.none`)).toThrow(/no such file/);

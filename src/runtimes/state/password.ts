@@ -6,11 +6,13 @@ import type { Topology } from "../../topology/model.ts";
 import type { SecretSource } from "../../topology/security.ts";
 import { readText, replaceFile } from "./files.ts";
 
-/** Time for a person who has to type something to get it: ms. */
+/** Timeout for `security.passwordCommand`, in ms. Long enough for a user to answer a prompt. */
 const PASSWORD_COMMAND_TIMEOUT_MS = 30_000;
 
 /**
- * The password of every node and Sentinel; null without one, and while one that is to be generated does not exist: then no
+ * Reads the password of the nodes and Sentinels from its configured source.
+ *
+ * Returns null if no password is configured, or if a generated password does not exist yet, in which case no
  * node has it either.
  */
 export function readPassword({ security, baseDir }: Topology): string | null {
@@ -21,19 +23,25 @@ export function readPassword({ security, baseDir }: Topology): string | null {
   return text === null ? null : validatePassword(text.replace(/\r?\n$/, ""), action);
 }
 
-/** Makes the password that is to be generated, once. For those who start a cluster. */
+/**
+ * Generates the password if it is configured as generated and does not exist yet. Call this before starting a
+ * cluster.
+ */
 export function ensureGeneratedPassword({ security }: Topology): void {
   const source = security.password;
   if (source?.from !== "generated" || readText(source.path) !== null) return;
   replaceFile(source.path, `${generatePassword()}\n`);
 }
 
-/** Letters and digits: it stands in configurations, environments and URLs. */
+/**
+ * Generates a random hexadecimal password, which needs no escaping in configuration files, environment
+ * variables or URLs.
+ */
 export function generatePassword(): string {
   return randomBytes(24).toString("hex");
 }
 
-/** The password that a file of the user's holds, fit for nodes and Sentinels. */
+/** Reads a password from a user-supplied file and checks that nodes and Sentinels can use it. */
 export function readPasswordFile(file: string, action: string): string {
   return validatePassword(readFromFile(file, action).replace(/\r?\n$/, ""), action);
 }
@@ -74,7 +82,7 @@ function readFromCommand(command: string, action: string, cwd: string): string {
     });
     return output.split("\n")[0] ?? "";
   } catch (cause) {
-    // Not as the cause: it has what the command has printed.
+    // Do not attach the error as the cause: it contains the command's output, which may be the password.
     throw new UsageError(`${action}: \`${command}\` ${describeCommandFailure(cause)}`, {
       next: "try it in a shell",
     });
@@ -109,7 +117,10 @@ function readFromFile(file: string, action: string): string {
   }
 }
 
-/** @throws UsageError for what a node or Sentinel could not keep */
+/**
+ * Validates a password and returns it.
+ * @throws {UsageError} if Redis or Sentinel cannot store it
+ */
 export function validatePassword(password: string, action: string): string {
   if (password === "" || /[\r\n\0]/.test(password)) {
     throw new UsageError(`${action}: it must hold one line, the password`, {
@@ -121,7 +132,8 @@ export function validatePassword(password: string, action: string): string {
       next: "write it again as UTF-8, or choose one of letters and digits",
     });
   }
-  // Sentinel writes `sentinel sentinel-pass a b` when it rewrites its file, and cannot start from that any more.
+  // Sentinel rewrites its file without quoting (`sentinel sentinel-pass a b`) and then fails to start from
+  // it.
   if (/[\s"'\\]/.test(password)) {
     throw new UsageError(`${action}: it has spaces, quotes or backslashes, which Sentinel cannot keep`, {
       next: "choose one without: base64 and hexadecimal are fine",

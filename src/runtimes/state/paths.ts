@@ -2,11 +2,13 @@ import { join } from "node:path";
 import type { NodeId, Topology, ClusterNode } from "../../topology/model.ts";
 import type { ExclusiveTask } from "../cluster-store.ts";
 
-/** Where everything of one cluster lives on this machine. All paths are absolute. */
+/** The absolute paths of a cluster's state files on this host. */
 export type StatePaths = ReturnType<typeof getStatePaths>;
 
+/** Returns the log directory within the state directory `root`. */
 export const getLogDir = (root: string): string => join(root, "log");
 
+/** Returns the paths of the files in a cluster's state directory. */
 export function getStatePaths(topology: Topology) {
   const root = topology.stateDir;
   const run = join(root, "run");
@@ -16,11 +18,11 @@ export function getStatePaths(topology: Topology) {
     logs: getLogDir(root),
     history: join(root, "history.jsonl"),
     startScript: join(root, "bin", "node-start.sh"),
-    /** Servers that a newer package has replaced, for the way back. */
+    /** Server binaries that a package upgrade replaced, kept for rollback. */
     replacedBinaries: join(root, "bin", "replaced"),
     positions: join(run, "positions.json"),
     pause: join(run, "pause.json"),
-    /** There as long as a rotation of passwords is under way; see runtimes/rotation-record.ts. */
+    /** Exists while a password rotation is in progress; see runtimes/rotation-record.ts. */
     rotation: join(root, "rotation.json"),
     desiredState: join(run, "wanted.json"),
     restartState: join(run, "supervision.json"),
@@ -34,7 +36,7 @@ export function getStatePaths(topology: Topology) {
     log: (node: NodeId) => join(root, "log", `${node}.log`),
     redis: (node: NodeId) => join(root, "redis", node),
     sentinel: (node: NodeId) => join(root, "sentinel", node),
-    /** Either of the two. */
+    /** The node's own directory, for either a Redis node or a Sentinel. */
     nodeDir: ({ kind, id }: ClusterNode) => join(root, kind, id),
     conf: ({ kind, id }: ClusterNode) => join(root, kind, id, `${kind}.conf`),
   };

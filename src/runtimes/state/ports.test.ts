@@ -9,7 +9,7 @@ import { describePortHolder, findPortConflicts } from "./ports.ts";
 const servers: Server[] = [];
 afterEach(() => servers.splice(0).forEach((server) => server.close()));
 
-/** A port that somebody has. */
+/** Listens on a random port and returns it. */
 async function occupyPort(host = "127.0.0.1"): Promise<number> {
   const server = createServer().listen({ host, port: 0 });
   servers.push(server);
@@ -17,7 +17,7 @@ async function occupyPort(host = "127.0.0.1"): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** A port that nobody has. */
+/** Returns a port that is free. */
 async function findFreePort(): Promise<number> {
   const port = await occupyPort();
   const server = servers.pop();
@@ -31,8 +31,8 @@ function createNode(port: number, ...bind: string[]): RedisNode {
   return { ...first, port, bind };
 }
 
-describe("taken ports", () => {
-  it("are found with their owner", async () => {
+describe("port conflicts", () => {
+  it("reports a port in use together with its owner", async () => {
     const port = await occupyPort();
     const [found, ...others] = await findPortConflicts([
       createNode(port, "127.0.0.1"),
@@ -43,18 +43,18 @@ describe("taken ports", () => {
     expect(found?.owner).toContain(`(pid ${process.pid})`);
   });
 
-  it("are found whatever address they are taken on", async () => {
+  it("detects conflicts for wildcard and optional bind addresses", async () => {
     const port = await occupyPort();
     expect(await findPortConflicts([createNode(port, "*")])).toMatchObject([{ host: "0.0.0.0" }]);
     expect(await findPortConflicts([createNode(port, "-127.0.0.1")])).toHaveLength(1);
   });
 
-  it("are not made by a node's own addresses: `* -::*` is what Redis binds by default", async () => {
+  it("finds no conflict between a node's own addresses, such as the Redis default `* -::*`", async () => {
     expect(await findPortConflicts([createNode(await findFreePort(), "*", "-::*")])).toEqual([]);
     expect(await findPortConflicts([createNode(await findFreePort(), "127.0.0.1", "-::1")])).toEqual([]);
   });
 
-  it("do not count an address that need not exist, and do count one that must", async () => {
+  it("reports a nonexistent address only if it is required", async () => {
     const port = await findFreePort();
     expect(await findPortConflicts([createNode(port, "-192.0.2.7")])).toEqual([]);
     expect(await findPortConflicts([createNode(port, "192.0.2.7")])).toMatchObject([
@@ -62,7 +62,7 @@ describe("taken ports", () => {
     ]);
   });
 
-  it("that somebody is just leaving are free", async () => {
+  it("treats a port as free if it is released during the check", async () => {
     const port = await occupyPort();
     const conflicts = findPortConflicts([createNode(port, "127.0.0.1")]);
     const [server] = servers.splice(0);
@@ -70,7 +70,7 @@ describe("taken ports", () => {
     expect(await conflicts).toEqual([]);
   });
 
-  it("that were free are free again for who asked", async () => {
+  it("releases a free port after probing it", async () => {
     const port = await findFreePort();
     await findPortConflicts([createNode(port, "127.0.0.1")]);
     const server = createServer().listen({ host: "127.0.0.1", port });
@@ -78,7 +78,7 @@ describe("taken ports", () => {
     await once(server, "listening");
   });
 
-  it("are told without the arguments of their owner, which may be secrets", async () => {
+  it("omits the owner's arguments, which may contain secrets", async () => {
     const script =
       "const s = require('net').createServer().listen(0, '127.0.0.1', () => console.log(s.address().port))";
     const owner = spawn(process.execPath, ["-e", script, "--", "--password", "hunter2"]);
@@ -91,7 +91,7 @@ describe("taken ports", () => {
     }
   });
 
-  it("have no owner when nobody listens", async () => {
+  it("reports no owner for a free port", async () => {
     expect(describePortHolder(await findFreePort())).toBeNull();
   });
 });

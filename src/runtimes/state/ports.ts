@@ -8,30 +8,32 @@ import { tryReadText } from "../file-reads.ts";
 import { listOpenFiles } from "../process-progress.ts";
 import { listPortListeners } from "../../redis/peer.ts";
 
-/** Listening processes and their ports. */
+/** A node or service, with the addresses and port that it listens on. */
 export interface Listener {
   id: string;
   bind: readonly string[];
   port: number;
 }
 
-/** A port that a node needs and somebody else has. */
+/** An address and port on which a node cannot listen. */
 export interface PortConflict {
   node: Listener;
   host: string;
-  /** The owner as people know it, `redis-server (pid 812)`, or null when it may not be seen. */
+  /** The process that holds the port, such as `redis-server (pid 812)`; null if it is not visible. */
   owner: string | null;
   inUse: boolean;
   error: string;
 }
 
 /**
- * A server that is killed right after it forked leaves a child that has its sockets until it runs
- * (closeChildUnusedResourceAfterFork); measured: 13 ms on a busy machine. ms.
+ * How long to wait for a port to be released, in ms.
+ *
+ * If a server is killed right after a fork, the child holds its sockets until it is scheduled
+ * (`closeChildUnusedResourceAfterFork`). Measured: 13 ms on a busy host.
  */
 export const PORT_RELEASE_TIMEOUT_MS = 500;
 
-/** Tries every address that `nodes` would listen on, and gives those that cannot be had. */
+/** Tries to listen on every address of `nodes` and returns those that are unavailable. */
 export async function findPortConflicts(nodes: readonly Listener[]): Promise<PortConflict[]> {
   let conflicts: Omit<PortConflict, "owner">[] = [];
   const areFree = async () => {
@@ -47,17 +49,17 @@ export async function findPortConflicts(nodes: readonly Listener[]): Promise<Por
 }
 
 async function tryListen(node: Listener, bind: string): Promise<Omit<PortConflict, "owner"> | null> {
-  // `-::1` is an address that need not exist; `*` and `::*` are Redis' wildcards.
+  // A leading `-` (as in `-::1`) marks an optional address; `*` and `::*` are the Redis wildcards.
   const optional = bind.startsWith("-");
   const bare = bind.replace(/^-/, "");
   const host = bare === "*" ? "0.0.0.0" : bare === "::*" ? "::" : bare;
-  // As Redis does: its IPv6 sockets leave IPv4 alone.
+  // Like Redis, bind IPv6 sockets to IPv6 only.
   const error = await probeListen({ host, port: node.port, exclusive: true, ipv6Only: true });
   const inUse = getErrorCode(error) === "EADDRINUSE";
   return error === null || (optional && !inUse) ? null : { node, host, inUse, error: error.message };
 }
 
-/** Listens there for a moment; null when that has worked. */
+/** Listens on an address and closes it again. Returns the error, or null on success. */
 export function probeListen(options: ListenOptions): Promise<Error | null> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -66,7 +68,7 @@ export function probeListen(options: ListenOptions): Promise<Error | null> {
   });
 }
 
-/** Connects there for a moment; null when that has worked. */
+/** Connects to an address and disconnects again. Returns the error, or null on success. */
 export function probeConnect(options: TcpNetConnectOpts): Promise<Error | null> {
   const socket = connect(options);
   return new Promise<Error | null>((resolve) => {
@@ -76,27 +78,31 @@ export function probeConnect(options: TcpNetConnectOpts): Promise<Error | null> 
   }).finally(() => socket.destroy());
 }
 
-/** As a sentence for whoever would start the node. */
+/** Describes a port conflict for an error message. */
 export function describePortConflict({ node, host, owner, error }: PortConflict): string {
   const needs = `${node.id} needs ${host}:${node.port}`;
   return owner === null ? `${needs}: ${error}` : `${needs}, which ${owner} has`;
 }
 
-/** The process that listens on a TCP port of this machine, as `command (pid N)`, and of which cluster if of one. */
+/**
+ * Describes the process that listens on a local TCP port as `command (pid N)`, followed by its cluster if it
+ * has one. Returns null if none is found.
+ */
 export function describePortHolder(port: number): string | null {
   const holder = findPortHolder(port);
   return holder === null ? null : `${holder.process}${formatClusterSuffix(holder.cluster)}`;
 }
 
 export interface PortHolder {
-  /** `command (pid N)` */
+  /** A description of the process, such as `command (pid N)`. */
   process: string;
-  /** Whether the process itself was found, and not only whose it is. */
+  /** True if the process was identified, false if only its user is known. */
   identified: boolean;
-  /** The cluster that it works for. */
+  /** The Vedette cluster that the process belongs to, if any. */
   cluster: OtherCluster | null;
 }
 
+/** Returns the process that listens on a local TCP port, or null if none is found. */
 export function findPortHolder(port: number): PortHolder | null {
   return process.platform === "linux" ? findHolderViaProc(port) : findHolderViaLsof(port);
 }
@@ -112,7 +118,7 @@ function findHolderViaProc(port: number): PortHolder | null {
     const cluster = findClusterByPid(Number(pid));
     return { process: `${getCommandName(pid)} (pid ${pid})${userSuffix}`, identified: true, cluster };
   }
-  // Of other users' processes the kernel tells no more.
+  // For another user's process, the kernel reveals only the UID.
   const user = uid === 0 ? "root" : describeOtherUser(uid);
   return { process: `a process of ${user}`, identified: false, cluster: null };
 }
@@ -126,8 +132,10 @@ function listSocketInodes(pid: string): string[] {
 }
 
 /**
- * The program alone, for its arguments may hold a password, and this goes into messages and support bundles. Servers that name
- * themselves have the address there, too: `redis-server 127.0.0.1:6379`.
+ * Returns a process's command without its arguments, which may contain a password and would end up in
+ * messages and support bundles.
+ *
+ * Keeps the address in a server's process title, as in `redis-server 127.0.0.1:6379`.
  */
 function getCommandName(pid: string): string {
   const [first = ""] = tryReadText(`/proc/${pid}/cmdline`)?.split("\0") ?? [];

@@ -7,7 +7,10 @@ import { EXTERNAL_MASTER_RECORD } from "../notes.ts";
 import { LEGACY_ACCESS_RECORD } from "../old-way.ts";
 import { readStateRecord } from "./file-store.ts";
 
-/** The topology from which the proxy's configuration is rendered: with a server that is adopted, and with clients that come in the old way. */
+/**
+ * Returns the topology for rendering the proxy configuration, extended with any external master being adopted
+ * and any legacy access.
+ */
 export function withProxyOverrides(topology: Topology): Topology {
   if (topology.proxy === null) return topology;
   const externalMaster = readStateRecord(topology.stateDir, EXTERNAL_MASTER_RECORD);
@@ -22,6 +25,7 @@ function getMixedModeTls({ stateDir, security }: Topology): TlsSettings | null {
   const forwarders = readStateRecord(stateDir, LEGACY_ACCESS_RECORD)?.doors ?? [];
   if (security.tls !== null) return forwarders.some(({ plain }) => plain) ? security.tls : null;
   const legacyTls = forwarders.find(({ tls }) => tls !== undefined)?.tls;
-  // They are not the topology's any more, and may have been thrown away: then HAProxy would not start, for anybody.
+  // The old certificates are no longer configured and may have been deleted. HAProxy would then fail to
+  // start, affecting all clients.
   return legacyTls && Object.values(getTlsFiles(legacyTls, PROXY_ID)).every(existsSync) ? legacyTls : null;
 }

@@ -32,7 +32,7 @@ function createTopology(password?: SecretSource): Topology {
 
 const startRotation = () => writeFileSync(join(stateDir, "rotation.json"), "{}");
 
-it("gives a Secret the passwords alone, and keeps the old one though they come back from there half way", () => {
+it("previews Secret contents without newlines, and keeps the old password if they are written back mid-rotation", () => {
   const topology = createTopology();
   ensurePasswords(topology);
   const old = readSecrets(topology).passwords?.application;
@@ -50,13 +50,13 @@ it("gives a Secret the passwords alone, and keeps the old one though they come b
   });
 });
 
-it("goes from the old passwords over both to the new ones, and may stop and go on anywhere", () => {
+it("accepts both passwords during a rotation, and can repeat every step", () => {
   const topology = createTopology();
   ensurePasswords(topology);
   const old = readSecrets(topology);
   const users = ["operator", "application"] as const;
   createNextPasswordFiles(topology, users, null);
-  expect(readSecrets(topology)).toEqual(old); // nothing has begun
+  expect(readSecrets(topology)).toEqual(old); // the rotation has not started
   startRotation();
   const both = readSecrets(topology);
   expect(both.passwords).toEqual(old.passwords);
@@ -77,7 +77,7 @@ it("goes from the old passwords over both to the new ones, and may stop and go o
   expect(readRotationPasswords(topology)).toEqual({});
 });
 
-it("changes all or none: a password that somebody else keeps stops it before anything is written", () => {
+it("writes nothing if any password is managed externally or the new password file is insecure", () => {
   mkdirSync(join(stateDir, "secrets"));
   const topology = createTopology({ from: "command", command: "pass show redis" });
   expect(() => createNextPasswordFiles(topology, ["operator", "application"], null)).toThrow(UsageError);
@@ -89,7 +89,7 @@ it("changes all or none: a password that somebody else keeps stops it before any
   );
 });
 
-it("leaves the user's own file with the new one in it", () => {
+it("writes the new password to the user's own password file", () => {
   const [userFile, newPasswordFile] = [join(stateDir, "own"), join(stateDir, "given")];
   writeFileSync(userFile, "first\n", { mode: 0o600 });
   writeFileSync(newPasswordFile, "second\n", { mode: 0o600 });
@@ -101,7 +101,7 @@ it("leaves the user's own file with the new one in it", () => {
   expect(readRotationPasswords(topology)).toEqual({ application: "first" });
 });
 
-it("is followed to its end by a process that lives through it, and which no lost file disturbs", () => {
+it("gives a long-running process the new passwords, even if a file is deleted after the rotation", () => {
   const topology = createTopology();
   ensurePasswords(topology);
   const followed = createReloadingSecrets(topology);

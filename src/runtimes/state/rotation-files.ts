@@ -8,12 +8,15 @@ import { readText, replaceFile } from "./files.ts";
 import { getStatePaths } from "./paths.ts";
 import { generatePassword, readPasswordFile } from "./password.ts";
 
-/** Where the password of one of Vedette's own users is kept. */
+/** Returns the path of the password file that Vedette manages for one of its ACL users. */
 export function getManagedPasswordFile({ stateDir }: Topology, user: AclUser): string {
   return join(stateDir, "secrets", user);
 }
 
-/** The file that holds the password of a user. @throws UsageError when somebody else keeps it */
+/**
+ * Returns the path of the file that holds a user's current password.
+ * @throws {UsageError} if the password comes from a command or an environment variable
+ */
 export function requirePasswordFile(topology: Topology, user: AclUser): string {
   if (user !== "application") return getManagedPasswordFile(topology, user);
   const { password } = topology.security;
@@ -33,13 +36,16 @@ function getRotationFile(topology: Topology, user: AclUser, which: "next" | "pre
 
 const stripNewline = (text: string) => text.replace(/\r?\n$/, "");
 
-/** Makes the passwords that are to come; those that are there already stay. `given` is the file of the application's. */
+/**
+ * Creates the next password of each user, unless it already exists.
+ * @param newPasswordFile a file with the new application password; null to generate one
+ */
 export function createNextPasswordFiles(
   topology: Topology,
   users: readonly AclUser[],
   newPasswordFile: string | null,
 ): void {
-  for (const user of users) requirePasswordFile(topology, user); // all can be changed, or none is
+  for (const user of users) requirePasswordFile(topology, user); // throws before any write if a password cannot be rotated
   const text =
     newPasswordFile === null
       ? null
@@ -50,30 +56,36 @@ export function createNextPasswordFiles(
   }
 }
 
-/** The new ones take the place of the old ones, which are kept beside them. May be repeated after a crash. */
+/**
+ * Makes each user's next password current and keeps the old one in a `.previous` file. Safe to repeat after a
+ * crash.
+ */
 export function promoteNextPasswordFiles(topology: Topology, users: readonly AclUser[]): void {
   for (const user of users) {
     const [next, current] = [getRotationFile(topology, user, "next"), requirePasswordFile(topology, user)];
     const text = readText(next);
-    if (text === null) continue; // done already
+    if (text === null) continue; // already promoted
     const old = readText(current);
     if (old !== null && stripNewline(old) !== stripNewline(text))
       replaceFile(getRotationFile(topology, user, "previous"), old);
     if (user === "application") {
-      // Perhaps in another file system, and the user's own file.
+      // Copy instead of renaming: the target may be the user's own file, on another file system.
       if (old !== text) replaceFile(current, text);
       rmSync(next);
     } else renameSync(next, current);
   }
 }
 
+/** Deletes the previous passwords of the given users at the end of a rotation. */
 export function deletePreviousPasswordFiles(topology: Topology, users: readonly AclUser[]): void {
   for (const user of users) rmSync(getRotationFile(topology, user, "previous"), { force: true });
 }
 
 /**
- * The names and contents of the files that `adoptNext` is about to leave in the directory of secrets: for a place that writes them there anew at
- * each start. Without their line ends: Kubernetes hands a Secret to applications byte for byte.
+ * Returns the names and contents of the files that `promoteNextPasswordFiles` will write, for runtimes that
+ * recreate the secrets directory at every start.
+ *
+ * Strips trailing newlines, because Kubernetes passes a Secret to applications byte for byte.
  */
 export function previewPromotedPasswordFiles(
   topology: Topology,
@@ -91,7 +103,10 @@ export function previewPromotedPasswordFiles(
   return Object.fromEntries(files) as Record<string, string>;
 }
 
-/** The other passwords that let users in while a rotation is under way; those left by one that never began let nobody in. */
+/**
+ * Returns the additional (next or previous) passwords that are accepted during a rotation. Ignores files left
+ * by a rotation that never started.
+ */
 export function readRotationPasswords(topology: Topology): Partial<UserPasswords> {
   const isRotating = existsSync(getStatePaths(topology).rotation);
   if (topology.security.auth === "off" || !isRotating) return {};

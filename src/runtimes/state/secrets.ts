@@ -14,7 +14,7 @@ import { getManagedPasswordFile, readRotationPasswords } from "./rotation-files.
 import { SERVER_USER } from "../../render/compose-service.ts";
 import { ensureCertificates } from "./certificates.ts";
 
-/** Reads what there is; nothing is made. */
+/** Reads the cluster's existing passwords and TLS files without generating missing ones. */
 export function readSecrets(topology: Topology): Secrets {
   return buildSecrets(topology, readPasswords(topology), readRotationPasswords(topology));
 }
@@ -34,8 +34,9 @@ function buildSecrets(
 }
 
 /**
- * As `readSecrets`, for those who only look at nodes and stop them: whatever cannot be read is told and is missing. Who
- * configures a node must not go on without.
+ * Reads the secrets like `readSecrets`, but reports unreadable passwords as a warning and omits them.
+ *
+ * Use it only to observe or stop nodes. Configuring a node requires all secrets.
  */
 export function readAvailableSecrets(topology: Topology, onWarning: (line: string) => void): Secrets {
   try {
@@ -56,15 +57,15 @@ export function readAvailableSecrets(topology: Topology, onWarning: (line: strin
 }
 
 /**
- * For a process that may live through a rotation that was cut short: a node that it starts meanwhile has to let in whoever
- * comes with either password.
+ * Returns secrets that are reread during a password rotation, for long-running processes. A node started
+ * during an interrupted rotation must accept both passwords.
  */
 export function createReloadingSecrets(topology: Topology): Secrets {
   const { rotation } = getStatePaths(topology);
   let [cached, wasRotating] = [readSecrets(topology), false];
   const getCurrent = () => {
     const isRotating = existsSync(rotation);
-    // Once more when it is over: on Kubernetes nobody starts us anew then.
+    // Read once more after the rotation ends, because on Kubernetes this process is not restarted.
     if (isRotating || wasRotating) cached = readSecrets(topology);
     wasRotating = isRotating;
     return cached;
@@ -91,7 +92,7 @@ function readPasswords(topology: Topology): UserPasswords | null {
     ACL_USERS.map((user) => [user, user === "application" ? configured : readUserPassword(topology, user)]),
   );
   const missing = ACL_USERS.filter((user) => passwords.get(user) === null);
-  if (missing.length === ACL_USERS.length - 1) return null; // nothing was ever started
+  if (missing.length === ACL_USERS.length - 1) return null; // the cluster was never started
   if (missing.length === 0) return mapUsersToPasswords((user) => passwords.get(user) ?? "");
   throw new UsageError(
     `reading the password of ${missing[0]}: ${getManagedPasswordFile(topology, missing[0] ?? "operator")} is gone`,
@@ -107,7 +108,7 @@ function readUserPassword(topology: Topology, user: AclUser): string | null {
   return text === null ? null : validatePassword(text.trim(), `reading the password of ${user} from ${file}`);
 }
 
-/** Makes the passwords that are to be generated, each once. For those who start a cluster. */
+/** Generates all managed passwords that do not exist yet. Call this before starting a cluster. */
 export function ensurePasswords(topology: Topology): void {
   ensureGeneratedPassword(topology);
   if (topology.security.auth !== "acl") return;
@@ -117,7 +118,10 @@ export function ensurePasswords(topology: Topology): void {
   }
 }
 
-/** The secrets of a container, which knows Vedette's own password alone: as the start script is told, by environment variables. */
+/**
+ * Reads the secrets mounted in a container, from the paths in the start script's environment variables. A
+ * container has only Vedette's own password.
+ */
 export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
   const { SECRET_FILE: file, TLS_CA: ca, TLS_CERT: cert, TLS_KEY: key } = env;
   const password = file === undefined ? null : (readText(file)?.trim() ?? null);
@@ -128,10 +132,12 @@ export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
   };
 }
 
+/** Loads the CA, certificate and key, and builds the TLS options for connecting to nodes. */
 export function loadClientTls(files: TlsFiles): NonNullable<Secrets["tls"]> {
   const [ca, cert, key] = [readPem(files.ca), readPem(files.cert), readPem(files.key)];
   const certificate = cert === null ? null : tryParseCertificate(cert);
-  // One for servers alone would be refused by who asks for any, and shown to nobody it keeps us out nowhere.
+  // Do not send a server-only certificate: a peer that asks for one would reject it, so omitting it loses
+  // nothing.
   const sendCertificate = certificate === null || findKeyUsageProblem(certificate, ["clientAuth"]) === null;
   return {
     files,
@@ -144,15 +150,15 @@ export function loadClientTls(files: TlsFiles): NonNullable<Secrets["tls"]> {
 }
 
 /**
- * A peer that shows the certificate of these files, or the one before it, is one of ours also at an address that is not in it: a renewal may
- * have lost that.
+ * Returns an identity check that accepts this cluster's certificate, or its predecessor, at any address,
+ * because a renewal may have dropped a host name. Other certificates must match the host.
  */
 function createServerIdentityCheck(certificate: X509Certificate): ConnectionOptions["checkServerIdentity"] {
   return (host, peer) =>
     hasSameCertificateOwner(certificate, peer.raw) ? undefined : checkServerIdentity(host, peer);
 }
 
-/** Null for a file that is not there yet: the first start makes it. */
+/** Reads a PEM file. Returns null if it does not exist yet; the first start creates it. */
 function readPem(file: string): string | null {
   try {
     return readText(file);
@@ -173,8 +179,10 @@ function mapUsersToPasswords(getPassword: (user: AclUser) => string): UserPasswo
 }
 
 /**
- * The users of this machine whose servers may be nodes: root, whoever runs us, and whoever has the cluster's state, since root may
- * type commands for it. Containers in the machine's own network listen as the user that they have inside.
+ * Returns the UIDs that may own a node's process: root, the current user, and the owner of the state
+ * directory (root may run commands for that user).
+ *
+ * On the host network, containers listen as the user inside the container, so that UID is included too.
  */
 export function getTrustedServerUids(topology: Topology): number[] {
   const stateOwner = statSync(topology.stateDir, { throwIfNoEntry: false })?.uid;
@@ -184,9 +192,10 @@ export function getTrustedServerUids(topology: Topology): number[] {
 }
 
 /**
- * Makes whatever the topology wants and is not there yet. For those who start a cluster.
+ * Generates the passwords and certificates that the topology needs and that do not exist yet. Call this
+ * before starting a cluster.
  *
- * @param note told what somebody should mend, and keeps nobody from starting
+ * @param onWarning receives warnings that do not prevent the start
  */
 export async function ensureSecrets(
   topology: Topology,

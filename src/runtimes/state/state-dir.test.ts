@@ -43,19 +43,19 @@ function openState(topology: Topology): void {
 }
 
 describe("a state directory", () => {
-  it("is anybody's until it is claimed, and made by claiming it", () => {
+  it("accepts any configuration file until it is claimed, and is created by the claim", () => {
     expect(() => openState(createTopology("a.yaml"))).not.toThrow();
     expect(existsSync(createTopology().stateDir)).toBe(false);
     writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("a.yaml"))).not.toThrow();
   });
 
-  it("is that of vedette.yml also under its usual name", () => {
+  it("treats vedette.yml and vedette.yaml as the same file", () => {
     writeStateMarker(createTopology("vedette.yml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
   });
 
-  it("is refused to another topology file, by name", () => {
+  it("rejects another configuration file and names both files", () => {
     writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     expect(() => openState(createTopology("b.yaml"))).toThrow(UsageError);
     expect(() => openState(createTopology("b.yaml"))).toThrow(
@@ -63,19 +63,19 @@ describe("a state directory", () => {
     );
   });
 
-  it("of the built-in defaults is that of the file which `init` would write", () => {
+  it("treats the built-in defaults as the file that `init` would write", () => {
     writeStateMarker(createTopology(null), getStatePaths(createTopology()));
     expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
     expect(() => openState(createTopology("other.yaml"))).toThrow(`${base}/vedette.yaml`);
   });
 
-  it("may be moved together with its file", () => {
+  it("can be moved together with its configuration file", () => {
     writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     renameSync(base, `${base} 2`);
     expect(() => openState(createTopology("a.yaml", `${base} 2`))).not.toThrow();
   });
 
-  it("that lies elsewhere goes on with its topology file when that is moved, or reached through a link", () => {
+  it("still accepts its configuration file if only that file is moved or reached through a symlink", () => {
     const withExternalState = (dir: string) => ({
       ...createTopology("a.yaml", dir),
       stateDir: `${base} state`,
@@ -89,7 +89,7 @@ describe("a state directory", () => {
     expect(() => openState(withExternalState(`${base} 2`))).not.toThrow();
   });
 
-  it("knows from where it was moved", () => {
+  it("reports its previous path after a move", () => {
     writeStateMarker(createTopology(), getStatePaths(createTopology()));
     expect(getPreviousStateDir(getStatePaths(createTopology()))).toBeNull();
     renameSync(base, `${base} 2`);
@@ -98,7 +98,7 @@ describe("a state directory", () => {
     );
   });
 
-  it("keeps its identity when it is moved, and a copy of it gets one of its own", () => {
+  it("keeps its ID when moved, while a copy gets a new ID", () => {
     const getId = (dir: string) =>
       getBackupOrigin(createTopology(null, dir), getStatePaths(createTopology(null, dir)))?.id;
     expect(getId(base)).toBeUndefined();
@@ -119,15 +119,15 @@ describe("a state directory", () => {
     expect(getId(copy)).toBe(copyId);
   });
 
-  it("whose mark is damaged keeps nobody out", () => {
+  it("accepts any configuration file if the marker is corrupt", () => {
     writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
     writeFileSync(getStatePaths(createTopology()).marker, "{");
     expect(() => openState(createTopology("b.yaml"))).not.toThrow();
   });
 });
 
-describe("moved nodes", () => {
-  it("are those whose address is not the one that the Sentinels have learnt", () => {
+describe("changed addresses", () => {
+  it("lists nodes whose address differs from the one that the Sentinels learned", () => {
     const before = createTopology();
     expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
     writeStateMarker(before, getStatePaths(before));
@@ -141,7 +141,7 @@ describe("moved nodes", () => {
     ]);
   });
 
-  it("are told by their network alone where that is a wider one by now", () => {
+  it("lists the subnet if only the subnet has grown", () => {
     const withSubnet = (subnet: string) => {
       const plain = createTopology();
       return { ...plain, runtime: "docker" as const, docker: { ...plain.docker, subnet } };
@@ -153,7 +153,7 @@ describe("moved nodes", () => {
     ]);
   });
 
-  it("are not those that were added or dropped", () => {
+  it("ignores nodes that were added or removed", () => {
     const before = createTopology();
     writeStateMarker(before, getStatePaths(before));
     const after = createTopology();

@@ -11,21 +11,30 @@ import { getTlsFiles, type TlsFiles } from "../../topology/security.ts";
 import type { StatePaths } from "./paths.ts";
 
 /**
- * A state directory belongs to one topology file. It is remembered relative to the directory, so that both may
- * be moved together, and the built-in defaults count as the `vedette.yaml` that `vedette init` would write.
+ * The contents of `cluster.json`, which ties a state directory to one configuration file and records how the
+ * cluster was started.
+ *
+ * The file's path is stored relative to the directory, so both can be moved together. The built-in defaults
+ * count as the `vedette.yaml` that `vedette init` would write.
  */
 export interface StateMarker {
   schema: 1;
-  /** Tells this cluster from every other, whatever its name and wherever its directory is moved. Absent in old ones. */
+  /** Unique cluster ID, independent of the name and location. Absent in older markers. */
   id?: string;
-  /** In place of `id` for what it keeps elsewhere, of one that began as a copy of another cluster's directory. */
+  /**
+   * Set if this directory started as a copy of another cluster's. Replaces `id` for data stored elsewhere,
+   * such as backups.
+   */
   parted?: string;
   name: string;
   topology: string;
-  /** Where the directory itself was when the cluster was last brought up. */
+  /** The path of the state directory at the last `up`. */
   root?: string;
   runtime: string;
-  /** Addresses that the Sentinels have learnt: changing one is not a matter of configuration. */
+  /**
+   * The node addresses that the Sentinels have learned. Editing the configuration is not enough to change
+   * them.
+   */
   nodes: {
     id: string;
     host: string;
@@ -35,20 +44,24 @@ export interface StateMarker {
   }[];
   /** `proxy.bind`; empty without a proxy. Older markers have neither this nor a node's `bind`. */
   proxyBind?: string[];
-  /** Of the network that containers have for themselves. Absent in old ones. */
+  /** The subnet of the containers' private network. Absent in older markers. */
   subnet?: string;
-  /** How nodes are let in and let others in, as a sentence has it. Absent in old ones. */
+  /** The authentication and TLS settings, as text for messages. Absent in older markers. */
   security?: string;
-  /** With what Vedette goes to nodes that speak TLS; null for plain text. Absent in old ones. */
+  /** The TLS files that Vedette connects to the nodes with; null for plaintext. Absent in older markers. */
   tls?: TlsFiles | null;
 }
 
+/** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
 export function readStateMarker(paths: StatePaths): StateMarker | null {
   const value = readJson(paths.marker);
   return isStateMarker(value) ? value : null;
 }
 
-/** @param mayBeCopy where a runtime knows more of that than the directory tells */
+/**
+ * Records the cluster's identity, addresses and access settings in the state marker.
+ * @param mayBeCopy true if the runtime has its own evidence that the directory may be a copy
+ */
 export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
   createPrivateDir(paths.root);
   const before = readStateMarker(paths);
@@ -76,7 +89,10 @@ export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCop
   } satisfies StateMarker);
 }
 
-/** As whose its backups are known; null before it was ever brought up, and so for a copy, too. */
+/**
+ * Returns the identity under which this cluster's backups are stored. Null until the first `up`, which also
+ * applies to a copied state directory.
+ */
 export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): ClusterOrigin | null {
   const marker = readStateMarker(paths);
   const id = marker?.parted ?? marker?.id;
@@ -89,25 +105,29 @@ export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): Clust
   };
 }
 
-/** Whether the directory that this one was made from is still there. */
+/** Returns true if this state directory is a copy of one that still exists. */
 function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
   if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
   const other = { ...paths, marker: join(marker.root, "cluster.json") };
   const original = readStateMarker(other);
   if (original === null || original.id !== marker.id || original.parted !== marker.parted) return false;
-  // One directory may be mounted in two places.
+  // The same directory may be mounted at two paths.
   const [here, there] = [statSync(paths.marker), statSync(other.marker)];
   return here.ino !== there.ino || here.dev !== there.dev;
 }
 
-/** Refuses to touch the state of another topology, and addresses that changed under running Sentinels. */
+/**
+ * Throws if the state directory belongs to another configuration file, records different node names, or is
+ * writable by other users.
+ */
 export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
   assertNotWritableByOthers(paths.root);
   const marker = readStateMarker(paths);
   if (marker !== null) assertSameNodeNames(topology, marker);
   if (marker === null || marker.topology === getRelativeConfigFile(topology, paths)) return;
   const owner = join(resolveRealPath(paths.root), marker.topology);
-  // A state directory that lies elsewhere stays where it is when the project's is moved.
+  // If the project directory is gone, assume that it was moved and left its external state directory in
+  // place.
   if (!existsSync(dirname(owner))) return;
   throw new UsageError(
     `opening ${paths.root}: it belongs to the file ${owner}, not to ${getConfigFile(topology)}`,
@@ -117,7 +137,7 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
   );
 }
 
-/** Under other names nothing of the cluster would be found: neither its processes nor its data. */
+/** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */
 function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker): void {
   if (nodes.length === 0 || nodes.some(({ id }) => redis.nodes.some((node) => node.id === id))) return;
   const recordedNames = nodes.map(({ id }) => id).join(", ");
@@ -129,7 +149,10 @@ function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker):
   );
 }
 
-/** Others who may write there could put a link in the place of a file, and have secrets written to where it points. */
+/**
+ * Throws if other users can write to the directory. They could replace a file with a symlink and have secrets
+ * written to its target.
+ */
 function assertNotWritableByOthers(dir: string): void {
   const mode = statSync(dir, { throwIfNoEntry: false })?.mode ?? 0;
   if ((mode & 0o022) === 0) return;
@@ -142,8 +165,8 @@ function assertNotWritableByOthers(dir: string): void {
 }
 
 /**
- * The default state directory, when this topology's cluster was started from there and `stateDir` has been set since: its
- * data would stay behind. Null otherwise.
+ * Returns the default state directory if the cluster was started there before `stateDir` was set, so that its
+ * data would be left behind. Otherwise returns null.
  */
 export function findAbandonedStateDir(topology: Topology, paths: StatePaths): string | null {
   const defaultDir = join(topology.baseDir, ".vedette", topology.name);
@@ -154,13 +177,16 @@ export function findAbandonedStateDir(topology: Topology, paths: StatePaths): st
   return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology))) ? defaultDir : null;
 }
 
-/** Where the state directory was when the cluster was last brought up, if that is not where it is now. */
+/** Returns the path of the state directory at the last `up` if it has moved since; otherwise null. */
 export function getPreviousStateDir(paths: StatePaths): string | null {
   const root = readStateMarker(paths)?.root;
   return root === undefined || root === resolveRealPath(paths.root) ? null : root;
 }
 
-/** A path without symbolic links, as far as it exists: the same directory may be typed in several ways. */
+/**
+ * Resolves symbolic links in the existing part of a path, so that different paths to the same directory
+ * compare equal.
+ */
 export function resolveRealPath(path: string): string {
   try {
     return realpathSync(path);
@@ -169,14 +195,18 @@ export function resolveRealPath(path: string): string {
   }
 }
 
+/** Returns true if `path` is inside `dir`, after resolving symbolic links. False for `dir` itself. */
 export function isInsideDir(path: string, dir: string): boolean {
   const relativePath = relative(resolveRealPath(dir), resolveRealPath(path));
   return relativePath !== "" && !relativePath.startsWith("..");
 }
 
 /**
- * The parts of this cluster that have another address than it was started with, as `redis-master 6379 → 7000`: nodes, else their network. One that got wider
- * cannot be had while the cluster runs, and Compose stops all that is in a network whose definition has changed.
+ * Lists the nodes whose configured address differs from the one they were started with, as in
+ * `redis-master 6379 → 7000`. If there are none, lists a changed Docker subnet.
+ *
+ * A subnet cannot grow while the cluster runs, because Compose stops every container in a network whose
+ * definition has changed.
  */
 export function listChangedAddresses(topology: Topology, paths: StatePaths): string[] {
   const marker = readStateMarker(paths);
@@ -195,7 +225,10 @@ export function listChangedAddresses(topology: Topology, paths: StatePaths): str
   return nodes.length === 0 && subnetChanged ? [`docker.subnet ${marker?.subnet} → ${subnet}`] : nodes;
 }
 
-/** How the running nodes let others in otherwise than vedette.yaml says, as a sentence; null when they do not. */
+/**
+ * Describes how the running nodes' authentication and TLS settings differ from `vedette.yaml`; null if they
+ * match.
+ */
 export function describeSecurityDrift(topology: Topology, paths: StatePaths): string | null {
   const [recorded, configured] = [
     readStateMarker(paths)?.security ?? formatAccessSettings(topology),
@@ -214,7 +247,7 @@ function getConfigFile(topology: Topology): string {
   return topology.file ?? join(topology.baseDir, "vedette.yaml");
 }
 
-/** `vedette.yml` under its usual name is the same cluster's. */
+/** Treats `vedette.yml` and `vedette.yaml` as the same cluster's configuration file. */
 function normalizeYamlExtension(file: string): string {
   return file.replace(/\.yml$/, ".yaml");
 }
@@ -226,9 +259,10 @@ function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
   );
 }
 
-/** The fields that the markers of all versions have. */
+/** The fields that markers of every Vedette version have. */
 const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
 
+/** Returns true if `value` has the minimal fields of a state marker. */
 export function isStateMarker(value: unknown): value is StateMarker {
   return minimalMarkerSchema.safeParse(value).success;
 }

@@ -12,17 +12,23 @@ import {
   SUPERVISOR_RECORD_KEY,
 } from "./supervision.ts";
 
-/** Some tens of thousands of events, and as many again in the file before: bytes. */
+/**
+ * Size at which the history file is rotated, in bytes. Holds tens of thousands of events; one rotated file is
+ * kept.
+ */
 const HISTORY_MAX_BYTES = 10_000_000;
 
-/** The facts that a runtime can tell its steward beside its interface. */
+/** What the supervisor needs from a runtime in addition to the `Runtime` interface. */
 export interface SupervisorRuntimeInfo {
   readonly paths: StatePaths;
-  /** How the node's last process ended, as far as the runtime saw it. */
+  /** Describes how the node's last process exited, or returns null if the runtime does not know. */
   getExitReason(node: NodeId, pid: number | null): string | null;
 }
 
-/** The files through which a steward speaks with whoever comes after it. */
+/**
+ * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
+ * only while `token` still holds the supervisor lock.
+ */
 export function createSupervisorFiles(topology: Topology, runtime: SupervisorRuntimeInfo, token: number) {
   const { paths } = runtime;
   const holdsLock = () => getLockHolder(paths.lockDir("steward"))?.token === token;
@@ -41,7 +47,7 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
     clearCrashLoop: (node: NodeId) => {
       if (holdsLock()) clearRestartState(node, paths);
     },
-    /** Why its figures cannot be asked for; null when they can. */
+    /** Records why the supervisor's metrics endpoint is unavailable; null clears the record. */
     noteUnserved: (reason: string | null) => {
       if (!holdsLock()) return;
       if (reason === null) return clearRestartState(SUPERVISOR_RECORD_KEY, paths);
@@ -54,7 +60,8 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
       const all = [...listAllNodes(topology), ...listAuxServices(topology)];
       const logs = [...all.map(({ id }) => paths.log(id)), `${paths.logs}/steward.log`];
       for (const log of logs) rotateLog(log, topology.logs.maxBytes, topology.logs.keep);
-      // Only here: of two that rotate at once, the second would throw away what the first has just moved aside.
+      // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
+      // file that the first just renamed.
       rotateLog(paths.history, HISTORY_MAX_BYTES, 1);
     },
   };

@@ -8,10 +8,10 @@ const secrets = { passwords: null, also: {}, tls: null, owners: [] };
 const s3 = { bucket: "b", prefix: "", region: null, endpoint: null, pathStyle: false };
 const getLockName = (change: object = {}) => getSupervisorLockName({ ...topology, ...change }, secrets);
 
-// Not by another object in its place: Node would keep the time zone, for all tests after these.
+// Stub variables instead of replacing `process.env`, or Node.js would keep the time zone for all later tests.
 afterEach(() => vi.unstubAllEnvs());
 
-it("is another one for a steward whose key to the bucket was renewed, or whose Redis is elsewhere", () => {
+it("changes the lock name with the S3 key or the time zone, but not with unrelated variables", () => {
   const withBucket = { backup: { ...topology.backup, s3 } };
   const [plain, bucket] = [getLockName(), getLockName(withBucket)];
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "another");
@@ -25,7 +25,7 @@ it("is another one for a steward whose key to the bucket was renewed, or whose R
   expect(getLockName()).toBe(plain);
 });
 
-it("is another one where buckets or people are reached through another proxy", () => {
+it("changes the lock name with the HTTP proxy only if outbound connections are configured", () => {
   const withAlerts = parseTopology(
     "monitoring: { alertmanager: { webhook: 'https://hooks.example.com' } }",
     "/x/vedette.yaml",

@@ -14,15 +14,20 @@ import { spawnLogged, describeProcessExit } from "./detached-process.ts";
 
 const START_TIMEOUT_MS = 10_000;
 
-/** A small heap and one semi-space: the steward holds a few kilobytes, and V8 would otherwise keep what it can. */
+/**
+ * Limits the V8 heap and semi-space. The supervisor holds only a few kilobytes of data, and V8 would
+ * otherwise retain unused memory.
+ */
 const NODE_FLAGS = ["--max-old-space-size=48", "--max-semi-space-size=1"];
 
 const SUPERVISOR_BUNDLE = "dist/steward.js";
 
 /**
- * The steward's claim carries the topology, the secrets and the programs it works with, and what it finds a bucket or an engine by, so
- * that `up` replaces one that works for an older topology, would let old passwords in again, is older than this Vedette, has a key that
- * was renewed since, or was started by a Node that an upgrade has moved away.
+ * Returns the name under which the supervisor holds its lock. It includes a hash of the topology, the
+ * secrets, the binaries, and the S3 and Docker environment.
+ *
+ * `up` compares this name and replaces a supervisor that has an outdated topology, passwords, Vedette version
+ * or S3 key, or whose Node.js binary was moved by an upgrade.
  */
 export function getSupervisorLockName(topology: Topology, secrets: Secrets): string {
   const entryPoint = readText(resolvePackageFile(SUPERVISOR_BUNDLE)); // contains the hash of the bundle
@@ -40,13 +45,18 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
   return `steward ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
 }
 
-/** The steward of this state directory, or null; not that of another one, of which this is a copy. */
+/**
+ * Returns the lock record of this state directory's supervisor, or null. Ignores a lock that was copied along
+ * with another cluster's directory.
+ */
 export function getSupervisorLock(paths: StatePaths): LockRecord | null {
   const lock = getLockHolder(paths.lockDir("steward"));
   return lock !== null && isProcessOfOriginalCluster(lock.pid, paths.root) ? null : lock;
 }
 
-/** Starts the steward for this topology unless one runs, replacing one that works for an older topology. */
+/**
+ * Starts the supervisor unless an up-to-date one is running. Replaces a supervisor with outdated settings.
+ */
 export async function startSupervisorProcess(
   topology: Topology,
   secrets: Secrets,
@@ -56,7 +66,7 @@ export async function startSupervisorProcess(
   if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
     return { pid: lock.pid, already: true };
   if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
-  // The steward of the original would keep that of its copy out.
+  // In a copied state directory, the lock of the original's supervisor would block the new one.
   const copied = getLockHolder(paths.lockDir("steward"));
   if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
     releaseLock(paths.lockDir("steward"), copied);
@@ -75,6 +85,10 @@ export async function startSupervisorProcess(
   );
 }
 
+/**
+ * Stops the supervisor with SIGTERM, then with SIGKILL after the timeout. Throws if it is still running after
+ * a second timeout.
+ */
 export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number): Promise<void> {
   const lock = getSupervisorLock(paths);
   if (lock === null) return;
@@ -86,7 +100,7 @@ export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number
   throw new VedetteError(`stopping the steward: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
 }
 
-/** Ends it as a crash would. */
+/** Kills the supervisor with SIGKILL, as in a crash, and waits until it has exited. */
 export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
   const lock = getSupervisorLock(paths);
   if (lock === null) return;

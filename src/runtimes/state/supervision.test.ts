@@ -7,7 +7,7 @@ import { tryAcquireLock, isLockAcquired } from "./claims.ts";
 import { getStatePaths } from "./paths.ts";
 import { updateDesiredState, readDesiredState } from "./supervision.ts";
 
-it("a node that an operation has stopped for now is meant to be up again once that has ended, however it ended", () => {
+it("marks a temporarily stopped node as desired again once the operation ends", () => {
   const { topology } = buildDefaultCluster();
   const paths = getStatePaths({ ...topology, stateDir: mkdtempSync(join(tmpdir(), "vedette-wishes-")) });
   const startOperation = (name: string) => {
@@ -20,7 +20,7 @@ it("a node that an operation has stopped for now is meant to be up again once th
   expect(readDesiredState(paths)).toEqual({ a: false, b: false });
   restart.release();
   expect(readDesiredState(paths)).toEqual({ a: true, b: false });
-  // Nor does the next one take it for stopped, or make it so by what it notes of others.
+  // A later operation does not mark the node as stopped again, even when it updates other nodes.
   startOperation("start b");
   updateDesiredState(paths, { b: true });
   expect(readDesiredState(paths)).toEqual({ a: true, b: true });

@@ -7,18 +7,19 @@ import { readJson, replaceJson } from "./files.ts";
 import type { StatePaths } from "./paths.ts";
 import type { ReplicationPositions } from "../records.ts";
 
-/** Under this name the steward notes what is wrong with itself. */
+/** The key under which the supervisor records its own problems. */
 export const SUPERVISOR_RECORD_KEY = "steward";
 
-/** The steward's record of nodes it restarts: read by whoever looks at the cluster. */
+/** The supervisor's restart state per node, read by every observation of the cluster. */
 const RestartState = z.record(
   z.string(),
-  // `gaveUp`: it ends again and again; it is tried again at `nextTryAt` (wall clock ms), null while it runs.
+  // `gaveUp`: the node is crash-looping. `nextTryAt`: the time of the next restart (Unix time in ms), null
+  // while it runs.
   z.looseObject({ gaveUp: z.boolean(), reason: z.string().nullable(), nextTryAt: z.number().nullish() }),
 );
 export type RestartState = z.infer<typeof RestartState>;
 
-/** The part of that record that a look at a process reports. */
+/** Converts a node's restart state into the crash-loop fields of its process status. */
 export function getCrashLoopStatus(
   state: RestartState[string] | undefined,
   pid: number | null,
@@ -28,7 +29,10 @@ export function getCrashLoopStatus(
   return { gaveUp: pid === null, failing };
 }
 
-/** Which nodes are meant to be up. One that an operation has stopped for as long as it lasts is again when that was killed. */
+/**
+ * Returns which nodes should be running. A node stopped for the duration of an operation should run again
+ * once that operation ends, even if it was killed.
+ */
 export function readDesiredState(paths: StatePaths): Record<NodeId, boolean> {
   const operation = getLockHolder(paths.lockDir("operation"))?.token;
   const entries = Object.entries(readStoredDesiredState(paths));
@@ -37,7 +41,7 @@ export function readDesiredState(paths: StatePaths): Record<NodeId, boolean> {
   );
 }
 
-/** Notes wishes; those for other nodes stay. */
+/** Updates the desired state of the given nodes and leaves other nodes unchanged. */
 export function updateDesiredState(
   paths: StatePaths,
   updates: Partial<Record<NodeId, DesiredNodeState>>,
@@ -50,25 +54,26 @@ export function updateDesiredState(
   replaceJson(paths.desiredState, { ...readStoredDesiredState(paths), ...Object.fromEntries(entries) });
 }
 
-/** A number is the token of the operation's lease for whose time the node is meant to be down. */
+/** The stored desired state. A number is a lease token: the node stays down while that lease is held. */
 const desiredStateSchema = z.record(z.string(), z.union([z.boolean(), z.number()]));
 
 function readStoredDesiredState(paths: StatePaths): z.infer<typeof desiredStateSchema> {
   return desiredStateSchema.safeParse(readJson(paths.desiredState) ?? {}).data ?? {};
 }
 
+/** Reads the supervisor's restart state. Returns an empty object if the file is missing or invalid. */
 export function readRestartState(paths: StatePaths): RestartState {
-  // Mostly there is none, and a complaint about that costs more than the look.
+  // The file is usually absent; default to `{}` because a validation error costs more than the read.
   return RestartState.safeParse(readJson(paths.restartState) ?? {}).data ?? {};
 }
 
-/** Drops what the steward noted of a node: whoever starts it begins anew. */
+/** Deletes a node's restart state, so that its next start begins without a failure history. */
 export function clearRestartState(node: NodeId, paths: StatePaths): void {
   const { [node]: dropped, ...rest } = readRestartState(paths);
   if (dropped !== undefined) replaceJson(paths.restartState, rest);
 }
 
-/** The steward's notes of every node's data while it ran, or null. */
+/** Reads the replication positions that the supervisor recorded while the nodes were running, or null. */
 export function readReplicationPositions(paths: StatePaths): ReplicationPositions | null {
   const value = readJson(paths.positions);
   return isPositions(value) ? value : null;

@@ -4,24 +4,26 @@ import { tryOrNull, UsageError } from "../../errors.ts";
 
 const WRITABLE_BY_OTHERS = 0o022;
 const STICKY = 0o1000;
-/** The limit of Linux (MAXSYMLINKS). */
+/** The Linux limit on symlinks in one path (MAXSYMLINKS). */
 const MAX_SYMLINKS = 40;
 const BINARIES = ["server", "cli", "check-rdb", "check-aof", "benchmark"].flatMap((name) => [
   `redis-${name}`,
   `valkey-${name}`,
 ]);
 
-/** Another user can replace the binaries that the topology names. */
+/** Thrown if another user can replace the configured Redis or Valkey binaries. */
 export class UntrustedBinariesError extends UsageError {}
 
 /**
- * Refuses a directory of Redis or Valkey binaries that a user other than root and the current user can change.
+ * Refuses a directory of Redis or Valkey binaries that a user other than root and the current user can
+ * change.
  *
- * Checks the directory, each binary that Vedette runs, all their parent directories, and every symlink on the way.
- * A sticky directory such as /tmp is accepted as a parent, because other users cannot replace an entry that they do not own.
+ * Checks the directory, each binary that Vedette runs, all their parent directories, and every symlink on the
+ * way. A sticky directory such as /tmp is accepted as a parent, because other users cannot replace an entry
+ * that they do not own.
  *
  * @param dir an absolute path
- * @throws {UntrustedPrograms} naming the path that another user can change
+ * @throws {UntrustedBinariesError} naming the path that another user can change
  */
 export function assertTrustedBinaries(dir: string): void {
   for (const path of [dir, ...BINARIES.map((name) => join(dir, name))]) {

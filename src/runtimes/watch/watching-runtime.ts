@@ -14,14 +14,17 @@ const refuse = async (): Promise<never> => {
 };
 
 /**
- * For a steward that sees the nodes through the network alone, in a container without the engine's socket. It knows of
- * no process, so nothing is evidence of a death, and it can start and stop none.
+ * A runtime for a supervisor in a container without the Docker socket, which sees the nodes only over the
+ * network. It cannot detect process exits, and cannot start or stop nodes.
  */
 export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
   readonly restartsByItself: Runtime["restartsByItself"] = true;
   readonly data: NodeData = NO_DATA_ACCESS;
 
-  /** The steward takes it before it asks for a failover, which without evidence it never does. */
+  /**
+   * The supervisor takes a restart hold only for a fast failover, which requires a process exit that this
+   * runtime never reports.
+   */
   readonly hold: Runtime["hold"] = refuse;
   readonly getValidationSandbox: Runtime["getValidationSandbox"] = refuse;
   readonly prepare: Runtime["prepare"] = refuse;
@@ -66,7 +69,7 @@ export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
 
   isHeld(id: NodeId): Promise<boolean>;
   async isHeld(): Promise<boolean> {
-    return false; // this runtime cannot take holds
+    return false; // this runtime cannot take restart holds
   }
 
   releaseHold(id: NodeId): Promise<void>;

@@ -9,7 +9,7 @@ import { parseBindEntry, isIpAddress, isLoopback, isWildcardAddress } from "../n
 import { isInSubnet } from "../subnet.ts";
 import { getNodeSettingKey, type RuleContext } from "./rule.ts";
 
-/** Ports and addresses: every node listens alone, is found by its peers, and not by strangers. */
+/** Reports an error if consecutive port numbering gives a node a port above 65535. */
 
 export function checkPortRange(topology: Topology, { problems, getSourceKey }: RuleContext): void {
   for (const nodes of [topology.redis.nodes, topology.sentinel.nodes]) {
@@ -25,13 +25,15 @@ export function checkPortRange(topology: Topology, { problems, getSourceKey }: R
   }
 }
 
+/** Reports an error if two nodes use the same port on overlapping addresses. */
 export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: RuleContext): void {
-  if (topology.runtime === "kubernetes") return; // each pod has its own
+  if (topology.runtime === "kubernetes") return; // Each pod has its own ports.
   const nodes = listAllNodes(topology);
   nodes.forEach((node, i) => {
     const other = nodes.slice(0, i).find((earlier) => hasPortConflict(earlier, node));
     if (other === undefined) return;
-    // Point at the one that the file sets by itself, else at the one whose count the file starts: the slip is there.
+    // Report the error at the likely mistake: a port that the file sets for one node, or else the base port
+    // that the file sets.
     const configured = [node, other].filter((candidate) =>
       problems.positions.keys.has(getSourceKey(getNodeSettingKey(candidate, "port"))),
     );
@@ -62,7 +64,10 @@ function hasPortConflict(a: ClusterNode, b: ClusterNode): boolean {
   return bindsA.some((address) => bindsB.includes(address));
 }
 
-/** Two processes cannot listen on one socket; these are easily written into the configuration of all. */
+/**
+ * Reports an error if two data nodes have the same `unixsocket` or `tls-port`. This easily happens when the
+ * directive is set for all nodes, and two processes cannot listen on one socket.
+ */
 export function checkSocketConflicts(topology: Topology, { problems }: RuleContext): void {
   for (const name of ["unixsocket", "tls-port"]) {
     const nodeByValue = new Map<string, RedisNode>();
@@ -82,7 +87,10 @@ export function checkSocketConflicts(topology: Topology, { problems }: RuleConte
   }
 }
 
-/** An address that another machine can reach needs a password: the first visitor could take the cluster. */
+/**
+ * Reports an error if a node binds a non-loopback address without authentication, which would let any client
+ * take over the cluster.
+ */
 export function checkExposedNodesRequireAuth(
   topology: Topology,
   { problems, oncePerKey, getSourceKey }: RuleContext,
@@ -106,6 +114,9 @@ function hasContainerAddress(topology: Topology, { host }: ClusterNode): boolean
   );
 }
 
+/**
+ * Reports an error if a node's advertised address is a wildcard, to which peers and clients cannot connect.
+ */
 export function checkWildcardAddresses(
   topology: Topology,
   { problems, oncePerKey, getSourceKey }: RuleContext,
@@ -121,8 +132,12 @@ export function checkWildcardAddresses(
   }
 }
 
+/**
+ * Reports an error if a node announces a non-loopback IP address but binds only loopback. Gives advice if it
+ * announces loopback while other nodes do not.
+ */
 export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSourceKey }: RuleContext): void {
-  // In a network of containers a node listens on its own address, which nobody wrote down.
+  // Skip nodes in a container network: they listen on an assigned address that does not appear in `bind`.
   const nodes = listAllNodes(topology).filter((node) => !hasContainerAddress(topology, node));
   const hasNonLoopbackNode = nodes.some((node) => !isLoopback(node.host));
   for (const node of nodes) {

@@ -7,7 +7,7 @@ import { formatDuration } from "../units.ts";
 import type { RuleContext, ValidationRule } from "./rule.ts";
 import { parseBindEntry, isLoopback } from "../names.ts";
 
-/** Companions: the proxy, the console and what watches fit beside the cluster, and let no strangers in. */
+/** A port on which an auxiliary service or the supervisor listens, with the key that configures it. */
 
 interface Listener {
   service: string;
@@ -40,6 +40,10 @@ function listListeners(topology: Topology): Listener[] {
   ];
 }
 
+/**
+ * Reports an error if the port of an auxiliary service or of the supervisor is above 65535 or conflicts with
+ * another port of the cluster.
+ */
 export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey }: RuleContext): void {
   if (["monitoring", "proxy", "console"].some((key) => problems.hasError(key))) return;
   const usedPorts = new Map(listAllNodes(topology).map(({ id, port }) => [port, id]));
@@ -57,11 +61,18 @@ export function checkAuxServicePorts(topology: Topology, { problems, oncePerKey 
   }
 }
 
-/** A rate needs two samples, and one may be missing; an exporter needs some milliseconds of a processor for each. */
+/**
+ * The allowed range of the scrape interval, in ms. Above it, a rate would lack its two samples when one
+ * scrape is missed. Below it, the few ms of exporter CPU time per scrape add up.
+ */
 const SCRAPE_INTERVAL_RANGE_MS = { min: 250, max: 60_000 };
-/** Prometheus counts nanoseconds in 63 bits, and ends at its start with more. */
+/**
+ * The longest allowed retention, in ms. Prometheus stores durations as 63-bit nanosecond counts and exits at
+ * startup if they overflow.
+ */
 const MAX_RETENTION_MS = 3650 * 86_400_000;
 
+/** Reports an error if the Prometheus scrape interval or retention is out of range. */
 export function checkPrometheusDurations({ monitoring }: Topology, { problems }: RuleContext): void {
   const prometheus = monitoring?.prometheus ?? null;
   if (prometheus === null) return;
@@ -77,6 +88,7 @@ export function checkPrometheusDurations({ monitoring }: Topology, { problems }:
     });
 }
 
+/** Reports an error if Alertmanager is enabled without a webhook, email or Slack receiver. */
 export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problems }: RuleContext): void {
   const settings = monitoring?.alertmanager;
   if (
@@ -91,6 +103,7 @@ export function checkAlertmanagerHasReceiver({ monitoring }: Topology, { problem
   });
 }
 
+/** Reports an error if the file enables Alertmanager or Grafana while Prometheus is off. */
 export function checkPrometheusDependents(
   { monitoring, runtime }: Topology,
   { problems }: RuleContext,
@@ -103,6 +116,10 @@ export function checkPrometheusDependents(
   }
 }
 
+/**
+ * Reports an error if a threshold is set on an alert that has none, or if a ratio threshold is greater than
+ * 1.
+ */
 export function checkAlertThresholds({ monitoring }: Topology, { problems }: RuleContext): void {
   for (const name of ALERT_NAMES) {
     const key = `monitoring.alerts.${name}.threshold`;
@@ -116,7 +133,10 @@ export function checkAlertThresholds({ monitoring }: Topology, { problems }: Rul
   }
 }
 
-/** Nodes take the proxy's connections for those of this machine, whoever is behind them. */
+/**
+ * Reports an error if the proxy binds a non-loopback address without authentication. Nodes see all proxied
+ * connections as local, regardless of the client's address.
+ */
 export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security }, { problems }) => {
   if (proxy === null || security.auth !== "off" || problems.hasError("security")) return;
   const exposed = proxy.bind.find((address) => !isLoopback(parseBindEntry(address)));
@@ -127,13 +147,19 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
   });
 };
 
-/** A demoted master is found by the checks: while none is made, its clients stay with it. */
+/**
+ * Reports an error if the proxy's health check interval is out of range. Clients stay connected to a demoted
+ * master until the next check.
+ */
 export const checkProxyCheckInterval: ValidationRule = ({ proxy }, { problems }) => {
   if (proxy === null || (proxy.checkMs >= 50 && proxy.checkMs <= 10_000)) return;
   problems.error("proxy.check", "must be from 50ms to 10s", { found: formatDuration(proxy.checkMs) });
 };
 
-/** A password goes over that way, and then orders. */
+/**
+ * Reports an error if the console binds a non-loopback address without TLS, because its connections carry the
+ * login password and administrative requests.
+ */
 export const checkExposedConsoleRequiresTls: ValidationRule = (
   { console: consoleSettings, security },
   { problems },

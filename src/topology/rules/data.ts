@@ -2,7 +2,10 @@ import path from "node:path";
 import type { RedisNode, Topology } from "../model.ts";
 import { getNodeSettingKey, type RuleContext } from "./rule.ts";
 
-/** Data: writes are taken, kept, and not deleted together with something else. */
+/**
+ * Reports an error if `min-replicas-to-write` exceeds the number of replicas, so that no write could be
+ * accepted.
+ */
 
 export function checkMinReplicasAttainable(topology: Topology, { problems, oncePerKey }: RuleContext): void {
   if (problems.hasError("redis.replicas")) return;
@@ -19,7 +22,10 @@ export function checkMinReplicasAttainable(topology: Topology, { problems, onceP
   }
 }
 
-/** A replica that does not know a command of its master's stream loses that write, and says so in its log alone. */
+/**
+ * Reports an error if `rename-command` differs between data nodes. A replica drops a replicated command that
+ * it does not know, and reports this only in its log.
+ */
 export function checkRenamedCommandsMatch(topology: Topology, { problems }: RuleContext): void {
   const listRenames = ({ directives }: RedisNode) =>
     directives.filter(({ name }) => name === "rename-command");
@@ -41,6 +47,10 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Rule
   );
 }
 
+/**
+ * Reports an error if two nodes share a data directory, or if `vedette clean` would delete backups or other
+ * files along with the state or data directories.
+ */
 export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: RuleContext): void {
   const { stateDir, backupDir, baseDir } = topology;
   if (isWithin(backupDir, stateDir)) {
@@ -62,12 +72,15 @@ export function checkDirectoryOverlap(topology: Topology, { problems, getSourceK
   }
 }
 
-/** True when `inner` is `outer` or lies inside of it. */
+/** Returns whether `inner` is the same path as `outer` or is inside it. */
 function isWithin(inner: string, outer: string): boolean {
   const relative = path.relative(outer, inner);
   return relative === "" || (relative !== ".." && !relative.startsWith("../"));
 }
 
+/**
+ * Gives advice if a data node has neither an AOF nor save points, so that it restarts empty after a crash.
+ */
 export function checkPersistenceEnabled(topology: Topology, { problems }: RuleContext): void {
   const nonPersistent = topology.redis.nodes.filter(
     (node) =>
@@ -81,6 +94,7 @@ export function checkPersistenceEnabled(topology: Topology, { problems }: RuleCo
   problems.info("redis.config", text, { hint: "it must then wait for another master before it starts" });
 }
 
+/** Gives advice if a production cluster evicts keys only because that is the default policy. */
 export function checkProductionEvictionPolicy(topology: Topology, { problems }: RuleContext): void {
   if (!topology.production) return;
   const directive = topology.redis.nodes[0].directives.find(({ name }) => name === "maxmemory-policy");
@@ -92,10 +106,13 @@ export function checkProductionEvictionPolicy(topology: Topology, { problems }: 
   });
 }
 
-/** Each time is a process, and a file in the archive: ms. */
+/** The minimum archive interval, in ms. Each run starts a process and adds a file to the archive. */
 const MIN_ARCHIVE_INTERVAL_MS = 1_000;
 
-/** An archive needs append-only files to copy, and times in them to go back to. */
+/**
+ * Reports an error if point-in-time recovery is enabled without its prerequisites: an AOF with timestamps and
+ * an RDB preamble on every node, and an archive interval of at least one second.
+ */
 export function checkPointInTimePrerequisites(topology: Topology, { problems }: RuleContext): void {
   const { pointInTime, archiveEveryMs } = topology.backup;
   if (!pointInTime) return;
@@ -128,7 +145,10 @@ export function checkPointInTimePrerequisites(topology: Topology, { problems }: 
   }
 }
 
-/** Valkey 9.1 writes RDB version 11 for a dual-channel sync, and that version cannot store hash field TTLs. */
+/**
+ * Gives advice if dual-channel replication is enabled. Valkey 9.1 writes RDB version 11 for a dual-channel
+ * sync, and that version cannot store hash field TTLs.
+ */
 export function checkDualChannelReplication(topology: Topology, { oncePerKey }: RuleContext): void {
   for (const { name, args, origin } of topology.redis.nodes.flatMap(({ directives }) => directives)) {
     if (name !== "dual-channel-replication-enabled" || args[0] !== "yes" || origin.from !== "file") continue;

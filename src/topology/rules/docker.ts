@@ -3,9 +3,12 @@ import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "..
 import { formatSize } from "../units.ts";
 import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from "./rule.ts";
 
-/** Containers: what they need and cannot see. */
+/** Validation rules for clusters that run in Docker containers. */
 
-/** Redis' own limit must come first: at the container's the kernel kills it. */
+/**
+ * Reports an error if the container memory limit is too close to `maxmemory`. Redis must reach its own limit
+ * first, because the kernel kills it at the container's limit.
+ */
 export function checkContainerMemoryLimit(topology: Topology, { problems }: RuleContext): void {
   const { memoryBytes } = topology.docker;
   if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("docker.memory")) return;
@@ -26,10 +29,16 @@ export function checkContainerMemoryLimit(topology: Topology, { problems }: Rule
   });
 }
 
-/** Buffers, the backlog and a fork's copies come on top of the data. */
+/**
+ * The minimum ratio of the container memory limit to `maxmemory`. Buffers, the backlog and copy-on-write
+ * pages need memory in addition to the data.
+ */
 const MIN_MEMORY_LIMIT_RATIO = 1.25;
 
-/** Containers, volumes and the network are called after the cluster, and Docker wants a letter or digit first. */
+/**
+ * Reports an error if the cluster name does not start with a letter or digit, which Docker requires of the
+ * container, volume and network names derived from it.
+ */
 export function checkDockerClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
   if (runtime !== "docker" || /^[a-zA-Z0-9]/.test(name)) return;
   problems.error("name", "must begin with a letter or digit where nodes run in containers", {
@@ -38,6 +47,9 @@ export function checkDockerClusterName({ runtime, name }: Topology, { problems }
   });
 }
 
+/**
+ * Reports an error if a data directory is configured with `runtime: docker`, which stores data in volumes.
+ */
 export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleContext): void {
   if (topology.runtime !== "docker") return;
   const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
@@ -48,7 +60,10 @@ export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleCon
   }
 }
 
-/** Redis then answers its own machine alone, which in a network of containers is the container. */
+/**
+ * Reports an error if the file enables protected mode on a bridge network without authentication. Redis would
+ * then accept connections only from its own container.
+ */
 export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: RuleContext): void {
   if (!usesBridgeNetwork(topology) || topology.security.auth !== "off") return;
   for (const { directives } of listAllNodes(topology)) {
@@ -61,7 +76,7 @@ export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: Rul
   }
 }
 
-/** Directives whose value is a file of the machine. */
+/** Directives whose value is a file path. */
 const FILE_DIRECTIVES = new Set([
   "loadmodule",
   "aclfile",
@@ -70,6 +85,10 @@ const FILE_DIRECTIVES = new Set([
   "client-reconfig-script",
 ]);
 
+/**
+ * Gives advice if a directive names a file with `runtime: docker`, because the path refers to the container
+ * and not to the host.
+ */
 export function checkContainerFilePaths(topology: Topology, { oncePerKey }: RuleContext): void {
   if (topology.runtime !== "docker") return;
   for (const { name, args, key } of listConfiguredDirectives(topology)) {

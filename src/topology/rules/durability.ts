@@ -2,7 +2,9 @@ import { getMinReplicasToWrite } from "../durability.ts";
 import type { Topology } from "../model.ts";
 import { findDirectiveKey, type RuleContext } from "./rule.ts";
 
-/** Durability: nothing in the file takes back what it promises, and writes go on after a failover. */
+/**
+ * Reports an error if a `min-replicas-*` directive in the file weakens the guarantee of the durability level.
+ */
 
 export function checkMinReplicasForDurability(
   topology: Topology,
@@ -28,8 +30,10 @@ export function checkMinReplicasForDurability(
 }
 
 /**
- * sentinelSelectSlave looks at priorities before it looks at offsets: a replica that is preferred, or the only one
- * that may be promoted, would take over without the writes that a majority has.
+ * Reports an error if `durability: confirmed` is combined with unequal replica priorities.
+ *
+ * `sentinelSelectSlave` compares priorities before replication offsets, so a preferred replica, or the only
+ * promotable one, could be promoted without writes that a majority has.
  */
 export function checkConfirmedEqualPriorities(topology: Topology, { problems }: RuleContext): void {
   if (topology.durability !== "confirmed") return;
@@ -42,6 +46,10 @@ export function checkConfirmedEqualPriorities(topology: Topology, { problems }: 
   });
 }
 
+/**
+ * Gives advice if `fenced` or `confirmed` durability is used with one replica, because writes then fail while
+ * either node is down.
+ */
 export function checkDurabilityReplicaCount(topology: Topology, { problems }: RuleContext): void {
   if (topology.durability === "async" || topology.redis.nodes.length !== 2) return;
   problems.info("durability", "with one replica no write is accepted while any node is down", {

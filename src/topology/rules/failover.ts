@@ -3,7 +3,7 @@ import { getSentinelMajority, type Topology } from "../model.ts";
 import { formatDuration, parseSize } from "../units.ts";
 import { listConfiguredDirectives, findDirectiveKey, type RuleContext } from "./rule.ts";
 
-/** Sentinel: a failover can start, finds someone to promote, and does not repeat itself. */
+/** Reports an error if the quorum exceeds the number of Sentinels, so that no failover could start. */
 
 export function checkQuorumAttainable(topology: Topology, { problems }: RuleContext): void {
   if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
@@ -15,6 +15,10 @@ export function checkQuorumAttainable(topology: Topology, { problems }: RuleCont
   });
 }
 
+/**
+ * Gives advice if there are fewer than three Sentinels, if their number is even, or if the quorum is not
+ * exactly a majority.
+ */
 export function checkSentinelCountAndQuorum(topology: Topology, { problems }: RuleContext): void {
   if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
   const { quorum, nodes } = topology.sentinel;
@@ -39,6 +43,10 @@ export function checkSentinelCountAndQuorum(topology: Topology, { problems }: Ru
   }
 }
 
+/**
+ * Reports an error if every replica has priority 0. Gives advice if there are no replicas or if their
+ * priorities differ.
+ */
 export function checkPromotableReplicas(topology: Topology, { problems }: RuleContext): void {
   if (problems.hasError("redis.replicas")) return;
   const [, ...replicas] = topology.redis.nodes;
@@ -66,12 +74,18 @@ export function checkPromotableReplicas(topology: Topology, { problems }: RuleCo
   }
 }
 
-/** Beside Sentinels and replicas: the steward, an exporter, and commands that look at every node. */
+/**
+ * The connections that Vedette needs on each node in addition to Sentinels and replicas: the supervisor, an
+ * exporter, and commands that query every node.
+ */
 const VEDETTE_CONNECTIONS = 8;
-/** The memory that an idle connection takes: bytes. */
+/** The memory used by an idle connection, in bytes. */
 const IDLE_CLIENT_BYTES = 64 * 1024;
 
-/** A client that comes too late is refused, be it the Sentinel that would promote the node. */
+/**
+ * Reports an error if `maxclients` or `maxmemory-clients` is too low for the cluster's own connections. Redis
+ * rejects any client over the limit, including a Sentinel that needs to promote the node.
+ */
 export function checkClientLimits(topology: Topology, { oncePerKey }: RuleContext): void {
   const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
   const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
@@ -97,7 +111,10 @@ function isBelow(size: string, minimum: number): boolean {
   return bytes !== null && bytes > 0 && bytes < minimum;
 }
 
-/** Rule A. A shorter down-after calls a healthy new master down and fails over again. */
+/**
+ * Reports an error if down-after is too short for the ping period. Sentinel would then mark a healthy new
+ * master as down and fail over again.
+ */
 export function checkMinDownAfter(topology: Topology, { problems }: RuleContext): void {
   if (problems.hasError("sentinel.downAfter", "sentinel.periods.ping")) return;
   const { downAfterMs, periods } = topology.sentinel;
@@ -110,8 +127,11 @@ export function checkMinDownAfter(topology: Topology, { problems }: RuleContext)
 }
 
 /**
- * Rule B. sentinelSelectSlave rejects replicas whose last INFO is older than five ping periods, and INFO comes
- * at most once a second then; the failover aborts with no-good-slave and sleeps twice its timeout.
+ * Reports an error if five ping periods do not cover the INFO period plus a margin.
+ *
+ * `sentinelSelectSlave` rejects replicas whose last INFO is older than five ping periods; while the master is
+ * down, the INFO period is at most 1 s. If all replicas are rejected, the failover aborts with
+ * `no-good-slave` and is retried only after twice the failover timeout.
  */
 export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext): void {
   if (problems.hasError("sentinel.periods")) return;
@@ -124,6 +144,10 @@ export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext
   });
 }
 
+/**
+ * Gives advice if the failover timeout exceeds one minute, because a failed attempt is retried only after
+ * twice that time.
+ */
 export function checkFailoverTimeoutLength(topology: Topology, { problems }: RuleContext): void {
   const { failoverTimeoutMs } = topology.sentinel;
   if (failoverTimeoutMs <= 60_000) return;

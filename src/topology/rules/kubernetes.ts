@@ -3,7 +3,7 @@ import { listAllNodes, type Topology } from "../model.ts";
 import { formatDuration } from "../units.ts";
 import { getNodeSettingKey, type RuleContext } from "./rule.ts";
 
-/** Kubernetes: what it takes, and what is not done there. */
+/** Reports an error if the cluster name is not a valid prefix for Kubernetes object names. */
 
 export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
   if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
@@ -13,7 +13,10 @@ export function checkKubernetesClusterName({ runtime, name }: Topology, { proble
   });
 }
 
-/** Keys that name a place or a program of this machine, and what there is in their place. */
+/**
+ * Keys that refer to paths, addresses or binaries on the host, each with a hint about what replaces it on
+ * Kubernetes.
+ */
 const HOST_ONLY_KEYS: Record<string, string> = {
   stateDir: "Vedette's own files are on a disk of its own there",
   backupDir: "backups are on Vedette's own disk there",
@@ -28,6 +31,7 @@ const HOST_ONLY_KEYS: Record<string, string> = {
   "security.passwordCommand": "passwords are made, and are in a Secret",
 };
 
+/** Reports an error for each key that refers to the host and so has no meaning on Kubernetes. */
 export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext): void {
   if (topology.runtime !== "kubernetes") return;
   const perNodeKeys = listAllNodes(topology).flatMap((node) =>
@@ -40,7 +44,7 @@ export function checkHostOnlyKeys(topology: Topology, { problems }: RuleContext)
       problems.error(key, "has no meaning on Kubernetes", { hint: `leave it out: ${alternative}` });
 }
 
-/** Refused rather than left out in silence. */
+/** Reports an error for each feature that is not supported on Kubernetes, instead of ignoring it. */
 export function checkKubernetesFeatureSupport(
   { runtime, kubernetes, security, monitoring, proxy, console: consoleSettings }: Topology,
   { problems }: RuleContext,
@@ -69,9 +73,15 @@ export function checkKubernetesFeatureSupport(
     reportUnsupported("console", "leave it out: `vedette console` shows it on your machine");
 }
 
-/** How long a master takes to find out that it is cut off (assets/pod.sh, `guard`): ms. */
+/**
+ * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`guard` in `assets/pod.sh`).
+ */
 const PARTITION_DETECTION_MS = 5_000;
 
+/**
+ * Gives advice if down-after is so short that a failover on Kubernetes can complete before a partitioned
+ * master stops accepting writes.
+ */
 export function checkKubernetesDownAfter(
   { runtime, sentinel }: Topology,
   { problems, getSourceKey }: RuleContext,

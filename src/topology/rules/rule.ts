@@ -2,26 +2,32 @@ import { listAllNodes, type ClusterNode, type Topology } from "../model.ts";
 import type { ProblemCollector } from "../problems.ts";
 
 /**
- * A rule between keys of a topology. `error` is for what would lose data, lock the cluster up or not start;
- * `info` for what is allowed but may not be meant.
+ * A validation rule that checks settings against each other. It reports an `error` if the configuration would
+ * lose data, block the cluster or fail to start, and an `info` if it is valid but may be unintended.
  */
 export type ValidationRule = (topology: Topology, report: RuleContext) => void;
 
-/** Problems, and the key of the file that a setting came from. */
+/** The helpers with which a validation rule reports problems. */
 export interface RuleContext {
   problems: ProblemCollector;
-  /** Takes a rule's first problem of each key alone: one key gives many nodes the same setting. */
+  /**
+   * Reports only a rule's first problem for each key, because one key often applies the same setting to many
+   * nodes.
+   */
   oncePerKey: Pick<ProblemCollector, "error" | "info">;
-  /** `redis.nodes.redis-slave-1.port` → `redis.port` when that is what the file says. */
+  /**
+   * Maps a setting to the key in the file that it came from, such as `redis.nodes.redis-slave-1.port` →
+   * `redis.port`.
+   */
   getSourceKey: (key: string) => string;
 }
 
-/** `redis.nodes.redis-slave-1.port` */
+/** Returns the dotted key of a per-node setting, such as `redis.nodes.redis-slave-1.port`. */
 export function getNodeSettingKey(node: ClusterNode, setting: string): string {
   return `${node.kind}.nodes.${node.id}.${setting}`;
 }
 
-/** The directives of all nodes that the file gives, each with its key there. */
+/** Returns the directives of all nodes that come from the configuration file, each with its dotted key. */
 export function listConfiguredDirectives(
   topology: Topology,
 ): { name: string; args: string[]; key: string }[] {
@@ -30,7 +36,10 @@ export function listConfiguredDirectives(
     .flatMap(({ name, args, origin }) => (origin.from === "file" ? [{ name, args, key: origin.key }] : []));
 }
 
-/** The key of the file that gives a node this directive; null where none does. */
+/**
+ * Returns the key in the configuration file that sets this directive for a node, or null if the file does not
+ * set it.
+ */
 export function findDirectiveKey({ directives }: ClusterNode, name: string): string | null {
   const origin = directives.find((directive) => directive.name === name)?.origin;
   return origin?.from === "file" ? origin.key : null;

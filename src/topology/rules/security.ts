@@ -1,7 +1,10 @@
 import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../users.ts";
 import { listConfiguredDirectives, type ValidationRule } from "./rule.ts";
 
-/** With TLS on Vedette writes these itself; two values of one would leave a node in plain text (T14). */
+/**
+ * Reports an error if the file sets a TLS directive that Vedette writes when `security.tls` is on.
+ * Conflicting values could leave a node on plaintext.
+ */
 export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey }) => {
   if (topology.security.tls === null) return;
   for (const { name, key } of listConfiguredDirectives(topology)) {
@@ -24,7 +27,10 @@ const MANAGED_TLS_DIRECTIVES = new Set([
   "tls-auth-clients",
 ]);
 
-/** A client that may publish there can send a hello of a Sentinel's, which moves the master. */
+/**
+ * Gives advice if the application may publish to `__sentinel__:hello`, where a forged Sentinel hello message
+ * can change the master.
+ */
 export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
   if (security.auth !== "acl") return;
   const matchingPattern = security.application.channels.find((pattern) =>
@@ -37,7 +43,10 @@ export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems
   });
 };
 
-/** Whether a pattern of Redis (stringmatchlen) has that name in it; `*:*` has more than one thinks. */
+/**
+ * Returns whether a Redis glob pattern (`stringmatchlen`) matches a name. For example, `*:*` also matches
+ * `__sentinel__:hello`.
+ */
 function matchesGlob(pattern: string, name: string): boolean {
   const regexSource = pattern.replaceAll(/\[[^\]]+\]|\W/g, (part) => {
     if (part === "*") return ".*";
@@ -47,11 +56,14 @@ function matchesGlob(pattern: string, name: string): boolean {
   try {
     return new RegExp(`^${regexSource}$`, "s").test(name);
   } catch {
-    return true; // a range from behind, such as [z-a], which Redis turns round
+    return true; // Assume a match for a reversed range such as `[z-a]`, which Redis accepts.
   }
 }
 
-/** As the examples of Redis have it: everything but what is dangerous. SCRIPT DEBUG is not among that. */
+/**
+ * Gives advice if the application may run SCRIPT DEBUG, which can block a node indefinitely. The common rules
+ * `+@all -@dangerous` from the Redis examples allow it.
+ */
 export const checkScriptDebugAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
   if (security.auth !== "acl" || !isScriptCommandAllowed(security.application.commands, "script|debug"))
     return;
@@ -65,13 +77,16 @@ export const checkScriptDebugAccess: ValidationRule = ({ security }, { problems,
   );
 };
 
-/** Whether rules give a command of scripts: the last one that is about it counts. */
+/** Returns whether ACL rules allow a SCRIPT subcommand. The last rule that applies to it wins. */
 function isScriptCommandAllowed(rules: readonly string[], command: `script|${string}`): boolean {
   const relevant = new Set(["@all", "@scripting", "@slow", "script", command]);
   return rules.findLast((rule) => relevant.has(rule.slice(1).toLowerCase()))?.startsWith("+") === true;
 }
 
-/** A module's commands are in no kind that the application is given, and nobody can tell what they do. */
+/**
+ * Gives advice if a module is loaded while the application has the default permissions. These do not allow
+ * module commands, because their effects are unknown.
+ */
 export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { problems }) => {
   if (
     security.auth !== "acl" ||
@@ -88,7 +103,10 @@ export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { 
   });
 };
 
-/** An ACL user of the same name would be written twice, and Redis would not start. */
+/**
+ * Reports an error if the file sets `aclfile` or defines an ACL user that Vedette manages. Redis refuses to
+ * start when a user is defined twice.
+ */
 export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) => {
   const { auth, application } = topology.security;
   if (auth !== "acl") return;

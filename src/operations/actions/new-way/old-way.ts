@@ -12,7 +12,10 @@ import { withNode, type Context } from "../../context.ts";
 import { applyProxyOverrides } from "../companions.ts";
 import { persistNodeConfig, buildSetUserCommand } from "../set-settings.ts";
 
-/** The users of the topology with their rules, as `ACL SETUSER` takes them; the first is always `default`. */
+/**
+ * Returns the configured users for a kind of node, each as a name followed by its `ACL SETUSER` rules. The
+ * first is always `default`.
+ */
 export async function listDesiredAclUsers(ctx: Context, kind: ClusterNode["kind"]): Promise<string[][]> {
   const { topology, secrets, runtime } = ctx;
   const [node] = topology[kind].nodes;
@@ -36,10 +39,11 @@ export async function markLegacyAccessClosing({ runtime: { store } }: Context): 
 }
 
 /**
- * Removes the legacy users from every node and reloads the proxy, after `markLegacyAccessClosing`. Existing connections stay open.
- *
- * @param unreachable nodes that are not tried
- * @throws VedetteError if a node could not be updated; all other nodes are updated, and the record stays for the next attempt
+ * Removes the legacy users from every node and reloads the proxy. Call it after `markLegacyAccessClosing`.
+ * Existing connections stay open.
+ * @param unreachable nodes to skip, which count as failed
+ * @throws {VedetteError} if a node could not be updated; all other nodes are updated, and the record stays
+ *   for the next attempt
  */
 export async function disableLegacyAccess(ctx: Context, unreachable: readonly NodeId[] = []): Promise<void> {
   const { store } = ctx.runtime;

@@ -30,10 +30,13 @@ import { listDesiredAclUsers } from "./old-way.ts";
 
 type Command = [string, ...RedisArgument[]];
 
-/** Nothing is copied anew: a replica goes on where it was (PSYNC). ms. */
+/**
+ * How long a replica may take to reconnect to its master. It continues with a partial resync (`PSYNC`), so
+ * the data size does not matter.
+ */
 const RECONNECT_TIMEOUT_MS = 30_000;
 
-/** Redis' defaults for settings that a configuration does not mention. */
+/** The Redis defaults of access settings, used when a directive was removed from the configuration. */
 const ACCESS_SETTING_DEFAULTS: Record<string, string> = {
   "tls-port": "0",
   "tls-replication": "no",
@@ -45,9 +48,11 @@ const ACCESS_SETTING_DEFAULTS: Record<string, string> = {
 };
 
 /**
- * Has Sentinels rest, and the running data nodes listen, and let in, as the topology says by now. Who is connected stays.
+ * Stops the Sentinels temporarily and applies the configured ports, users and TLS settings to the running
+ * data nodes. Connected clients stay connected.
  *
- * Those of the first turn are reached before: TLS handshakes were a third of that rest. Not the others, at whose new address is another node still.
+ * Connections to the first batch are opened beforehand, because TLS handshakes took a third of the Sentinels'
+ * downtime. Later batches are not connected early, because another node still listens on their new address.
  */
 export async function migrateNodeAccess(ctx: Context, step: StepOf<"go-over">): Promise<void> {
   const oldConnections = new Map<NodeId, RedisConnection>();
@@ -74,7 +79,7 @@ export async function migrateNodeAccess(ctx: Context, step: StepOf<"go-over">): 
   }
 }
 
-/** As `Promise.all`, but nothing is still under way when it throws. */
+/** Like `Promise.all`, but waits for all promises to settle before it throws. */
 async function awaitAllOrThrow(work: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(work);
   await Promise.all(work);
@@ -91,7 +96,7 @@ async function applyAccessSettings(ctx: Context, id: NodeId, oldConnection: Redi
     ...buildConfigSetCommands(changes),
     ...kept.map(buildSetUserCommand),
   ]);
-  // Through the new door: it has to be open before anybody is told of it.
+  // Connect to the new address, which verifies that it works before other nodes are pointed at it.
   await withNode(ctx, node, async (connection) => {
     if (removedUsers.length > 0) await connection.call("ACL", "DELUSER", ...removedUsers);
     await persistNodeConfig(connection, node);
@@ -100,8 +105,8 @@ async function applyAccessSettings(ctx: Context, id: NodeId, oldConnection: Redi
 }
 
 /**
- * Has the replicas go to their master anew, one after the other, so that it never lacks all of them at once. No Sentinel runs, so that
- * whoever says that he is master still is.
+ * Reconnects the replicas to the master one at a time, so that the master never loses all of them at once. No
+ * Sentinel is running, so the node that reports the master role keeps it.
  */
 async function reconnectReplicas(ctx: Context, nodes: readonly NodeId[]): Promise<void> {
   const roles = await Promise.all(
@@ -124,8 +129,8 @@ async function reconnectReplica(ctx: Context, id: NodeId, master: NodeId): Promi
   const [node, { host, port }] = [requireNode(ctx.topology, id), requireNode(ctx.topology, master)];
   await withNode(ctx, node, async (redis) => {
     await runTransaction(redis, [
-      // Told of an address that it has, it does nothing: a link in the old way would stay, or wait a minute for a master that speaks no TLS
-      // any more. So it is sent to itself first.
+      // `REPLICAOF` does nothing if the address is unchanged. The old link would then remain, or wait a
+      // minute for a master that no longer uses TLS. So point the replica at itself first.
       ["REPLICAOF", node.host, node.port],
       ["REPLICAOF", host, port],
       ["CONFIG", "REWRITE"],
@@ -142,13 +147,19 @@ async function reconnectReplica(ctx: Context, id: NodeId, master: NodeId): Promi
   });
 }
 
-/** Nobody sees the node between two of these commands. */
+/**
+ * Runs commands in one `MULTI`/`EXEC` transaction, so that no client sees an intermediate state. Throws the
+ * first error reply.
+ */
 async function runTransaction(redis: RedisConnection, commands: readonly Command[]): Promise<void> {
   const replies = await redis.callPipelined([["MULTI"], ...commands, ["EXEC"]]);
   const results = replies.at(-1);
   assertNoErrorReply([...replies, ...(Array.isArray(results) ? (results as unknown[]) : [])]);
 }
 
+/**
+ * Starts an access migration: prepares the runtime, and records the legacy access and the target settings.
+ */
 export async function beginAccessMigration(ctx: Context, legacyAccess: LegacyAccess | null): Promise<void> {
   const { store } = ctx.runtime;
   await requireAccessMigrator(ctx).prefetch(await listRunningDataNodes(ctx));
@@ -156,15 +167,18 @@ export async function beginAccessMigration(ctx: Context, legacyAccess: LegacyAcc
   await store.write(ACCESS_MIGRATION_RECORD, { to: describeAccessSettings(ctx.topology) });
 }
 
-/** Each node's next start begins with what it has taken. Whoever is killed before that has them take it again, which changes nothing. */
+/**
+ * Completes an access migration by recording the applied settings for each node's next start. If the command
+ * is killed before this, the next run applies them again, which is harmless.
+ */
 export async function finishAccessMigration(ctx: Context): Promise<void> {
-  // One after the other: nothing waits for it, and whoever asks now whether all is well would wait behind it.
+  // Sequentially, because this is not urgent and parallel work would delay concurrent health checks.
   for (const id of await listRunningDataNodes(ctx))
     await requireAccessMigrator(ctx).markApplied(id, await listAccessChanges(ctx, id));
   await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
 }
 
-/** Of the data nodes. */
+/** Returns the IDs of the running data nodes. */
 async function listRunningDataNodes({ runtime, topology }: Context): Promise<NodeId[]> {
   const processes = await runtime.inspect();
   const isRunning = ({ id }: RedisNode) =>
@@ -172,6 +186,10 @@ async function listRunningDataNodes({ runtime, topology }: Context): Promise<Nod
   return topology.redis.nodes.filter(isRunning).map(({ id }) => id);
 }
 
+/**
+ * Returns the runtime's access migration support, and throws if the runtime cannot change addresses on
+ * running nodes.
+ */
 export function requireAccessMigrator({ runtime, topology }: Context): AccessMigrationHost {
   if (runtime.newWay !== null) return runtime.newWay;
   throw new VedetteError(`nodes of ${topology.name} get their addresses when they are made`);
@@ -189,20 +207,26 @@ async function connectBeforeMigration(ctx: Context, id: NodeId): Promise<RedisCo
       toEffectiveContext(ctx, (await requireAccessMigrator(ctx).getPendingMigration(id)).effectiveAccess),
     );
   } catch (error) {
-    // Where a command was killed in between it has the new way already.
+    // After an interrupted migration, the node may already have the new settings.
     return open(ctx).catch(() => {
       throw error;
     });
   }
 }
 
-/** Without a moment in which a node would let in whoever comes, or nobody. */
+/**
+ * Returns the commands that set the users if authentication changes. They run first, so that the node never
+ * accepts everyone or rejects everyone.
+ */
 async function buildUserCommands(ctx: Context, changes: readonly ConfChange[]): Promise<Command[]> {
   if (!changes.some(({ name }) => name.startsWith("user ") || name === "requirepass")) return [];
   return (await listDesiredAclUsers(ctx, "redis")).map(buildSetUserCommand);
 }
 
-/** In one command, so that it takes all or none; ports are given up before others are opened. */
+/**
+ * Builds a single `CONFIG SET`, so that the node applies all settings or none. Ports are closed before others
+ * are opened.
+ */
 function buildConfigSetCommands(changes: readonly ConfChange[]): Command[] {
   const pairs = changes.flatMap(({ name, to }): [string, string][] => {
     const value = to.length === 0 ? ACCESS_SETTING_DEFAULTS[name] : joinDirectiveValues(name, to);

@@ -6,13 +6,15 @@ import type { RedisNode, NodeId } from "../../../topology/model.ts";
 import { requireNode, queryNode, type Context } from "../../context.ts";
 import { observeCluster } from "../../look.ts";
 
-/** Sentinel prefers the lowest priority above 0. */
+/**
+ * The `replica-priority` that makes a node the first choice: Sentinel prefers the lowest priority above 0.
+ */
 const PREFERRED_PRIORITY = "1";
 const PROMOTION_TIMEOUT_MS = 30_000;
 
 /**
- * Gets the Sentinels to promote exactly this node: it gets the best priority, then a Sentinel is asked for a
- * failover, which needs no votes. Used only when the named master is gone and a person chose (`--force-master`).
+ * Makes the Sentinels promote a specific node: gives it the best priority, then sends `SENTINEL FAILOVER`,
+ * which needs no votes. Used only when the master is gone and the user chose the node with `--force-master`.
  */
 export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   const node = requireNode(ctx.topology, id);
@@ -25,7 +27,8 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
         { next: "type `vedette sentinel-status` to see what each of them says" },
       );
   } catch (error) {
-    // Why it was not promoted is what the user has to read last.
+    // Only report a failure to restore the priority, so that the promotion error is the last thing the user
+    // reads.
     const restoreError = await restorePriority(ctx, node);
     if (restoreError !== null) ctx.report(`${describeError(restoreError)}; ${restoreError.next}`);
     throw error;
@@ -34,11 +37,14 @@ export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
   if (restoreError !== null) throw restoreError;
 }
 
-/** Else it would stay the first choice of every later failover, whatever it holds then. Null when it is done. */
+/**
+ * Restores the node's configured `replica-priority`. Otherwise it would be preferred in every later failover,
+ * regardless of its data. Returns null on success, or the error.
+ */
 async function restorePriority(ctx: Context, node: RedisNode): Promise<VedetteError | null> {
   const setPriority = () => queryNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
   try {
-    await setPriority().catch(setPriority); // a promotion ends every connection
+    await setPriority().catch(setPriority); // retry once, because a promotion closes all client connections
     return null;
   } catch (cause) {
     return new VedetteError(
@@ -48,7 +54,10 @@ async function restorePriority(ctx: Context, node: RedisNode): Promise<VedetteEr
   }
 }
 
-/** One attempt; true once the Sentinels name the node. Replies such as NOGOODSLAVE and INPROG pass with time. */
+/**
+ * Makes one promotion attempt, and returns true once the Sentinels report the node as master. Errors such as
+ * `NOGOODSLAVE` and `INPROG` are transient.
+ */
 async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
   const snapshot = await observeCluster(ctx);
   if (snapshot.master?.node === node.id) return true;

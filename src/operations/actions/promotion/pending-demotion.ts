@@ -6,16 +6,19 @@ import { RedisError } from "../../../redis/redis-error.ts";
 import { getConnectTarget, type RedisNode, type NodeId } from "../../../topology/model.ts";
 import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
 
-/** The name in `CLIENT LIST` of a connection that is kept for this. */
+/** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
 export const DEMOTION_CLIENT_NAME = "vedette-standing-order";
 
 type CommandList = [string, ...RedisArgument[]][];
 
-/** The commands that Sentinel itself sends to a master that is one no longer (sentinelSendSlaveOf). */
+/**
+ * Builds the transaction that Sentinel itself sends to demote a former master (`sentinelSendSlaveOf`). If
+ * `fenced`, it also ends the write pause.
+ */
 export function buildDemotionCommands({ host, port }: Address, fenced = false): CommandList {
   return [
     ["MULTI"],
-    // It would hold back what its new master sends, too.
+    // The write pause would also block the replication stream from the new master.
     ...(fenced ? [["CLIENT", "UNPAUSE"] satisfies CommandList[number]] : []),
     ["REPLICAOF", host, port],
     ["CONFIG", "REWRITE"],
@@ -25,7 +28,10 @@ export function buildDemotionCommands({ host, port }: Address, fenced = false): 
   ];
 }
 
-/** So that it takes no writes while somebody reads what it alone has. */
+/**
+ * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
+ * be read while it accepts no writes.
+ */
 function buildFenceCommands(ms: number): CommandList {
   return [
     ["MULTI"],
@@ -36,18 +42,19 @@ function buildFenceCommands(ms: number): CommandList {
   ];
 }
 
-/** Throws the first refusal among the replies to `demotionCommands`. */
+/** Throws the first error among the replies to a batch of commands, such as `buildDemotionCommands`. */
 export function assertNoErrorReply(replies: readonly unknown[]): void {
   const errorReply = replies.find((reply) => reply instanceof RedisError);
   if (errorReply instanceof RedisError) throw errorReply;
 }
 
 /**
- * Leaves word for a master that cannot answer: whom the Sentinels have named in its place.
+ * Queues a demotion for an unresponsive master, so that it replicates from the new master as soon as it
+ * resumes.
  *
- * The kernel keeps what is sent to a frozen process, and the process reads it with the first things that it reads at
- * all. Clients' writes that waited as well are killed with their connections, before any was answered. That takes a
- * connection that is open already: a new one is accepted one round of the server's event loop too late.
+ * The kernel buffers data sent to a frozen process, which reads it among its first input. Client writes that
+ * were also waiting are killed with their connections before any is acknowledged. This needs a connection
+ * that is already open: a new one is accepted one event loop iteration too late.
  */
 export class PendingDemotion {
   private connection: RedisConnection | null = null;
@@ -58,34 +65,33 @@ export class PendingDemotion {
     private readonly node: RedisNode,
   ) {}
 
-  /** Opens the connection ahead. Never throws: a node that cannot be reached now is tried again at the next call. */
+  /** Opens the connection in advance. Never throws: an unreachable node is tried again on the next call. */
   async prepare(): Promise<void> {
     if (this.connection !== null) return;
     const { access } = this.ctx;
     try {
       const connection = await connect({ ...this.getConnectOptions(), ...access });
-      if (this.connection !== null) return connection.close(); // an order was quicker, and has one of its own
+      if (this.connection !== null) return connection.close(); // a concurrent send has already opened a connection
       this.retainConnection(connection);
       await connection.call("CLIENT", "SETNAME", DEMOTION_CLIENT_NAME);
     } catch {
-      // A look tells of it.
+      // The next observation reports the unreachable node.
     }
   }
 
   /**
-   * Sends the order to follow `master`. `obeyed` resolves when the node does so, however late that is, and rejects with a
-   * RedisError when it refuses (BUSY) or the connection ends. Of several orders the last one wins.
-   *
-   * @throws RedisError when the node cannot be reached
+   * Sends the commands that make the node a replica of `master`. If called several times, the last call wins.
+   * @returns `applied`, which resolves when the node has executed them, however late. It rejects with a
+   *   `RedisError` if the node refuses (`BUSY`) or the connection closes.
+   * @throws {RedisError} if the node cannot be reached
    */
   async demote(master: Address): Promise<{ applied: Promise<void> }> {
     return this.send(buildDemotionCommands(master, this.fenced));
   }
 
   /**
-   * Sends the order to take no writes for so long, ms; `order` ends that.
-   *
-   * @throws RedisError when the node cannot be reached
+   * Sends the commands that pause writes for `ms` milliseconds. A later `demote` ends the pause.
+   * @throws {RedisError} if the node cannot be reached
    */
   async fence(ms: number): Promise<{ applied: Promise<void> }> {
     this.fenced = true;
@@ -93,7 +99,7 @@ export class PendingDemotion {
   }
 
   private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {
-    // A node that cannot answer cannot confirm a password either: it goes ahead of the order.
+    // An unresponsive node cannot acknowledge `AUTH` either, so pipeline it ahead of the commands.
     const login = this.connection === null ? buildAuthCommands(this.ctx.access) : [];
     const { tls, owners } = this.ctx.access;
     const options = { ...this.getConnectOptions(), tls, ...(owners && { owners }), alwaysCheckOwner: true };
@@ -102,13 +108,13 @@ export class PendingDemotion {
     return { applied: replies.then((results) => assertNoErrorReply(results.slice(login.length))) };
   }
 
-  /** Ends it; an order that has not arrived yet never will. */
+  /** Aborts the connection, so that commands that have not been delivered yet are discarded. */
   withdraw(): void {
     this.connection?.abort();
     this.connection = null;
   }
 
-  /** Ends it. What was sent stays with the node. */
+  /** Closes the connection gracefully. The node still receives the commands that were sent. */
   close(): void {
     this.connection?.close();
     this.connection = null;
@@ -135,7 +141,10 @@ function buildAuthCommands({
   return [["AUTH", ...(username === null ? [] : [username]), password]];
 }
 
-/** Tells a node whom to copy, null for nobody: only where the Sentinels are about to say the same. */
+/**
+ * Makes a node replicate from `master`, or makes it a master if `master` is null. Use it only when the
+ * Sentinels are about to make the same change.
+ */
 export async function setReplicationSource(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
   const commands =
     master === null

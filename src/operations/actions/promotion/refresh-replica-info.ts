@@ -8,19 +8,23 @@ import { observeWithoutLogs } from "../../look.ts";
 import { FAILOVER_COMMAND_TIMEOUT_MS } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
-/** Short enough that the next of Sentinel's ticks polls every replica: ms. */
+/** An `INFO` period that is short enough for Sentinel to poll every replica on its next tick. */
 const IMMEDIATE_INFO_PERIOD_MS = 50;
 /**
- * A poll takes some 0.1 s, more where the machine is busy, and a bad choice loses writes for good. What is not better after
- * this long is left as it is: Sentinel alone, which begins after its down-after, would do no better. ms.
+ * How long to wait for the Sentinel's replica information to improve. A poll takes about 0.1 s, more on a
+ * busy host, and a bad choice loses writes permanently. Waiting longer is pointless: Sentinel alone, which
+ * starts after its down-after time, would do no better.
  */
 const REFRESH_TIMEOUT_MS = 1_500;
 
 /**
- * Lets a Sentinel poll the replicas before it is asked for a failover, if by its last poll it would promote one that
- * has less data than another (measured: polls are up to 10 s old, so even a write confirmed by WAIT 1 may be passed
- * over). Costs nothing while the replicas are equal, which they nearly always are: then `first` comes back. Null: it may
- * still choose badly.
+ * Makes a Sentinel poll the replicas before a failover request if its stale information would promote a
+ * replica with less data than another.
+ *
+ * Polls were measured to be up to 10 s old, so even a write confirmed by `WAIT 1` could be lost. The replicas
+ * are nearly always equal, in which case this returns immediately.
+ * @returns the snapshot in which the Sentinel's choice is good (`initial` if no poll was needed), or null if
+ *   it may still choose badly
  */
 export async function refreshReplicaInfo(
   ctx: Context,
@@ -47,7 +51,7 @@ export async function refreshReplicaInfo(
       { timeoutMs: REFRESH_TIMEOUT_MS, intervalMs: 10, clock: ctx.clock },
     );
   } catch (error) {
-    ctx.report(`${sentinel} was not made to poll: ${describeError(error)}`); // 6.2 has no SENTINEL DEBUG
+    ctx.report(`${sentinel} was not made to poll: ${describeError(error)}`); // Redis 6.2 has no `SENTINEL DEBUG`
     return null;
   } finally {
     if (isPeriodShortened)

@@ -9,7 +9,7 @@ import { requestFailover } from "./request-failover.ts";
 
 const { topology: defaultTopology, snapshot: observed } = buildDefaultCluster();
 
-/** A Sentinel that names the master of the look, with these flags by now. */
+/** Starts a fake Sentinel that reports the observed master with the given flags. */
 async function startFakeSentinel(flags: string | Error) {
   const { host, port } = observed.master!;
   const received: string[] = [];
@@ -23,7 +23,7 @@ async function startFakeSentinel(flags: string | Error) {
   return { ctx: { topology, clock: systemClock, access: NO_CREDENTIALS } as Context, asked: received };
 }
 
-it("asks no Sentinel that has come to take the master for down: another one may be replacing it", async () => {
+it("does not request a failover if the Sentinel has since flagged the master as down", async () => {
   const { ctx, asked: received } = await startFakeSentinel("s_down,master");
   await expect(requestFailover(ctx, "redis-sentinel-1", observed)).rejects.toThrow(
     "takes the master for down",
@@ -31,13 +31,13 @@ it("asks no Sentinel that has come to take the master for down: another one may 
   expect(received).not.toContain("FAILOVER");
 });
 
-it("asks no Sentinel that does not tell what it takes the master for, and says why", async () => {
+it("does not request a failover if SENTINEL MASTER fails, and reports the error", async () => {
   const { ctx, asked: received } = await startFakeSentinel(new Error("NOPERM not for you"));
   await expect(requestFailover(ctx, "redis-sentinel-1", observed)).rejects.toThrow("NOPERM not for you");
   expect(received).not.toContain("FAILOVER");
 });
 
-it("lets a switchover say in the last moment that it is too late", async () => {
+it("lets a switchover abort immediately before the failover request", async () => {
   const { ctx, asked: received } = await startFakeSentinel("master");
   const assertInTime = () => expect.unreachable("too late");
   const request = requestFailover(ctx, "redis-sentinel-1", observed, {

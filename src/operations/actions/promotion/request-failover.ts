@@ -9,36 +9,46 @@ import type { ClusterNode, NodeId, RedisNode } from "../../../topology/model.ts"
 import { RolePoller, FAILOVER_COMMAND_TIMEOUT_MS, propagateFailover } from "./spread.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
-/** The outcome of a hastened failover: times are ms since it was asked for. */
+/** The result of a requested failover. Durations are in ms since the request. */
 export interface PromotionResult {
   promoted: NodeId;
   epoch: number;
-  /** When the Sentinel was asked: wall clock ms. */
+  /** The time of the failover request (Unix time in ms). */
   askedAt: number;
   durationsMs: { asked: number; promoted: number; spread: number };
 }
 
-/** The parts that a switchover adds to a failover. */
+/** The hooks that a switchover adds to a failover. */
 interface SwitchoverHooks {
-  /** Throws when it is too late; nothing is waited for between it and the request. */
+  /**
+   * Throws if it is too late for the switchover. Called immediately before the failover request, with no wait
+   * in between.
+   */
   assertInTime(): void;
-  /** Done in the moment of the promotion, while others are told. */
+  /** Runs as soon as the replica is promoted, concurrently with the propagation to the other nodes. */
   onPromoted(promoted: RedisNode): Promise<void>;
 }
 
-/** A promotion takes four of Sentinel's ticks, some 0.2 s; after this long it is left to Sentinel: ms. */
+/**
+ * How long to wait for a promotion before leaving the failover to Sentinel. It normally takes four Sentinel
+ * ticks, about 0.2 s.
+ */
 const PROMOTION_TIMEOUT_MS = 3_000;
 
-/** When a master ends all its clients may ask the Sentinels at once, and fill them for some milliseconds: ms. */
+/**
+ * How long to retry a Sentinel that is at its client limit. When a master exits, all its clients may query
+ * the Sentinels at once and fill their connection slots for a few milliseconds.
+ */
 const MAX_CLIENTS_RETRY_MS = 500;
 
 /**
- * Asks one Sentinel for a failover, and, as soon as the replica it chose answers as master, carries that decision to
- * the other Sentinels and replicas.
+ * Requests a failover from one Sentinel. As soon as the chosen replica reports the master role, propagates
+ * that decision to the other Sentinels and replicas.
  *
- * The decision is Sentinel's: its choice, its epoch. What is spread is the very hello message that it would send
- * itself 0.8 s later, after its next INFO poll (a literal 1000 ms in sentinelSendPeriodicCommands). Throws when the
- * Sentinel refuses, has seen more than in `now`, or nobody was promoted; then nothing was changed and Sentinel goes on at its own pace.
+ * Sentinel chooses the replica and the epoch. The propagated message is the same hello that it would send 0.8
+ * s later, after its next `INFO` poll (a literal 1000 ms in `sentinelSendPeriodicCommands`).
+ * @throws if the Sentinel refuses, its view has changed since `snapshot`, or no replica was promoted; nothing
+ *   is propagated in that case, and Sentinel continues at its own pace
  */
 export async function requestFailover(
   ctx: Context,
@@ -75,7 +85,10 @@ export async function requestFailover(
   }
 }
 
-/** Asks again for a while where a Sentinel turned us away before it heard the question. */
+/**
+ * Retries a query for a short time while the Sentinel rejects connections because of its client limit. Such a
+ * query was never received, so it is safe to repeat.
+ */
 async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise<T> {
   let refusal: unknown = null;
   const attempt = async () => {
@@ -96,7 +109,10 @@ async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise
   return result.answer;
 }
 
-/** The leader's own epoch is in none of its replies before the switch; it tells it when the failover begins. */
+/**
+ * Subscribes to `+new-epoch` on the leader. No reply contains the failover's epoch before the switch, but the
+ * leader publishes it when the failover starts.
+ */
 async function listenForEpoch(ctx: Context, leader: ClusterNode) {
   const redis = await connectNode(ctx, leader, FAILOVER_COMMAND_TIMEOUT_MS);
   let epoch: number | null = null;
@@ -112,7 +128,10 @@ async function listenForEpoch(ctx: Context, leader: ClusterNode) {
   return { epoch: () => epoch, close: () => redis.close() };
 }
 
-/** The leader's run id, once it has accepted. */
+/**
+ * Sends `SENTINEL FAILOVER` after checking that the leader's view is unchanged, and returns the leader's run
+ * ID.
+ */
 async function sendFailoverCommand(
   ctx: Context,
   leader: ClusterNode,
@@ -142,8 +161,11 @@ async function sendFailoverCommand(
 }
 
 /**
- * The request names no server and waits for no vote. Whoever was held up since he looked would have a successor replaced that is well, or
- * begin a failover beside one that another Sentinel leads.
+ * Describes how a Sentinel's view of the master has changed since it was observed, or returns null if it has
+ * not.
+ *
+ * `SENTINEL FAILOVER` names no server and needs no vote. A delayed caller could therefore replace a healthy
+ * new master, or start a failover alongside one that another Sentinel leads.
  */
 function describeViewChange(
   before: SentinelStatus | undefined,
@@ -158,7 +180,10 @@ function describeViewChange(
   return isNewlyDown ? "it takes the master for down itself" : null;
 }
 
-/** Watches the replicas' own roles: Sentinel would notice only at its next poll. */
+/**
+ * Returns the first replica that reports the master role. Polls the replicas directly, because Sentinel would
+ * notice only at its next poll.
+ */
 async function waitForPromotedReplica(ctx: Context, replicas: readonly RedisNode[]): Promise<RedisNode> {
   const watches = replicas.map((node) => new RolePoller(ctx, node));
   try {

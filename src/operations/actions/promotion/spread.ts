@@ -3,10 +3,13 @@ import type { ClusterNode, RedisNode } from "../../../topology/model.ts";
 import { withNode, connectNode, type Context } from "../../context.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 
-/** One command to one node, which is up or refuses at once: ms. */
+/**
+ * The timeout of one command during a failover. It is short because a node is either up or refuses the
+ * connection immediately.
+ */
 export const FAILOVER_COMMAND_TIMEOUT_MS = 500;
 
-/** The decision of a leading Sentinel, and the nodes that have not heard of it yet. */
+/** The leader Sentinel's failover decision, and the replicas that still have to be reconfigured. */
 export interface FailoverDecision {
   leader: ClusterNode;
   leaderRunId: string;
@@ -16,8 +19,10 @@ export interface FailoverDecision {
 }
 
 /**
- * Tells the other Sentinels and points the other replicas. Both or none: a leader that hears its own configuration
- * back before it has pointed the replicas drops that step, and they would follow nobody for failover-timeout.
+ * Publishes the new master to the other Sentinels and points the other replicas at it.
+ *
+ * Both are required. A leader that receives its own configuration back before it has reconfigured the
+ * replicas skips that step, which would leave them without a master for `failover-timeout`.
  */
 export async function propagateFailover(
   ctx: Context,
@@ -39,7 +44,9 @@ export async function propagateFailover(
   await Promise.all([...sentinelUpdates, ...replicaUpdates]);
 }
 
-/** A node that does not answer hears of it from Sentinel, as it would have anyway. */
+/**
+ * Sends commands to a node and only reports a failure, because Sentinel will reconfigure that node anyway.
+ */
 async function sendBestEffort(
   ctx: Context,
   node: ClusterNode,
@@ -52,7 +59,10 @@ async function sendBestEffort(
   }
 }
 
-/** Asks one node for its role over and over. The promotion itself kills the connection (CLIENT KILL TYPE normal). */
+/**
+ * Polls one node's role. It reconnects as needed, because the promotion itself closes the connection
+ * (`CLIENT KILL TYPE normal`).
+ */
 export class RolePoller {
   private connection: RedisConnection | null = null;
 
@@ -67,7 +77,7 @@ export class RolePoller {
       const role = await this.connection.call("ROLE");
       return Array.isArray(role) && String(role[0]) === "master";
     } catch {
-      this.close(); // killed by the promotion, or the node has ended, too: the next attempt tells
+      this.close(); // closed by the promotion, or the node has exited too; the next attempt shows which
       return false;
     }
   }

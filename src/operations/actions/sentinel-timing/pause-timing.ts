@@ -11,11 +11,13 @@ import type { RedisConnection } from "../../../redis/client.ts";
 import { parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
 
 /**
- * Puts back what a pause changed once its time is over, and forgets it then. Does nothing while it lasts.
+ * Restores the Sentinel timing after a pause has expired, then deletes the pause record. Does nothing while
+ * the pause is active.
  *
- * Whoever may act calls this: `resume`, the steward, the timer, every operation. Each call starts from what is
- * there, so a caller that dies leaves the rest to the next one. `patienceMs` is how long to try again; 0 is once.
- * Returns what is still to be done, one sentence each.
+ * It is called by `resume`, the supervisor, the pause timer and every operation. Each call starts from the
+ * current state, so the next caller completes an interrupted one.
+ * @param retryForMs how long to retry; 0 makes a single attempt
+ * @returns the work that remains, one sentence each
  */
 export async function endExpiredPause(ctx: Context, by: string, retryForMs = 0): Promise<string[]> {
   let lastReported = "";
@@ -33,21 +35,25 @@ export async function endExpiredPause(ctx: Context, by: string, retryForMs = 0):
   return pollLastValue(attempt, (remaining) => remaining.length === 0, pollOptions);
 }
 
-/** How long the Sentinels may take to replace a master that died in the pause, with one failed attempt: ms. */
+/**
+ * Returns how long the Sentinels may take, in ms, to replace a master that failed during a pause. It allows
+ * for one failed attempt.
+ */
 export function getPostPauseFailoverTimeoutMs({ sentinel }: Topology): number {
   return sentinel.downAfterMs + 3 * sentinel.failoverTimeoutMs + 10_000;
 }
 
 async function restorePauseSettings(ctx: Context, record: PauseRecord, by: string): Promise<string[]> {
   const snapshot = await observeCluster(ctx);
-  const expiredForMs = ctx.clock.now() - record.until; // below 0 where the clock was set back: nobody knows how long it is over
+  // negative if the clock was set back, in which case the real value is unknown
+  const expiredForMs = ctx.clock.now() - record.until;
   const mayWaitForFailover = expiredForMs >= 0 && expiredForMs < getPostPauseFailoverTimeoutMs(ctx.topology);
   const interimDownAfterMs = mayWaitForFailover ? getResumeDownAfterMs(ctx.topology, snapshot) : null;
   if (interimDownAfterMs !== null) {
     await setDownAfter(ctx, interimDownAfterMs);
     return ["the master died in the pause: waiting until the Sentinels have replaced it"];
   }
-  // One without a process gets its down-after when it is started.
+  // A Sentinel that is not running receives its down-after time when it starts.
   const alive = ctx.topology.sentinel.nodes.filter(({ id }) =>
     snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null),
   );
@@ -58,18 +64,24 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
     return failures.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
   const cause = record.cut === true ? "ended on request" : "its time was over";
   await appendHistory(ctx, { kind: "resume", cause, by });
-  // Last: who waits for the end of a pause waits for this, and finds it in the history.
+  // Delete the record last: callers wait for its deletion and then expect the history entry.
   await ctx.runtime.store.write(PAUSE_RECORD, null);
   return [];
 }
 
-/** Tells every Sentinel the timing that is right now, paused or not. Those that do not answer are no reason to stop. */
+/**
+ * Ends an expired pause and applies the currently correct timing to every Sentinel, paused or not.
+ * Unreachable Sentinels do not cause an error.
+ */
 export async function reconcileSentinelTiming(ctx: Context, by: string): Promise<void> {
   await endExpiredPause(ctx, by);
   await applyTimingToAllSentinels(ctx);
 }
 
-/** The steward and every operation put a pause back as well: without its own timer it is no less bounded. */
+/**
+ * Starts the timer that ends the pause. A failure is only reported, because the supervisor and every
+ * operation also end an expired pause.
+ */
 export async function startPauseTimer(ctx: Context): Promise<void> {
   try {
     await ctx.runtime.startPauseTimer();
@@ -80,7 +92,10 @@ export async function startPauseTimer(ctx: Context): Promise<void> {
   }
 }
 
-/** Raises the down-after of every Sentinel that lives. One that lives and is not raised could go on failing over. */
+/**
+ * Raises `down-after-milliseconds` on every running Sentinel. Throws if one cannot be updated, because it
+ * could still start a failover.
+ */
 export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
   const failures = await setDownAfter(ctx, ms);
   const processes = await ctx.runtime.inspect();
@@ -91,7 +106,7 @@ export async function raiseDownAfter(ctx: Context, ms: number): Promise<void> {
   }
 }
 
-/** Ends the noted pause now, in writing: from here on anybody may put back what it changed. */
+/** Marks the recorded pause as expired now, so that any process may restore the Sentinel timing. */
 export async function expirePauseNow(ctx: Context): Promise<void> {
   const record = await ctx.runtime.store.read(PAUSE_RECORD);
   const now = ctx.clock.now();
@@ -100,8 +115,8 @@ export async function expirePauseNow(ctx: Context): Promise<void> {
 }
 
 /**
- * Brings the down-after of every Sentinel to `ms`, and asks each whether it took. Never throws for one that does not answer: returns
- * who does not have it now, and why.
+ * Sets `down-after-milliseconds` on every Sentinel and verifies it. Never throws for an unreachable Sentinel.
+ * @returns the Sentinels that do not have the value, each with the reason
  */
 export function setDownAfter(ctx: Context, ms: number): Promise<SentinelUpdateFailure[]> {
   const { sentinel, name } = ctx.topology;
@@ -127,7 +142,10 @@ async function updateSentinels(
   return (await Promise.all(results)).flat();
 }
 
-/** Does not touch what is right already: SENTINEL SET rewrites the file, with an fsync. */
+/**
+ * Sets and verifies `down-after-milliseconds` on one Sentinel. Skips a value that is already correct, because
+ * `SENTINEL SET` rewrites the configuration file with an fsync.
+ */
 async function setDownAfterOnSentinel(redis: RedisConnection, masterName: string, ms: number): Promise<void> {
   const readDownAfter = async () =>
     parseSentinelMaster(await redis.call("SENTINEL", "MASTER", masterName))?.downAfterMs;

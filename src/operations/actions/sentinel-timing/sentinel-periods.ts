@@ -14,37 +14,44 @@ import {
 } from "../../../cluster/sentinel-timing.ts";
 import { PAUSE_RECORD } from "../../../runtimes/notes.ts";
 
-/** Sentinel polls a node's INFO every 10 s; while a cluster starts, each poll it has not made yet is a wait: ms. */
+/**
+ * The `INFO` period during startup. With Sentinel's default of 10 s, every outstanding poll would delay the
+ * start.
+ */
 const STARTUP_INFO_PERIOD_MS = 500;
 
-/** A Sentinel that has just been started answers soon, or is a finding of `status`: ms. */
+/** How long to wait for a newly started Sentinel to reply. If it does not, `status` reports a finding. */
 const REPLY_TIMEOUT_MS = 2_000;
 
-/** Periods, then the down-after, then nothing: if there is still something, somebody else is setting it, too. */
+/**
+ * The maximum number of rounds to converge: one for the periods, one for the down-after time, and one to
+ * verify. Any later difference means that another process is also changing them.
+ */
 const MAX_TIMING_ROUNDS = 4;
 
 /**
- * Lets every Sentinel poll more often, so that it soon knows which replicas it could promote. `setPeriods` takes
- * it back; if nobody does, the steward does, and a restart of the Sentinel does too.
+ * Shortens every Sentinel's `INFO` period, so that it quickly learns which replicas it can promote.
+ * `applyTimingToAllSentinels` restores it, as do the supervisor and a restart of the Sentinel.
  */
 export async function shortenInfoPeriod(ctx: Context): Promise<void> {
   const info = Math.min(STARTUP_INFO_PERIOD_MS, ctx.topology.sentinel.periods.info);
-  // The other periods stay: a shorter down-after than they allow for may still be in force.
+  // Leave the other periods unchanged, because the effective down-after time may be too short for their
+  // configured values.
   const shorten = (node: SentinelNode) =>
     withNode(ctx, node, (redis) => sendSentinelDebug(redis, ["info-period", String(info)]));
   await Promise.allSettled(ctx.topology.sentinel.nodes.map(shorten));
 }
 
 /**
- * Sets the topology's periods and down-after on every Sentinel that runs. The periods do not survive its restart; it
- * then starts with a down-after that is safe without them.
+ * Sets the configured periods and down-after time on every running Sentinel. The periods do not survive a
+ * Sentinel restart, so a Sentinel starts with a down-after time that is safe without them.
  */
 export async function applyTimingToAllSentinels(ctx: Context): Promise<void> {
   const processes = await ctx.runtime.inspect();
   const running = ctx.topology.sentinel.nodes.filter((node) =>
     processes.some((each) => each.node === node.id && each.state !== "stopped"),
   );
-  // A Sentinel that does not answer is a finding of `status`, not a reason to stop here.
+  // An unreachable Sentinel does not fail this step; `status` reports it as a finding.
   await Promise.all(running.map((node) => applyTimingWithRetry(ctx, node)));
 }
 
@@ -54,12 +61,15 @@ async function applyTimingWithRetry(ctx: Context, node: SentinelNode): Promise<v
 }
 
 /**
- * Brings one Sentinel to the topology's timing and returns what was set, in that order; looks again after each step,
- * since only what it says itself counts. Throws RedisError when it does not answer.
+ * Applies the configured timing, adjusted for an active pause, to one Sentinel. Reads the values back after
+ * each round, because only the Sentinel's own report is reliable.
+ * @returns the applied changes, in order
+ * @throws {RedisError} if the Sentinel does not reply
  */
 export async function applySentinelTiming(ctx: Context, node: SentinelNode): Promise<SentinelTimingStep[]> {
   const pause = await ctx.runtime.store.read(PAUSE_RECORD);
-  // Ending a pause restores the timing, in an order of its own: the master may have died in it.
+  // Leave an expired pause to `endExpiredPause`, which restores the timing in a specific order because the
+  // master may have failed during the pause.
   if (pause !== null && !isWindowActive(pause, ctx.clock.now())) return [];
   return setSentinelTiming(
     ctx,
@@ -68,7 +78,7 @@ export async function applySentinelTiming(ctx: Context, node: SentinelNode): Pro
   );
 }
 
-/** As `applyTiming`, with this timing. */
+/** Applies the given timing to one Sentinel, like `applySentinelTiming`, and returns the applied changes. */
 export async function setSentinelTiming(
   ctx: Context,
   node: SentinelNode,
@@ -110,7 +120,7 @@ async function sendSentinelDebug(redis: RedisConnection, args: string[]): Promis
   try {
     await redis.call("SENTINEL", "DEBUG", ...args);
   } catch (error) {
-    // Redis 6.2 has no SENTINEL DEBUG: it runs at its stock periods.
+    // Redis 6.2 has no `SENTINEL DEBUG` and keeps its default periods.
     if (!(error instanceof RedisError) || error.reply === null) throw error;
   }
 }

@@ -19,7 +19,7 @@ const record: SwitchoverRecord = {
 
 const evaluate = (fixture: ClusterFixture) => evaluateSwitchover(record, fixture.snapshot);
 
-/** The Sentinels name redis-slave-1. */
+/** Creates a cluster in which the Sentinels report `redis-slave-1` as master. */
 function createSwitchedCluster(overrides: Parameters<ClusterFixture["master"]>[1]): ClusterFixture {
   const fixture = createClusterBuilder()
     .master("redis-slave-1", overrides)
@@ -28,19 +28,19 @@ function createSwitchedCluster(overrides: Parameters<ClusterFixture["master"]>[1
   return fixture.reportedMaster({ ...fixture.getAddress("redis-slave-1"), node: "redis-slave-1" });
 }
 
-it("undoes it while the master has not moved and nothing is under way", () => {
+it("rolls back if the master has not changed and no failover is in progress", () => {
   expect(evaluate(buildDefaultCluster())).toEqual({ do: "undo" });
 });
 
-it("finishes it once the named one is master", () => {
+it("finishes once the node that the Sentinels report has become master", () => {
   expect(evaluate(createSwitchedCluster({}))).toEqual({ do: "finish", master: "redis-slave-1" });
 });
 
 it.each<[string, ClusterFixture, RegExp]>([
-  ["nobody is named", buildDefaultCluster().reportedMaster(null), /no majority/],
-  ["the named one is not master yet", createSwitchedCluster({ state: "loading" }), /not master yet/],
+  ["the Sentinels report no master", buildDefaultCluster().reportedMaster(null), /no majority/],
+  ["the reported node is not master yet", createSwitchedCluster({ state: "loading" }), /not master yet/],
   [
-    "a Sentinel is at it",
+    "a Sentinel has a failover in progress",
     createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -49,12 +49,12 @@ it.each<[string, ClusterFixture, RegExp]>([
     /redis-sentinel-3 says/,
   ],
   [
-    "somebody has been promoted whom the Sentinels do not name yet",
+    "the Sentinels do not report the promoted node yet",
     createClusterBuilder().master("redis-master").master("redis-slave-1").sentinels(3),
     /redis-slave-1 is master, too/,
   ],
   [
-    "the Sentinel that was asked hangs, and may carry it out later",
+    "the Sentinel that received the request hangs and may execute it later",
     createClusterBuilder()
       .master("redis-master")
       .replica("redis-slave-1")
@@ -66,7 +66,7 @@ it.each<[string, ClusterFixture, RegExp]>([
   expect(evaluate(fixture)).toEqual({ do: "wait", reason: expect.stringMatching(reason) });
 });
 
-it("does not wait for a Sentinel that has ended", () => {
+it("does not wait for a Sentinel that has exited", () => {
   const fixture = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1")

@@ -14,10 +14,15 @@ import {
 } from "./switchover-record.ts";
 import { getMasterName } from "../../../cluster/view.ts";
 
-/** How a switchover ended. */
+/** The outcome of concluding a switchover: rolled back or finished. */
 export type SwitchoverOutcome = "undone" | "finished";
 
-/** Waits until the Sentinels have come to an end with it, then puts everything back. Throws at the deadline. */
+/**
+ * Waits until the Sentinels have settled a running switchover, then finishes or rolls it back and restores
+ * its temporary settings.
+ * @returns the outcome, or null if no switchover is running
+ * @throws {VedetteError} on timeout
+ */
 export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcome | null> {
   const { failoverTimeoutMs, downAfterMs, periods } = ctx.topology.sentinel;
   const timeoutMs = 2 * failoverTimeoutMs + downAfterMs + 8 * periods.publish;
@@ -49,8 +54,9 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
 }
 
 /**
- * Ends a switchover whose process has died, if the time has come. Returns what was done, as a sentence, or null. Takes
- * the lease for it, and looks again under it: the command may be there after all.
+ * Concludes a switchover whose process has exited, once the Sentinels have settled it. Takes the lease and
+ * checks again, because the command may still be running.
+ * @returns a sentence that describes what was done, or null if nothing was done
  */
 export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapshot): Promise<string | null> {
   const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
@@ -65,7 +71,9 @@ export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapsh
   });
 }
 
-/** Puts everything back if the time has come: null when it has not. */
+/**
+ * Finishes or rolls back the switchover and restores its settings. Returns null if it is too early to do so.
+ */
 async function tryConcludeSwitchover(
   ctx: Context,
   record: SwitchoverRecord,
@@ -85,8 +93,9 @@ async function tryConcludeSwitchover(
 }
 
 /**
- * The old master learns of the move that the Sentinels have decided; by themselves they would tell it 10 s later. False
- * while that is not certain: one that hangs could wake up as a master, and must not find its fence gone then.
+ * Makes the old master a replica of the new one, which the Sentinels would do only 10 s later.
+ * @returns false while the demotion is not certain. A hung node could resume as master, so its fence must
+ *   stay in place.
  */
 async function demoteOldMaster(
   ctx: Context,
@@ -94,9 +103,11 @@ async function demoteOldMaster(
   master: NodeId,
   snapshot: Snapshot,
 ): Promise<boolean> {
-  if (findNode(ctx.topology, from) === null) return !(await isExternalServerMaster(ctx, from)); // until then its fence must stay
+  // an external server stays fenced until the Sentinels demote it
+  if (findNode(ctx.topology, from) === null) return !(await isExternalServerMaster(ctx, from));
   const status = snapshot.nodes.find((each) => each.node === from);
-  if (status?.state === "down" || status?.state === "waiting") return true; // its start asks the Sentinels
+  // it asks the Sentinels for its role when it starts
+  if (status?.state === "down" || status?.state === "waiting") return true;
   if (status?.state !== "up") return false;
   if (status.role !== "master") return true;
   const { host, port } = requireNode(ctx.topology, master);
@@ -110,21 +121,24 @@ async function demoteOldMaster(
   return true;
 }
 
-/** Of a server that is none of ours, which the Sentinels demote in their time. One that does not answer is lost to us. */
+/**
+ * Returns true if an external server still reports the master role; the Sentinels demote it eventually. An
+ * unreachable server counts as not being master.
+ */
 async function isExternalServerMaster(ctx: Context, address: string): Promise<boolean> {
   const role = await queryNode(ctx, resolveSwitchoverServer(ctx.topology, address), "ROLE").catch(() => null);
   return Array.isArray(role) && String(role[0]) === "master";
 }
 
-/** A pause ends by itself; there is no need to let clients wait for it. */
+/** Ends the old master's write pause, so that clients do not have to wait for it to expire. */
 async function endWritePause(ctx: Context, from: NodeId, snapshot: Snapshot): Promise<void> {
   if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
   await queryNode(ctx, from, "CLIENT", "UNPAUSE");
 }
 
 /**
- * Gives every node the settings that the switchover has changed back, also on disk. A node without a process needs
- * nothing: its start sets them anew.
+ * Restores and persists the settings that a switchover changed. A stopped node is skipped, because its start
+ * sets them again.
  */
 export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
   const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
@@ -140,7 +154,7 @@ export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
       else ctx.report(describeError(error)); // an external server may never come back
     });
   }
-  // A node that does not answer must not keep the others from their settings.
+  // Throw only after all nodes were tried, so that an unreachable node does not block the others.
   const remaining = record.changed.filter(({ node }) => failures.some(({ id }) => id === node));
   await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: remaining });
   if (failures[0] !== undefined) throw failures[0].error;
@@ -163,11 +177,12 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
 }
 
 /**
- * The verdict on a switchover that is under way, or was cut short:
+ * The decision on a running or interrupted switchover:
  *
- * `undo` the master has not moved and nothing is under way: everything goes back to what it was;
- * `finish` the Sentinels have moved it: the old master follows the new one, settings go back;
- * `wait` the Sentinels have not brought it to an end, or too few of them tell.
+ * - `undo`: the master has not changed and no failover is in progress, so everything is restored.
+ * - `finish`: the Sentinels have promoted a new master, so the old one is demoted and the settings are
+ *   restored.
+ * - `wait`: the Sentinels have not finished, or too few of them reply.
  */
 export type SwitchoverDecision =
   | { do: "undo" }
@@ -175,8 +190,9 @@ export type SwitchoverDecision =
   | { do: "wait"; reason: string };
 
 /**
- * Judges by what the Sentinels and the nodes say, never by how far we believe to have come: whoever carried it out may
- * have died between a request and its answer.
+ * Decides whether to finish, roll back or keep waiting for a switchover. It relies on what the Sentinels and
+ * nodes report rather than on recorded progress, because the process may have died between a request and its
+ * reply.
  */
 export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot): SwitchoverDecision {
   const reportedMaster = getMasterName(snapshot);
@@ -185,7 +201,7 @@ export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot)
   const busy = reachable.find((each) => each.flags.includes("failover_in_progress"));
   if (reportedMaster !== record.from) return finishIfPromoted(reportedMaster, snapshot);
   if (busy !== undefined) return { do: "wait", reason: `${busy.node} says that a failover is under way` };
-  // A request that waits in the socket of a Sentinel that hangs is carried out when it goes on.
+  // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
   const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
   if (requestedSentinel !== undefined && !requestedSentinel.up && requestedSentinel.pid !== null) {
     return { do: "wait", reason: `${requestedSentinel.node} was asked for the failover and does not answer` };

@@ -37,22 +37,32 @@ import { renewErrorBaseline } from "../replication-errors.ts";
 
 type MoveMasterStep = StepOf<"move-master">;
 
-/** One command to one node on an idle connection: ms. */
+/** The timeout of one command on an idle connection. */
 const COMMAND_TIMEOUT_MS = 1_000;
-/** The failover may still be under way when we are gone; the old master must not start as master so long: ms. */
+/**
+ * How long the old master must not start as master. The failover may still be in progress if this process
+ * exits.
+ */
 const RESTART_HOLD_MS = 60_000;
 const AGREEMENT_TIMEOUT_MS = 5_000;
-/** Some checks of the proxy: ms. */
+/**
+ * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
+ */
 const PROXY_SWITCH_TIMEOUT_MS = 3_000;
-/** Should we end meanwhile, a steward tells the old master whom to follow, or a Sentinel does some 10 s later: ms. */
+/**
+ * The duration of the write pause while the proxy switches. If this process exits meanwhile, the supervisor
+ * demotes the old master, or a Sentinel does about 10 s later.
+ */
 const PROXY_WRITE_PAUSE_MS = 30_000;
 
 /**
- * The critical part of a switchover: stops writes, waits until the candidate has every byte, asks a Sentinel for the
- * failover, and demotes the old master in the moment of the promotion.
+ * Runs the critical section of a switchover: pauses writes, waits for the candidate to reach the master's
+ * replication offset, requests a Sentinel failover, and demotes the old master as soon as the candidate is
+ * promoted.
  *
- * Whatever happens here or to us: Redis ends the pause by itself, and from the moment the promoted replica leaves it the
- * old master refuses writes (min-replicas-to-write). Throws without having put anything back: see conclude-switchover.ts.
+ * It is safe even if this process dies. Redis ends the pause by itself, and the old master rejects writes
+ * once the promoted replica disconnects (`min-replicas-to-write`). On failure it throws without restoring
+ * anything; see `concludeSwitchover`.
  */
 export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<void> {
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
@@ -71,7 +81,7 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
     await suspendMinReplicas(ctx, to);
     await fenceOnReplicaDisconnect(ctx, step.from, connection);
     const isProxied = await isProxyRunning(ctx);
-    // A PING to its replicas that the promoted one never got would cost a full copy.
+    // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
     if (isProxied) await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SUSPENDED_PING_PERIOD);
     const state = { ...step, connection, connectToMaster, to, snapshot, isProxied };
     const moveAndConfirm = async (pooledCtx: Context) => {
@@ -91,7 +101,10 @@ export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<vo
   }
 }
 
-/** The last look before writes are stopped: what was planned must still be so. */
+/**
+ * Throws if the master has changed or the switchover is no longer allowed. This is the last check before
+ * writes are paused.
+ */
 function assertPlanStillValid(
   ctx: Context,
   snapshot: Snapshot,
@@ -124,7 +137,7 @@ function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Sna
 
 interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
   connection: RedisConnection;
-  /** Another one like `line`. */
+  /** Opens another connection to the old master. */
   connectToMaster: () => Promise<RedisConnection>;
   isProxied: boolean;
   to: RedisNode;
@@ -167,7 +180,8 @@ async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<Maste
       }
       demotion = { position: await demote(connection, newMaster), at: elapsedMs };
     } catch (error) {
-      // A Sentinel was quicker: it tells the old master whom to follow, and ends its clients, us too (sentinelSendSlaveOf).
+      // A Sentinel demoted the old master first and closed all its client connections, including this one
+      // (`sentinelSendSlaveOf`).
       if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
       const newConnection = await connectToMaster();
       demotion = {
@@ -197,7 +211,10 @@ async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<Maste
   }
 }
 
-/** Safe start's own fence, so that the steward lifts it should we be gone. */
+/**
+ * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
+ * lifts the fence if this process exits.
+ */
 async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
   await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
   ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
@@ -205,7 +222,7 @@ async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
 
 interface WritePosition {
   offset: number;
-  /** Changes of the data set since the last save. */
+  /** The number of changes to the data set since the last save. */
   changes: number | null;
 }
 
@@ -216,12 +233,18 @@ function parseWritePosition(replication: unknown, persistence: unknown): WritePo
   return { offset: masterOffset, changes: changesSinceSave };
 }
 
-/** The stream also carries PINGs: an offset that has grown is no write if no key has changed. */
+/**
+ * Returns true if no write happened between two positions. The replication stream also carries PINGs, so a
+ * higher offset is not a write if no key has changed.
+ */
 function hasNoWritesBetween(before: WritePosition, after: WritePosition): boolean {
   return after.offset === before.offset || (before.changes !== null && after.changes === before.changes);
 }
 
-/** Waits until the candidate has processed every byte that the master had when writes stopped. */
+/**
+ * Waits until the candidate reaches the replication offset at which writes were paused. Throws after 40% of
+ * the pause.
+ */
 async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pauseMs: number): Promise<void> {
   const timeoutMs = Math.floor(pauseMs * 0.4);
   const hasCaughtUp = async (redis: RedisConnection) => {
@@ -234,7 +257,7 @@ async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pause
     to,
     (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
     timeoutMs,
-  ).catch(() => null); // one that does not answer has not reached it, either
+  ).catch(() => null); // an unreachable candidate counts as not caught up
   if (reached !== null) return;
   throw new VedetteError(
     `waiting for ${to.id}: it did not reach the master's offset ${offset} within ${timeoutMs} ms`,
@@ -244,14 +267,20 @@ async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pause
   );
 }
 
-/** Clients ask the Sentinels in order: the one that is busy with the failover should be the last they meet. */
+/**
+ * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
+ * failover should be last.
+ */
 function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
   const last = sentinels.findLast((each) => each.up);
   if (last === undefined) throw new VedetteError("asking for a failover: no Sentinel answers");
   return last.node;
 }
 
-/** Its clients are sent away rather than left with a read-only node; those that were paused have written nothing. */
+/**
+ * Makes the old master a replica and returns its final write position. Its clients are disconnected rather
+ * than left on a read-only node; their paused writes are never executed.
+ */
 async function demote(connection: RedisConnection, { host, port }: RedisNode): Promise<WritePosition> {
   const [replication, persistence, replicaofReply] = await connection.callPipelined([
     ["INFO", "replication"],
@@ -265,14 +294,18 @@ async function demote(connection: RedisConnection, { host, port }: RedisNode): P
 }
 
 /**
- * The proxy leads clients to the old master until its next checks, and one that follows already would tell them READONLY, at which many
- * clients end: a write that is paused is refused all the same. So until then it stays what it is, writes wait (its fence would refuse
- * them, too), and whoever has come is sent away again and again: those that ask Sentinels find the new one at once.
+ * Keeps the old master paused until the proxy routes to the new master.
+ *
+ * The proxy sends clients to the old master until its next health checks. A demoted node would answer even
+ * paused writes with `READONLY`, which makes many clients exit. So the node stays master with its fence
+ * lifted, writes wait, and clients are disconnected repeatedly; those that use Sentinel find the new master
+ * immediately.
  */
 async function waitForProxySwitch(ctx: Context, connection: RedisConnection): Promise<void> {
   const { runId } = getServerInfo(await queryInfo(connection, "server"));
   await connection.call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
-  await connection.call("CONFIG", "SET", "min-replicas-to-write", "0"); // what it was has been noted with the fence
+  // the original value was recorded when the fence was set
+  await connection.call("CONFIG", "SET", "min-replicas-to-write", "0");
   const hasProxySwitched = async () => {
     await connection.call("CLIENT", "KILL", "TYPE", "normal");
     const backend = await identifyProxyBackend(ctx);
@@ -281,7 +314,10 @@ async function waitForProxySwitch(ctx: Context, connection: RedisConnection): Pr
   await pollUntil(hasProxySwitched, { timeoutMs: PROXY_SWITCH_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
 }
 
-/** Until a majority names another master the old one could still be started as master, but for the hold. */
+/**
+ * Waits until a majority of the Sentinels reports a new master. Until then, only the restart hold keeps the
+ * old one from starting as master.
+ */
 async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
   const hasNewMaster = async () =>
     ![null, undefined, from].includes((await observeWithoutLogs(ctx, ctx.lines)).master?.node);
@@ -292,17 +328,21 @@ async function waitForSentinelAgreement(ctx: Context, from: string): Promise<voi
   );
 }
 
-// `min-replicas-to-write` on the node that is about to be master. Its clients come within milliseconds of the promotion, the
-// other replicas some milliseconds later: all writes between would be refused.
+// Clients reach the new master within milliseconds of its promotion, and the other replicas a few
+// milliseconds later. With `min-replicas-to-write`, it would reject all writes in between.
 
-/** Suspends the rule. Restored with the switchover's other settings, whoever ends it. */
+/**
+ * Disables `min-replicas-to-write` on the candidate. It is restored with the switchover's other temporary
+ * settings.
+ */
 async function suspendMinReplicas(ctx: Context, { id, minReplicas }: RedisNode): Promise<void> {
   if (minReplicas.toWrite > 0) await setSwitchoverSetting(ctx, id, "min-replicas-to-write", "0");
 }
 
 /**
- * Waits until the rule can be restored without a write being refused. No longer than it would have let writes pass after
- * the replicas were lost: what it promises holds all the time.
+ * Waits until the new master has enough replicas for `min-replicas-to-write` to be restored without rejecting
+ * writes. Waits at most `min-replicas-max-lag`, for which Redis also accepts writes after losing its
+ * replicas, so the setting's guarantee still holds.
  */
 async function waitForMinReplicas(ctx: Context, { id, minReplicas }: RedisNode): Promise<void> {
   const { toWrite, maxLag } = minReplicas;

@@ -6,7 +6,7 @@ import type { HistoryCandidate } from "../../../runtimes/history.ts";
 import { withNode, type Context } from "../../context.ts";
 import type { PromotionResult } from "../promotion/request-failover.ts";
 
-/** A setting as it was before a switchover changed it. */
+/** The original value of a setting that a switchover has changed. */
 export interface ChangedSetting {
   node: NodeId;
   name: string;
@@ -14,39 +14,49 @@ export interface ChangedSetting {
 }
 
 /**
- * A switchover under way, on disk before each change that it makes: whoever finds it `running` without an operation
- * at work undoes it, or brings it to its end.
+ * The state of a switchover, written to disk before each change. A process that finds it `running` while no
+ * operation holds the lease rolls it back or finishes it.
  */
 export interface SwitchoverRecord {
   from: NodeId;
   to: NodeId;
-  /** The config epoch before. */
+  /** The config epoch before the switchover. */
   epoch: number | null;
   reason: string | null;
-  /** Wall clock ms. */
+  /** The start time (Unix time in ms). */
   startedAt: number;
   state: "running" | "done" | "undone";
-  /** The Sentinel that was asked for the failover, from the moment before it was asked. */
+  /** The Sentinel that receives the failover request. It is recorded just before the request is sent. */
   requestedSentinel: NodeId | null;
   changed: ChangedSetting[];
   moved: MasterMoveResult | null;
 }
 
-/** The facts that the move itself has shown. */
+/** The measurements taken while the master role moved. */
 export interface MasterMoveResult extends PromotionResult {
   candidates: HistoryCandidate[];
-  /** How long the old master held writes back, ms. */
+  /** How long writes were paused on the old master. */
   pausedMs: number;
-  /** The offset at which writes stopped, and the old master's when it was demoted: bytes. */
+  /**
+   * The replication offset at which writes were paused. `demotionOffset` is the old master's offset at its
+   * demotion. Both are in bytes.
+   */
   offset: number;
   demotionOffset: number | null;
-  /** 0 when nothing was written in between; null when that could not be shown. */
+  /** 0 if no write happened between the pause and the demotion; null if that could not be verified. */
   lost: 0 | null;
-  /** From the pause: the candidate has every byte; a Sentinel has accepted; it is master; others know. ms. */
+  /**
+   * The phases in ms: until the candidate caught up, a Sentinel accepted the request, the candidate was
+   * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from the
+   * failover request.
+   */
   durationsMs: { caughtUp: number } & PromotionResult["durationsMs"];
 }
 
-/** The fields needed to end a switchover: a record that lacks anything else still has settings to give back. */
+/**
+ * The fields required to conclude a switchover. Only these are validated, so that an incomplete record can
+ * still be used to restore settings.
+ */
 const requiredFieldsSchema = z.object({
   from: z.string(),
   to: z.string(),
@@ -59,7 +69,10 @@ export const SWITCHOVER_RECORD: StateRecord<SwitchoverRecord> = {
   schema: z.custom<SwitchoverRecord>((value) => requiredFieldsSchema.safeParse(value).success),
 };
 
-/** The record of the switchover that this process carries out. */
+/**
+ * Returns the record of the switchover that this process is running, and throws if it is missing or no longer
+ * `running`.
+ */
 export async function requireRunningSwitchover({ topology, runtime }: Context): Promise<SwitchoverRecord> {
   const record = await runtime.store.read(SWITCHOVER_RECORD);
   if (record?.state === "running") return record;
@@ -69,8 +82,8 @@ export async function requireRunningSwitchover({ topology, runtime }: Context): 
 }
 
 /**
- * Where a node is reached, or the server at `HOST:PORT`: a master that is none of ours takes part in a switchover, too, and is
- * left as it was.
+ * Returns the connection address for a node name or for `HOST:PORT`. An external master can take part in a
+ * switchover too, and its settings are restored like a node's.
  */
 export function resolveSwitchoverServer(topology: Topology, name: string): ServerEndpoint {
   const node = findNode(topology, name);
@@ -80,7 +93,10 @@ export function resolveSwitchoverServer(topology: Topology, name: string): Serve
   return { ...address, reach: address };
 }
 
-/** Sets one setting of a node; what it was stands on disk before. The first value that was noted is the one to restore. */
+/**
+ * Changes a setting on a node for the duration of a switchover, after recording its original value on disk.
+ * If it is changed repeatedly, the first recorded value is restored.
+ */
 export async function setSwitchoverSetting(
   ctx: Context,
   id: string,

@@ -2,7 +2,10 @@ import { expect, it } from "vitest";
 import { describeError } from "../../../errors.ts";
 import { guardWritePause } from "./switchover-settings.ts";
 
-/** A pause of a second, of which `goneMs` have passed, on a clock that only the test and the guard move. */
+/**
+ * Guards a one-second write pause of which `elapsedMs` have passed, on a fake clock that only the test and
+ * the guard advance.
+ */
 function createGuardedPause(
   elapsedMs: number,
   fenceMs: number | Error,
@@ -22,7 +25,7 @@ function createGuardedPause(
   return { world, ...guardWritePause(clock, pause, fence, cancelSignal) };
 }
 
-it("lets a failover be asked for however late, once the fence has stood before the pause was over", async () => {
+it("allows a late failover request if the fence was in place before the pause ended", async () => {
   const { world, settled, assertInTime } = createGuardedPause(100, 5);
   await settled;
   expect(world.fencedAt).toBeCloseTo(705);
@@ -30,13 +33,13 @@ it("lets a failover be asked for however late, once the fence has stood before t
   expect(assertInTime).not.toThrow();
 });
 
-it("does not when the fence came after it: writes were taken in between", async () => {
+it("refuses the failover request if the fence was set after the pause ended", async () => {
   const { settled, assertInTime } = createGuardedPause(100, 400);
   await settled;
   expect(assertInTime).toThrow("too little is left of the pause of writes on redis-master");
 });
 
-it("without a fence does so as long as the pause lasts, and then tells why there is none", async () => {
+it("allows the request during the pause if fencing fails, and reports the fencing error afterwards", async () => {
   const { world, settled, assertInTime } = createGuardedPause(100, new Error("NOPERM not for you"));
   await settled;
   expect(assertInTime).not.toThrow();
@@ -46,11 +49,11 @@ it("without a fence does so as long as the pause lasts, and then tells why there
   );
 });
 
-it("refuses at once when the fence's share of the pause has begun", () => {
+it("throws immediately if the time reserved for fencing has already started", () => {
   expect(() => createGuardedPause(750, 5)).toThrow("too little is left");
 });
 
-it("puts up no fence that is needless by then", async () => {
+it("does not fence if the guard was canceled", async () => {
   const { world, settled } = createGuardedPause(100, 5, AbortSignal.abort());
   await settled;
   expect(world.fencedAt).toBeNull();

@@ -9,12 +9,19 @@ import { setSwitchoverSetting } from "./switchover-record.ts";
 import type { RedisConnection } from "../../../redis/client.ts";
 import { parseInfo, getReplicationInfo } from "../../../redis/info.ts";
 
-// Settings that a switchover changes for a while. `change` notes each, so that whoever ends it can give it back.
+// Settings that a switchover changes temporarily. `setSwitchoverSetting` records each one, so that any
+// process that concludes the switchover can restore it.
 
-/** Stock Sentinels (6.2 knows no SENTINEL DEBUG) poll every 10 s: ms. */
+/**
+ * How long the Sentinels may take to see the new priorities. With default periods they poll every 10 s, and
+ * Redis 6.2 has no `SENTINEL DEBUG` to shorten that.
+ */
 const PREFERENCE_TIMEOUT_MS = 25_000;
 
-/** Has every Sentinel that answers see `to` as the one to promote. Clients notice nothing of it. */
+/**
+ * Adjusts `replica-priority` and waits until every reachable Sentinel would promote `to`. Clients are not
+ * affected.
+ */
 export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
   for (const [node, priority] of computeSwitchoverPriorities(ctx.topology, await observeCluster(ctx), to)) {
     await setSwitchoverSetting(ctx, node, "replica-priority", String(priority));
@@ -29,16 +36,16 @@ export async function preferReplica(ctx: Context, to: NodeId): Promise<void> {
   });
 }
 
-// The settings that keep a master that is being replaced from taking writes that would be lost.
+// The settings that keep an outgoing master from accepting writes that would be lost.
 
-/** Redis' own default: s. */
+/** The Redis default of `min-replicas-max-lag`. */
 const DEFAULT_MAX_LAG_SECONDS = 10;
 
 /**
- * With as many replicas demanded as acknowledge, one that is promoted and leaves ends the old master's writes. One that is
- * linked and silent must not be demanded: that would end them at once.
- *
- * @param line a connection to `from`
+ * Sets `min-replicas-to-write` to the number of healthy replicas, so that the old master rejects writes as
+ * soon as one is promoted and disconnects. A connected replica that does not acknowledge is not counted,
+ * because that would stop writes immediately.
+ * @param connection a connection to `from`
  */
 export async function fenceOnReplicaDisconnect(
   ctx: Context,
@@ -49,7 +56,7 @@ export async function fenceOnReplicaDisconnect(
     ["INFO", "replication"],
     ["CONFIG", "GET", "min-replicas-max-lag"],
   ]);
-  // A max-lag of 0 switches the whole rule off (refreshGoodSlavesCount).
+  // A `min-replicas-max-lag` of 0 disables the check entirely (`refreshGoodSlavesCount`).
   const configuredMaxLag = Array.isArray(lag) ? Number(lag[1]) : 0;
   const maxLag = configuredMaxLag || DEFAULT_MAX_LAG_SECONDS;
   if (configuredMaxLag === 0) await setSwitchoverSetting(ctx, from, "min-replicas-max-lag", String(maxLag));
@@ -58,15 +65,20 @@ export async function fenceOnReplicaDisconnect(
   await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(Math.max(1, good.length)));
 }
 
-/** After this share of the pause the old master is fenced, if nobody is promoted yet; the rest is the time for that. */
+/**
+ * The fraction of the write pause after which the old master is fenced if no replica has been promoted. The
+ * remainder is the time available for fencing.
+ */
 const FENCE_AT_PAUSE_FRACTION = 0.7;
 
 /**
- * Closes the gap between the end of the pause of writes and a promotion that comes late: a write that the old master took in it would be
- * lost. `fence` is called near that end, unless `needless` has aborted.
+ * Calls `fence` shortly before the write pause ends, unless `cancelSignal` has aborted. Otherwise, a write
+ * that the old master accepts between the end of the pause and a late promotion would be lost.
  *
- * Throws when that moment has passed already: one write to a slow disk may outlast the pause. `assertInTime` throws when the pause is
- * over (`endsAt`: monotonic ms) and the fence did not stand by then. `over` never rejects.
+ * `endsAt` is the end of the pause on the monotonic clock, in ms.
+ * @returns `assertInTime`, which throws if the pause has ended before the fence was in place, and `settled`,
+ *   which resolves when fencing is done or canceled and never rejects
+ * @throws {VedetteError} if it is already too late to fence; one write to a slow disk can outlast the pause
  */
 export function guardWritePause(
   clock: Clock,

@@ -13,8 +13,8 @@ function scan(text: string, chunkSize = text.length): AofScanner {
   return scanner;
 }
 
-describe("a manifest of append-only files", () => {
-  it("tells the base and the increments in their order, and leaves history out", () => {
+describe("AOF manifest parsing", () => {
+  it("returns the base and the incremental files in order, and omits history files", () => {
     const text = [
       "file appendonly.aof.2.base.rdb seq 2 type b",
       "file appendonly.aof.1.incr.aof seq 1 type h",
@@ -30,15 +30,15 @@ describe("a manifest of append-only files", () => {
   });
 
   it.each(["file a seq x type b", "file ../a seq 1 type b", "nonsense", "file a seq 1 type z"])(
-    "is refused: %s",
+    "rejects the malformed line: %s",
     (text) => expect(parseAofManifest(text)).toBeNull(),
   );
 });
 
-describe("an append-only file that comes by", () => {
+describe("AOF scanner", () => {
   const text = `${encodeCommand("SELECT", "0")}#TS:100\r\n${encodeCommand("SET", "a", "x\r\n#TS:999\r\n")}#TS:101\r\n${encodeCommand("DEL", "ü")}`;
 
-  it.each([1, 2, 3, 7, 1000])("is read in pieces of %i bytes", (chunkSize) => {
+  it.each([1, 2, 3, 7, 1000])("parses input that arrives in chunks of %i bytes", (chunkSize) => {
     const scanner = scan(text + encodeCommand("SET", "b", "2").slice(0, -3), chunkSize);
     expect(scanner).toMatchObject({
       completeBytes: Buffer.byteLength(text),
@@ -53,7 +53,7 @@ describe("an append-only file that comes by", () => {
     expect(scan(`#TS:99\r\n${text}`).startsWithTime).toBe(true);
   });
 
-  it("finds the first command after a second, and ignores annotations inside values", async () => {
+  it("finds the first command after a given second, and ignores annotations inside values", async () => {
     const find = (second: number, aof = text) =>
       findFirstCommandAfter(Readable.from([Buffer.from(aof)]), second);
     expect(await find(99)).toBe(text.indexOf("*3"));
@@ -62,7 +62,7 @@ describe("an append-only file that comes by", () => {
     await expect(find(101, `${text}damaged\r\n`)).rejects.toThrow("where a command belongs");
   });
 
-  it("tells no time where there is none", () => {
+  it("reports a timestamp only if the input has a timestamp annotation", () => {
     expect(scan("#TS:5\r\n")).toMatchObject({ completeBytes: 7, firstTime: 5 });
     expect(scan("#some other remark\r\n")).toMatchObject({ firstTime: null, parseError: null });
     expect(scan("")).toMatchObject({ completeBytes: 0, firstTime: null });
@@ -74,7 +74,7 @@ describe("an append-only file that comes by", () => {
     ["*1\r\n$-1\r\n", /where the length/],
     ["*0\r\n", /where a command belongs/],
     ["*".repeat(2_000), /a line without an end/],
-  ])("that is damaged is told: %j", (damaged, expectedError) => {
+  ])("reports a parse error for the corrupt input %j", (damaged, expectedError) => {
     const valid = encodeCommand("SET", "a", "1");
     const scanner = scan(valid + damaged);
     expect([scanner.completeBytes, scanner.parseError]).toEqual([

@@ -2,54 +2,61 @@ const NEWLINE = 0x0a;
 const ARRAY_PREFIX = 0x2a; // *
 const BULK_STRING_PREFIX = 0x24; // $
 const ANNOTATION_PREFIX = 0x23; // #
-/** A line of the format holds a number; whatever is longer is none. */
+/**
+ * The maximum length of a header line, in bytes. A header holds only a number, so a longer line is corrupt.
+ */
 const MAX_LINE_BYTES = 1_024;
 
-/** One command of an append-only file, or of a replication stream, which has the same form. */
+/** A command in an append-only file or in a replication stream, which has the same format. */
 export interface ScannedCommand {
-  /** Of each word the first bytes: no more than was asked for. */
+  /** The command name and arguments, each truncated to `AofCommandListener.maxArgBytes` bytes. */
   words: Buffer[];
-  /** Of the whole command: bytes from the beginning of what was read. */
+  /** The command's byte range, relative to the start of the scanned input. */
   start: number;
   end: number;
-  /** Of the last annotation before it: seconds; null where nothing tells. */
+  /** The last timestamp annotation before the command (Unix time in seconds), or null if there is none. */
   time: number | null;
-  /** The database that was selected last, by this command or one before it; null while none was. */
+  /** The database selected by this command or an earlier one; null before the first `SELECT`. */
   db: number | null;
 }
 
+/** Returns the name of a scanned command in lowercase. */
 export function getCommandName({ words: [name] }: Pick<ScannedCommand, "words">): string {
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
-/** The listener that is told of each command, and how much of each of the command's words it gets: bytes. */
+/** Receives each scanned command, with at most `AofCommandListener.maxArgBytes` bytes of each argument. */
 export interface AofCommandListener {
   maxArgBytes: number;
   onCommand(command: ScannedCommand): void;
 }
 
 /**
- * Reads an append-only file as it comes by: how far its last whole command goes, and the times in it.
+ * Scans an append-only file incrementally to find the end of its last complete command and its timestamps.
  *
- * What looks like an annotation within a value is none, so lengths are followed as Redis does (aof.c,
- * loadSingleAppendOnlyFile). Payload is skipped, but for what a listener asks for.
+ * A value can contain text that resembles an annotation, so the scanner follows the length prefixes as Redis
+ * does (aof.c, loadSingleAppendOnlyFile). It skips argument data, except for the bytes that a listener
+ * requests.
  */
 export class AofScanner {
-  /** Bytes up to the end of the last whole command or annotation. */
+  /** The number of bytes up to the end of the last complete command or annotation. */
   completeBytes = 0;
-  /** Of the first and last annotation: seconds. */
+  /** The first and last timestamp annotations (Unix time in seconds). */
   firstTime: number | null = null;
   lastTime: number | null = null;
-  /** False if a command precedes the first annotation. Such a command has the last time of the bytes before these. */
+  /**
+   * False if a command precedes the first annotation. Such a command has the last timestamp before the
+   * scanned range.
+   */
   startsWithTime = false;
-  /** Why the rest cannot be read; null while it can. */
+  /** Why the rest of the input cannot be parsed; null while the input is valid. */
   parseError: string | null = null;
 
   private bytesRead = 0;
   private line: Buffer = Buffer.alloc(0);
-  /** Of a value and its line end: bytes still to be skipped. */
+  /** The bytes that remain in the current argument, including its CRLF. */
   private remainingBytes = 0;
-  /** Values of the present command still to come. */
+  /** The number of arguments that remain in the current command. */
   private remainingArgs = 0;
   private argv: Buffer[] = [];
   private argChunks: Buffer[] = [];
@@ -82,7 +89,7 @@ export class AofScanner {
     else if (end !== -1) {
       this.parseLine(this.line);
       this.line = Buffer.alloc(0);
-    } else this.line = Buffer.from(this.line); // the chunk itself may be used again
+    } else this.line = Buffer.from(this.line); // Copy, because the caller may reuse the chunk.
     return part.length;
   }
 
@@ -111,7 +118,10 @@ export class AofScanner {
     this.completeBytes = this.bytesRead;
   }
 
-  /** `part` comes from a word and the end of its line, of both of which `skip` is left. */
+  /**
+   * Buffers the start of the current argument from `part`, up to the listener's limit and without the
+   * trailing CRLF.
+   */
   private bufferArgBytes(part: Buffer, maxBytes: number): void {
     const bufferedBytes = this.argChunks.reduce((sum, { length }) => sum + length, 0);
     const bytesToCopy = Math.min(maxBytes - bufferedBytes, part.length, this.remainingBytes - 2);
@@ -131,10 +141,11 @@ export class AofScanner {
 }
 
 /**
- * Returns the byte offset of the first command that is later than `second` (Unix time), or null if there is none.
+ * Returns the byte offset of the first command that is later than `second` (Unix time), or null if there is
+ * none.
  *
- * `redis-check-aof --truncate-to-timestamp` cannot replace this: Valkey 9.1's version does not recognize its own RDB base.
- *
+ * `redis-check-aof --truncate-to-timestamp` cannot replace this: Valkey 9.1's version does not recognize its
+ * own RDB base.
  * @throws if the bytes before that command are not in the format of an append-only file
  */
 export async function findFirstCommandAfter(
@@ -156,17 +167,19 @@ export async function findFirstCommandAfter(
   return offset;
 }
 
-/** Redis' list of its append-only files: which of them make up the data set. */
+/** The append-only files that make up the data set, according to Redis's AOF manifest. */
 export interface AofFiles {
-  /** Null before the first one was written. */
+  /** The base file; null until the first one is written. */
   base: string | null;
-  /** In the order in which they are read. */
+  /** The incremental files, in the order in which Redis loads them. */
   increments: string[];
 }
 
 /**
- * Reads a manifest (aof.c, aofLoadManifestFromFile): lines of `file NAME seq N type T`, where T is `b` for the base, `i`
- * for an increment, `h` for history, which is about to be deleted. Null for anything else.
+ * Parses an AOF manifest (aof.c, aofLoadManifestFromFile). Returns null if it is malformed.
+ *
+ * Each line is `file NAME seq N type T`, where T is `b` for the base, `i` for an incremental file, or `h` for
+ * a history file that Redis is about to delete.
  */
 export function parseAofManifest(text: string): AofFiles | null {
   const files: AofFiles = { base: null, increments: [] };

@@ -52,14 +52,14 @@ const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
   ...change,
 });
 
-describe("chains", () => {
-  it("are read back, and nothing else is", () => {
+describe("archive chains", () => {
+  it("parses a valid chain manifest and rejects damaged or newer ones", () => {
     expect(parseChain(JSON.stringify(createChain()))).toEqual(createChain());
     for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
       expect(() => parseChain(text)).toThrow(/its manifest is damaged|it is of a newer Vedette/);
   });
 
-  it("are none of ours when they name what another one has, since all that they name is deleted with them", () => {
+  it("rejects a manifest that names files outside the chain, which would be deleted with it", () => {
     const { base } = createChain();
     const foreignFiles = [
       "../x",
@@ -79,7 +79,7 @@ describe("chains", () => {
     expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("damaged");
   });
 
-  it("reach a time from the nearest base before it", () => {
+  it("lists the chains that cover a time, with the most recent base first", () => {
     const [a, b] = [createChain({ id: "a" }), createChain({ id: "b", from: 150_000, until: 300_000 })];
     const found = [99_999, 100_000, 149_999, 160_000, 300_000, 300_001].map((time) =>
       findChainsCovering([a, b], time).map(({ id }) => id),
@@ -87,7 +87,7 @@ describe("chains", () => {
     expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
   });
 
-  it("use only the segments that a time needs", () => {
+  it("selects only the segments that the target time needs", () => {
     const segments = [
       createSegment({ firstTime: 100, lastTime: 110 }),
       createSegment({ firstTime: null, lastTime: null }),
@@ -100,7 +100,7 @@ describe("chains", () => {
   });
 
   it.each([false, undefined])(
-    "include a later segment that may begin with earlier commands (startsWithTime: %s)",
+    "includes a later segment that may start with earlier commands (startsWithTime: %s)",
     (startsWithTime) => {
       const segments = [
         createSegment({ firstTime: 100, lastTime: 100 }),
@@ -111,7 +111,7 @@ describe("chains", () => {
     },
   );
 
-  it("go on in the file that they end in, and stop before one that nobody has seen", () => {
+  it("continues from the last archived incremental file and stops at a missing one", () => {
     const toIncrementNames = (...numbers: number[]) =>
       numbers.map((number) => `appendonly.aof.${number}.incr.aof`);
     const createChainEndingAt = (number: number) =>
@@ -131,7 +131,7 @@ describe("chains", () => {
     expect(selectNextIncrements(createChain({ first: null }), [])).toEqual([]);
   });
 
-  it("show gaps, and none where one second follows another", () => {
+  it("reports gaps between chains and merges chains in consecutive seconds", () => {
     const spans = listRecoveryWindows([
       createChain({ from: 300_000, until: 400_000 }),
       createChain({ from: 100_000, until: 200_000 }),
@@ -144,7 +144,7 @@ describe("chains", () => {
     ]);
   });
 
-  it("are outlived once they are too old and others reach as far, but never the last one", () => {
+  it("expires old chains once newer ones cover the retention period, but never the active or last one", () => {
     const listExpiredIds = (chains: ArchiveChain[], keepMs: number, now: number) =>
       findExpiredChains(chains, keepMs, now).map(({ id }) => id);
     const old = createChain({ id: "old", ended: "x", from: 0, until: 10 });
@@ -154,7 +154,7 @@ describe("chains", () => {
     expect(listExpiredIds([{ ...old, ended: null }, last], 5, 1_000)).toEqual([]);
   });
 
-  it("are not all outlived by a clock that is years ahead, nor by one that says it is from there", () => {
+  it("keeps recent chains when the clock is years ahead or a chain has a future timestamp", () => {
     const day = 86_400_000;
     const days = [1, 2, 3, 4].map((n) =>
       createChain({ id: String(n), ended: n === 4 ? null : "x", from: n * day, until: (n + 1) * day }),
@@ -168,7 +168,7 @@ describe("chains", () => {
   });
 });
 
-describe("what is archived of a node", () => {
+describe("archive source checks", () => {
   const createPosition = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
     replId: "h1",
     received: 1_000,
@@ -187,7 +187,7 @@ describe("what is archived of a node", () => {
   const getEndReason = (now: ArchivePosition, last = createPosition()) =>
     findReasonToCloseChain(createChain(), last, createAofStatus(now));
 
-  it("goes on as long as everything came over the link that its offset has advanced by", () => {
+  it("continues the chain while the received bytes match the increase in replication offset", () => {
     expect(getEndReason(createPosition({ received: 1_100, offset: 600 }))).toBeNull();
     expect(getEndReason(createPosition({ received: 9_100, offset: 600 }))).toMatch(/copied its master anew/);
     expect(getEndReason(createPosition({ received: 1_100, offset: 9_600 }))).toMatch(
@@ -195,7 +195,7 @@ describe("what is archived of a node", () => {
     );
   });
 
-  it("goes on through a promotion that took everything over", () => {
+  it("continues the chain after a promotion only if no data bypassed the AOF", () => {
     const promoted = createPosition({
       replId: "h2",
       offset: null,
@@ -211,7 +211,7 @@ describe("what is archived of a node", () => {
     expect(getEndReason(createPosition(), master)).toMatch(/anew/);
   });
 
-  it("ends with the life of its server, and tells a new base", () => {
+  it("closes the chain when the server restarts, and detects an AOF rewrite", () => {
     expect(
       findReasonToCloseChain(
         createChain(),
@@ -234,7 +234,7 @@ describe("what is archived of a node", () => {
     ).toBe(true);
   });
 
-  it("tells the next base from one after it, whose increments nobody has seen", () => {
+  it("distinguishes the next base from a later one whose preceding files were missed", () => {
     const old = createChain({ base: { ...createChain().base, aof: "appendonly.aof.9.base.rdb" } });
     const isNext = (name: string) =>
       isNextBase(old, createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }));
@@ -246,7 +246,7 @@ describe("what is archived of a node", () => {
     expect(isNext("base")).toBe(false);
   });
 
-  it("moves to another node when its own is the master, gone, or cut off", () => {
+  it("switches to another node when the source is the master, is down or has lost its link", () => {
     const { snapshot } = buildDefaultCluster();
     const withNodeChanges = (id: string, changes: object) => ({
       ...snapshot,
@@ -268,7 +268,7 @@ describe("what is archived of a node", () => {
     expect(findReasonToSwitchSource(allLinksDown, "redis-slave-1")).toBeNull();
   });
 
-  it("reaches to now on a node that is up to date, else to its last command", () => {
+  it("covers up to the observation time on a connected node, otherwise up to its last command", () => {
     const { snapshot } = buildDefaultCluster();
     const node = { ...createChain(), segments: [createSegment({ lastTime: 100 })] };
     const { observedAt } = snapshot;

@@ -32,22 +32,22 @@ export interface ArchiveResult {
   place: string;
   chain: string;
   node: string;
-  /** Wall clock ms: what can be brought back. */
+  /** The recoverable time range (Unix time in ms). */
   from: number;
   until: number;
-  /** Of the chain, as it is stored. */
+  /** The stored size of the chain, in bytes. */
   bytes: number;
-  /** Stored now. */
+  /** The bytes that this run stored. */
   added: number;
-  /** Why the chain before it ended; null when it went on. */
+  /** Why this run started a new chain; null if it extended the existing one. */
   began: string | null;
 }
 
 /**
- * Stores what the append-only files of one node have grown by since the last time.
+ * Archives the data that was appended to one node's AOF since the previous run.
  *
- * One pass: it looks, adds what is new to the chain that grows, or begins another. What it was killed at is done by the
- * next one; until the manifest tells of a file, it does not exist.
+ * Each run either extends the active chain or starts a new one. If a run is killed, the next one redoes its
+ * work: a stored file counts only once the chain's manifest lists it.
  */
 export async function archiveAof(
   ctx: Context,
@@ -135,7 +135,10 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
   };
 }
 
-/** The chain that grows; null when it cannot be read, which is told and keeps no other from being begun. */
+/**
+ * Reads the active chain. If it is unreadable, reports that and returns null so that a new chain can start.
+ * Throws if the store is unreachable.
+ */
 async function readActiveChain(job: ArchiveJob, id: string): Promise<ArchiveChain | null> {
   try {
     return toOwnChain(job, await readChain(job.store, id));
@@ -146,15 +149,21 @@ async function readActiveChain(job: ArchiveJob, id: string): Promise<ArchiveChai
   }
 }
 
-/** A chain that was begun before archives said whose they are is ours; what a copied note tells of is the original's. */
+/**
+ * Returns the chain if it belongs to this cluster, otherwise null. A chain without an origin is treated as
+ * this cluster's. A copied state directory refers to the original cluster's chain, which must not be
+ * extended.
+ */
 function toOwnChain({ origin }: ArchiveJob, recorded: ArchiveChain | null): ArchiveChain | null {
   if (recorded === null || (recorded.origin !== null && recorded.origin.id !== origin?.id)) return null;
   return { ...recorded, origin };
 }
 
 /**
- * The server has begun a new base, and nothing went past its files: what follows is complete from the first command on. So is
- * the old chain up to there, unless another base came and went in between, and its increments with it.
+ * Closes the old chain and starts a new one from the base of an AOF rewrite.
+ *
+ * No data bypassed the AOF, so the new chain is complete from its first command. The old chain is complete up
+ * to that point, unless another base and its incremental files were created and deleted in between.
  */
 async function rollOverChain(
   job: ArchiveJob,
@@ -188,7 +197,10 @@ async function startFreshChain(job: ArchiveJob, reason: string): Promise<Archive
   return cleanUpAfterNewChain(job, await createChainFromBase(job, location, aofStatus), reason, aofStatus);
 }
 
-/** Clears up after a chain was begun. */
+/**
+ * Deletes expired chains and unused hard links after a new chain has started, and returns the result of the
+ * pass.
+ */
 async function cleanUpAfterNewChain(
   job: ArchiveJob,
   chain: ArchiveChain,
@@ -197,13 +209,14 @@ async function cleanUpAfterNewChain(
 ): Promise<ArchivePassResult> {
   const { topology, runtime } = job.ctx;
   await deleteExpiredChains(job);
-  // The files that we held of another node would stay on its disk for good. One that is out of reach has its turn another time.
+  // Hard links on a previous source node would otherwise use its disk space forever. An unreachable node is
+  // retried later.
   for (const { id } of topology.redis.nodes.filter((each) => each.id !== chain.node))
     await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
   return { chain, added: getChainBytes(chain), began: reason, position };
 }
 
-/** The archive grows all the same when an old part of it cannot be deleted, and the next time tries again. */
+/** Deletes expired chains. A failed deletion is reported and retried later, and does not stop archiving. */
 async function deleteExpiredChains({ ctx, store }: ArchiveJob): Promise<void> {
   const { own } = await readChainCatalog(store, await loadBackupOwner(ctx));
   for (const chain of findExpiredChains(own, ctx.topology.backup.archiveKeepMs, ctx.clock.now()))

@@ -3,19 +3,23 @@ import { readManifests, type UnreadableManifest } from "../kept/manifests.ts";
 import { isOwnedBy, formatOriginName, type StoredItemSummary, type BackupOwner } from "../kept/owner.ts";
 import { getChainBytes, listChainFiles, parseChain, type ArchiveChain } from "./chain.ts";
 
-/** As `MANIFEST_BYTES`: a chain of a day that grows every second has 86,400 segments. */
+/**
+ * The maximum size of a chain manifest, like `MAX_MANIFEST_BYTES` for backups. A one-day chain that is
+ * extended every second has 86,400 segments.
+ */
 const MAX_CHAIN_MANIFEST_BYTES = 64 * 1024 * 1024;
 
 export interface ChainCatalog {
   own: ArchiveChain[];
-  /** Of other clusters, and those of which nobody can tell whose they are. */
+  /** Chains that belong to other clusters or have an unknown owner. */
   others: ArchiveChain[];
-  /** Whose they are nobody knows. */
+  /** Chains whose manifest cannot be read, so their owner is unknown. */
   unread: UnreadableManifest[];
   /** IDs of the chains with a file behind a delete marker. Empty unless the store is from `includeHidden`. */
   hidden: Set<string>;
 }
 
+/** Reads all chain manifests in a store and groups them by ownership. */
 export async function readChainCatalog(store: BackupStore, owner: BackupOwner): Promise<ChainCatalog> {
   const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseChain };
   const files = await store.list();
@@ -31,27 +35,35 @@ export async function readChainCatalog(store: BackupStore, owner: BackupOwner): 
   };
 }
 
+/** Returns the summary of a chain that is used to determine its owner. */
 export function summarizeChain(chain: ArchiveChain): StoredItemSummary {
   const { id, cluster, origin, from } = chain;
   return { id, cluster, origin, time: from, bytes: getChainBytes(chain) };
 }
 
-/** Null when there is none. Throws for one that cannot be read. */
+/** Reads a chain's manifest. Returns null if it does not exist, and throws if it is unreadable. */
 export async function readChain(store: BackupStore, id: string): Promise<ArchiveChain | null> {
   const text = await store.read(`${id}.json`, MAX_CHAIN_MANIFEST_BYTES);
   return text === null ? null : parseChain(text);
 }
 
+/** Creates or replaces a chain's manifest in the store. */
 export async function writeChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
   await store.replace(`${chain.id}.json`, `${JSON.stringify(chain)}\n`);
 }
 
-/** The manifest goes last: what was cut short is seen, and deleted another time. */
+/**
+ * Deletes all files of a chain. The manifest is deleted last, so that an interrupted deletion stays visible
+ * and is retried.
+ */
 export async function deleteChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
   for (const file of listChainFiles(chain)) await store.delete(file);
 }
 
-/** Under whose name half-written files are: backups of the cluster go on at the same time, and clear away what is theirs. */
+/**
+ * Returns the owner name for the archive's partial uploads. It differs from the name that backups use,
+ * because a concurrent backup deletes the partial uploads under its own name.
+ */
 export function getArchiveUploadOwner(chain: Pick<ArchiveChain, "cluster" | "origin">): string {
   return `${formatOriginName(chain)}+archive`;
 }

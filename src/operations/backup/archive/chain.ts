@@ -5,20 +5,20 @@ import { CLUSTER_NAME_PATTERN } from "../../../topology/names.ts";
 import { isFutureTimestamp } from "../kept/future.ts";
 import { parseVersionedManifest, countSchema, displayTextSchema } from "../manifest.ts";
 
-/** Wall clock ms that a Date can hold: others may have written any number. */
+/** Unix time in ms, limited to the range of `Date` because manifests are untrusted. */
 const timestampSchema = z.number().nonnegative().max(8.64e15);
 
-/** A piece of a node's append-only file, as it is stored. */
+/** A stored part of a node's append-only file. */
 const ChainSegment = z.object({
   file: z.string(),
-  /** The node's file, and the bytes of it: from `start` up to `end`. */
+  /** The name of the AOF file on the node. The segment holds its bytes from `start` up to `end`. */
   aof: z.string(),
   start: countSchema,
   end: countSchema,
-  /** Of what is stored. */
+  /** The size of the stored file, after compression and encryption. */
   bytes: countSchema,
   sha256: z.string(),
-  /** Of the first and the last command: seconds; null where nothing tells. */
+  /** The first and last timestamps in the segment (Unix time in seconds); null if it has no annotation. */
   firstTime: z.number().nullable(),
   lastTime: z.number().nullable(),
   /** True if no command precedes the annotation of `firstTime`. Absent in archives of earlier versions. */
@@ -29,14 +29,16 @@ export type ChainSegment = z.infer<typeof ChainSegment>;
 const CHAIN_SCHEMA_VERSION = 1;
 
 /**
- * A base and everything that its node did since, without a gap: with it the data of any second between `from` and `until`
- * can be had. Belongs to one node, one life of its server, and one base.
+ * An archive chain: an AOF base and all later commands of its node, without gaps. It can recover the data of
+ * any second between `from` and `until`.
+ *
+ * A chain belongs to one node, one run of its server process, and one base.
  */
 const chainFieldsSchema = z.object({
   schema: z.literal(CHAIN_SCHEMA_VERSION),
   id: z.string().regex(/^chain-[\w-]+$/),
   cluster: z.string().regex(CLUSTER_NAME_PATTERN),
-  /** Null for those that were begun before archives said whose they are. */
+  /** The cluster that created the chain; null for chains from versions that did not record it. */
   origin: BackupOrigin.nullable().default(null),
   node: displayTextSchema,
   runId: z.string(),
@@ -44,7 +46,7 @@ const chainFieldsSchema = z.object({
   compression: z.enum(BACKUP_COMPRESSIONS),
   encryption: z.literal("age").nullable(),
   base: z.object({
-    /** The node's file, and when it was written: wall clock ms. */
+    /** The name of the base file on the node, and its modification time (Unix time in ms). */
     aof: z.string(),
     changedMs: z.number(),
     file: z.string(),
@@ -52,16 +54,18 @@ const chainFieldsSchema = z.object({
     sha256: z.string(),
     plainBytes: countSchema,
   }),
-  /** The increment that follows the base; null when there was none yet. */
+  /** The first incremental file after the base; null if none existed when the chain started. */
   first: z.string().nullable(),
-  /** Wall clock ms. */
+  /** The recoverable time range (Unix time in ms). */
   from: timestampSchema,
   until: timestampSchema,
   segments: z.array(ChainSegment),
-  /** Why nothing is added any more; null while it grows. */
+  /** Why the chain was closed; null while it is active. */
   ended: z.string().nullable(),
 });
-/** All files that a chain names are deleted with it. */
+/**
+ * Rejects a manifest that names files outside the chain, because all named files are deleted with the chain.
+ */
 const ArchiveChain = chainFieldsSchema
   .refine(
     ({ id, base, segments }) =>
@@ -72,7 +76,7 @@ const ArchiveChain = chainFieldsSchema
   .refine(({ from, until }) => from <= until, "its manifest ends before it begins");
 export type ArchiveChain = z.infer<typeof ArchiveChain>;
 
-/** A file of a chain, as it is stored. */
+/** The name, sizes and checksum of a stored file of a chain. */
 export type StoredChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
 
 function isChainFile(id: string, pattern: string, file: string): boolean {
@@ -82,14 +86,16 @@ function isChainFile(id: string, pattern: string, file: string): boolean {
   );
 }
 
-/** Throws with the reason for what is no chain of ours. */
+/** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */
 export function parseChain(text: string): ArchiveChain {
   return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
 }
 
 /**
- * Of increments that are at hand, those that continue a chain: from the one that it ends in, without a gap. Redis numbers
- * them; one that came and went between two looks is missing, and nothing after it may follow.
+ * Returns the available incremental files that continue a chain without a gap, starting with the last
+ * archived file.
+ *
+ * Redis numbers these files. If one was created and deleted between two runs, no later file may be appended.
  */
 export function selectNextIncrements(
   { segments, first }: ArchiveChain,
@@ -115,26 +121,31 @@ function parseIncrementNumber(name: string): number {
   return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
 }
 
-/** Everything that a chain keeps in its store. */
+/** Returns the names of all stored files of a chain, with the manifest last. */
 export function listChainFiles(chain: ArchiveChain): string[] {
   return [...chain.segments.map(({ file }) => file), chain.base.file, `${chain.id}.json`];
 }
 
+/** Returns the stored size of a chain's base and segments, in bytes. */
 export function getChainBytes({ base, segments }: ArchiveChain): number {
   return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes);
 }
 
-/** The chains that reach a time, first the one with which it is reached soonest. `time`: wall clock ms. */
+/**
+ * Returns the chains that cover `time` (Unix time in ms). The chain with the most recent base comes first,
+ * because it replays fastest.
+ */
 export function findChainsCovering(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
   const covering = chains.filter(({ from, until }) => from <= time && time <= until);
   return covering.toSorted((a, b) => b.from - a.from);
 }
 
 /**
- * Returns the segments that are needed to recover to `time` (wall clock ms). The last one may also contain later commands.
+ * Returns the segments that are needed to recover to `time` (Unix time in ms). The last one may also contain
+ * later commands.
  *
- * Redis writes one time annotation per second, so a segment can begin with commands from the last second of the previous
- * segment, however much later its own first annotation is.
+ * Redis writes one timestamp annotation per second, so a segment can start with commands from the last second
+ * of the previous segment, however much later its own first annotation is.
  */
 export function selectSegmentsUpTo({ segments }: ArchiveChain, time: number): ChainSegment[] {
   const second = Math.floor(time / 1000);
@@ -149,30 +160,37 @@ export interface RecoveryWindow {
   until: number;
 }
 
-/** The times that can be reached, earliest first, with what belongs together in one. */
+/** Returns the recoverable time ranges, earliest first. Overlapping and adjacent chains are merged. */
 export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWindow[] {
   const spans: RecoveryWindow[] = [];
   for (const { from, until } of chains.toSorted((a, b) => a.from - b.from)) {
     const last = spans.at(-1);
-    // Times are told by the second: what begins in the next one leaves nothing out.
+    // Timestamps have a resolution of one second, so a chain that starts in the next second leaves no gap.
     if (last !== undefined && from <= last.until + 1_000) last.until = Math.max(last.until, until);
     else spans.push({ from, until });
   }
   return spans;
 }
 
-/** A time of an archive, for people: a whole second in UTC, which `restore --to-time` reads as it stands. */
+/**
+ * Formats an archive time in UTC, rounded down to the second, in a format that `restore --to-time` accepts.
+ */
 export function formatArchiveTime(time: number): string {
   return `${new Date(Math.floor(time / 1000) * 1000).toISOString().slice(0, 19)}Z`;
 }
 
-/** A chain is read from its beginning to restore from it: a longer one would take too long. */
+/**
+ * The maximum time that one chain covers, in ms. A restore replays the chain from its start, so a longer
+ * chain would be too slow.
+ */
 export const MAX_CHAIN_DURATION_MS = 86_400_000;
 
 /**
- * Chains that end more than `keepMs` ago, and which those after them make up for: together they reach over as much time. So neither a
- * clock that is wrong today has the whole archive deleted, nor do chains that somebody else has put there. The one that grows, or else
- * the last one, stays, and so does what says that it is from the future.
+ * Returns the chains that may be deleted: their range is more than `keepMs` in the past, and newer chains
+ * together cover at least `keepMs`.
+ *
+ * The second condition prevents a wrong clock or planted chains from causing the deletion of the entire
+ * archive. Active chains, the newest chain and chains with a future timestamp are always kept.
  */
 export function findExpiredChains(
   chains: readonly ArchiveChain[],
@@ -190,6 +208,7 @@ export function findExpiredChains(
   });
 }
 
+/** Returns the archive's total size and recoverable time ranges for JSON output. */
 export function toArchiveJson(chains: readonly ArchiveChain[]) {
   return {
     bytes: chains.reduce((sum, chain) => sum + getChainBytes(chain), 0),

@@ -21,14 +21,14 @@ import { runBinary } from "../../programs.ts";
 import { ChecksumStream, pipeWithCleanup } from "../packing/meter.ts";
 import { encodeBackupStream, getEncodingSuffix } from "../packing/packing.ts";
 
-/** Of storing a file whose name is taken. */
+/** The maximum number of attempts to store a file whose name is already taken. */
 const MAX_STORE_ATTEMPTS = 5;
 
 export interface ArchiveJob {
   ctx: Context;
-  /** Null in a cluster that was brought up before there were any. */
+  /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
   origin: BackupOrigin | null;
-  /** The cluster when this pass began. */
+  /** The cluster's state at the start of this archiving pass. */
   snapshot: Snapshot;
   store: BackupStore;
   action: string;
@@ -36,8 +36,10 @@ export interface ArchiveJob {
 }
 
 /**
- * Stores what a chain's files have grown by, among them those that the server has deleted since. `whole`: nothing that the node
- * has now is missing in it.
+ * Stores the data that was appended to a chain's AOF files, including hard-linked files that the server has
+ * since deleted.
+ *
+ * @returns the extended chain, and whether it includes all of the node's current incremental files
  */
 export async function extendChain(
   job: ArchiveJob,
@@ -60,7 +62,10 @@ export async function extendChain(
   return { chain: extended, whole: increments.every((name) => next.includes(name)) };
 }
 
-/** The commands that a file has got since, whole ones only; the rest of the last one comes the next time. */
+/**
+ * Appends a segment with the new complete commands of an AOF file. A partially written command is left for
+ * the next run.
+ */
 async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string): Promise<ArchiveChain> {
   const { ctx, signal, action } = job;
   const { data } = ctx.runtime;
@@ -87,8 +92,8 @@ async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string):
 }
 
 /**
- * Stores a part of a chain, packed as its files were when it began. A file of that name that no manifest tells of was left by somebody
- * who was killed: it is replaced.
+ * Stores one file of a chain with the compression and encryption that the chain started with. An existing
+ * file of that name is not in the manifest and was left by a killed run, so it is replaced.
  */
 async function storeChainFile(
   { ctx, store, signal }: ArchiveJob,
@@ -113,10 +118,10 @@ async function storeChainFile(
   throw new VedetteError(`storing ${file} in ${store.place}: somebody else takes that name each time`);
 }
 
-/** Another save or rewrite may take its time: ms between two looks. */
+/** How often to check for a new base, in ms. Another save or rewrite may have to finish first. */
 const POLL_INTERVAL_MS = 200;
 
-/** How long to wait for a new base while the node is not working on one: ms. */
+/** How long to wait for a new base while no AOF rewrite is running or scheduled, in ms. */
 const IDLE_TIMEOUT_MS = 10_000;
 
 /**
@@ -162,7 +167,7 @@ function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): bo
   return findReasonToCloseChain({ node: node.id, runId: before.runId }, before.position, aofStatus) !== null;
 }
 
-/** A chain of a base that was just seen, with everything that followed it so far. */
+/** Creates and stores a new chain from the node's current AOF base and all commands that have followed it. */
 export async function createChainFromBase(
   job: ArchiveJob,
   location: AofLocation,
@@ -177,8 +182,9 @@ export async function createChainFromBase(
   return withWorkDir(ctx.topology, "archive", async (dir) => {
     const rdb = join(dir, "base.rdb");
     await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
-    // Commands without a time before them in the first increment are of that same second: Redis writes one with the first
-    // command of each (aof.c, genAofTimestampAnnotationIfNeeded), and it does since before this base was begun.
+    // Commands before the first annotation in the first incremental file belong to the base's second. Redis
+    // annotates the first command of every second (aof.c, genAofTimestampAnnotationIfNeeded), and annotations
+    // were enabled before this base was started.
     const baseCreatedAt = (await readBaseCreationTime(job, rdb)) ?? observedAt;
     const id = await findFreeChainId(job, baseCreatedAt);
     const head = {
@@ -218,7 +224,10 @@ async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: s
   }
 }
 
-/** When the base was begun, once it was found well: wall clock ms. */
+/**
+ * Validates the base with `redis-check-rdb` and returns its creation time (Unix time in ms), or null if it
+ * has none.
+ */
 async function readBaseCreationTime(
   { ctx, action, signal }: ArchiveJob,
   rdb: string,
@@ -229,7 +238,10 @@ async function readBaseCreationTime(
   throw new VedetteError(`${action}: redis-check-rdb does not say that the base is well`);
 }
 
-/** Two clusters may begin one in the same second, and each deletes what it finds under its name without a manifest. */
+/**
+ * Returns an unused chain ID that includes a prefix of the cluster's identity. Two clusters may start a chain
+ * in the same second, and each deletes files under its ID that no manifest lists.
+ */
 async function findFreeChainId({ store, origin }: ArchiveJob, time: number): Promise<string> {
   const originSuffix = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
   for (let attempt = 1; ; attempt += 1) {

@@ -4,20 +4,20 @@ import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import type { AofFiles } from "./aof-format.ts";
 import type { ArchiveChain } from "./chain.ts";
 
-/** A node's report on its append-only files. */
+/** The state of a node's append-only files. */
 export interface AofStatus {
   runId: string;
   version: string | null;
   files: AofFiles;
-  /** The base's own. */
+  /** The name, size and modification time of the base file. */
   base: DataFile;
   position: ArchivePosition;
 }
 
-/** Redis may put off writing for so long while the disk is busy (aof.c, flushAppendOnlyFile): ms. */
+/** How long Redis may postpone an AOF write while the disk is busy, in ms (aof.c, flushAppendOnlyFile). */
 const MAX_AOF_WRITE_DELAY_MS = 2_000;
 
-/** Why another node is to be archived from now on, or null. */
+/** Returns the reason to archive from a node other than `id`, or null if that node is still suitable. */
 export function findReasonToSwitchSource({ nodes, master }: Snapshot, id: string): string | null {
   const isConnectedReplica = (status: RedisStatus) =>
     status.state === "up" && status.role === "replica" && status.link === "up";
@@ -29,13 +29,14 @@ export function findReasonToSwitchSource({ nodes, master }: Snapshot, id: string
   return hasOtherReplica && !isConnectedReplica(node) ? `${id} has lost its master` : null;
 }
 
-/** Why nothing of what a node has written since can be added to a chain, or null. */
+/** Returns the reason why a node's new writes cannot be appended to a chain, or null if they can. */
 export function findReasonToCloseChain(
   chain: Pick<ArchiveChain, "node" | "runId">,
   last: ArchivePosition,
   status: AofStatus,
 ): string | null {
-  // A crash of the machine can cut the end off a file: we may have that end, and not what was written in its place.
+  // A host crash can truncate the AOF. The archive may then contain the lost tail instead of the data that
+  // replaced it.
   if (status.runId !== chain.runId) return `${chain.node} was started again`;
   return isContinuous(last, status.position) ? null : `${chain.node} may have copied its master anew`;
 }
@@ -46,20 +47,28 @@ function isContinuous(last: ArchivePosition, now: ArchivePosition): boolean {
   return end !== null && now.received - last.received === end - last.offset;
 }
 
-/** Whether the server has begun a new base since: then its chain ends, and another goes on. */
+/**
+ * Returns true if the server has written a new AOF base since the chain started. A new chain must then take
+ * over.
+ */
 export function isAofRewritten({ base }: ArchiveChain, status: AofStatus): boolean {
   return status.files.base !== base.aof || status.base.modifiedAtMs !== base.changedMs;
 }
 
-/** Whether the base is the one that followed a chain's own: Redis numbers them (aof.c, getNewBaseFileNameAndMarkPreAsHistory). */
+/**
+ * Returns true if the node's current base directly follows the chain's base. Redis numbers base files
+ * sequentially (aof.c, getNewBaseFileNameAndMarkPreAsHistory).
+ */
 export function isNextBase({ base }: ArchiveChain, status: AofStatus): boolean {
   const parseSequence = (name: string) => Number(/\.(\d+)\.base\.(?:rdb|aof)$/.exec(name)?.[1] ?? NaN);
   return parseSequence(status.base.name) === parseSequence(base.aof) + 1;
 }
 
 /**
- * Until when everything is in what was read of a node: wall clock ms. Of a node that is up to date that is when we looked,
- * less what it may hold back; of another one it is the time of the last command.
+ * Returns the time up to which a chain contains all writes (Unix time in ms).
+ *
+ * For a master or a connected replica, this is the observation time minus the replication lag and the
+ * possible AOF write delay. For any other node, it is the time of the last archived command.
  */
 export function getRecoverableUntil(
   { nodes, observedAt }: Snapshot,
@@ -72,7 +81,7 @@ export function getRecoverableUntil(
   return Math.max(lastCommandTime, observedAt - MAX_AOF_WRITE_DELAY_MS - lagSeconds * 1000);
 }
 
-/** Of the last command in it that tells a time: wall clock ms. */
+/** Returns the last timestamp in a chain's segments (Unix time in ms), or 0 if there is none. */
 export function getLastCommandTime({ segments }: Pick<ArchiveChain, "segments">): number {
   return (segments.findLast(({ lastTime }) => lastTime !== null)?.lastTime ?? 0) * 1000;
 }

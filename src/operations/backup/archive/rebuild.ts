@@ -11,12 +11,12 @@ import { assertLocalFreeSpace } from "../room.ts";
 import { findFirstCommandAfter } from "./aof-format.ts";
 import { getChainBytes, selectSegmentsUpTo, type ArchiveChain, type StoredChainFile } from "./chain.ts";
 
-/** Stored data on its way to this machine. */
+/** A request to download data from a backup store to this host. */
 export interface DownloadRequest {
   ctx: Context;
   store: BackupStore;
   identities: readonly string[];
-  /** A private directory, where it is put. */
+  /** The private directory that receives the data. */
   dir: string;
   action: string;
   signal: AbortSignal;
@@ -28,8 +28,9 @@ const BASE_FILE_NAME = "appendonly.aof.1.base.rdb";
 const INCREMENT_FILE_NAME = "appendonly.aof.1.incr.aof";
 
 /**
- * Makes an append-only directory that ends at a time (wall clock ms; commands of that second are the last ones), and returns
- * its path.
+ * Builds an AOF directory from a chain and returns its path.
+ *
+ * @param time the recovery target (Unix time in ms); all commands of that second are included
  */
 export async function rebuildAofDirectory(
   request: DownloadRequest,
@@ -38,7 +39,7 @@ export async function rebuildAofDirectory(
 ): Promise<string> {
   const { dir, action, onBytes } = request;
   const aofDir = join(dir, AOF_DIR_NAME);
-  await rm(aofDir, { recursive: true, force: true }); // of a chain that was not whole
+  await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt with a damaged chain
   await mkdir(aofDir, { mode: 0o700 });
   const segments = selectSegmentsUpTo(chain, time);
   const total = getChainBytes({ ...chain, segments });
@@ -69,7 +70,7 @@ export async function rebuildAofDirectory(
   return aofDir;
 }
 
-/** Removes the commands that are later than `time` (wall clock ms). The search begins at byte `start`. */
+/** Removes the commands that are later than `time` (Unix time in ms). The search starts at byte `start`. */
 async function truncateAfter(
   { action, signal }: DownloadRequest,
   file: string,

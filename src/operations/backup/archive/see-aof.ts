@@ -13,13 +13,17 @@ import { parseAofManifest } from "./aof-format.ts";
 import type { ArchivePosition } from "../../../runtimes/notes.ts";
 import type { AofStatus } from "./judge-chain.ts";
 
-/** Names of a node's append-only files, as it was told them. */
+/** The configured directory and manifest name of a node's append-only files. */
 export interface AofLocation {
   node: RedisNode;
   dir: string;
   manifest: string;
 }
 
+/**
+ * Reads the location of a node's append-only files. Throws if the node is older than Redis 7, or if the AOF
+ * or its timestamps are disabled.
+ */
 export async function readAofLocation(ctx: Context, node: RedisNode, action: string): Promise<AofLocation> {
   return withNode(ctx, node, async (redis) => {
     const getConfigValue = async (name: string) =>
@@ -47,7 +51,10 @@ export async function readAofLocation(ctx: Context, node: RedisNode, action: str
   });
 }
 
-/** Null while a node has no whole append-only file, or one that is just being replaced. */
+/**
+ * Reads a node's AOF manifest and replication position. Returns null while the AOF is incomplete or is being
+ * replaced.
+ */
 export async function readAofStatus(
   ctx: Context,
   { node, dir, manifest }: AofLocation,
@@ -58,7 +65,7 @@ export async function readAofStatus(
   const files = parseAofManifest(text.toString("utf8"));
   const base = listed.find(({ name }) => name === files?.base);
   if (files === null || base === undefined) return null;
-  // After the files: what came past them in between shows then.
+  // Read the position after the files, so that a full resync in between is detected.
   const { runId, version, position } = await withNode(ctx, node, readReplicationPosition);
   return { runId, version, files, base, position };
 }
@@ -79,14 +86,17 @@ async function readReplicationPosition(
   return { runId: getField("server", "run_id") ?? "", version: getServerInfo(info).version, position };
 }
 
-/** `second_repl_offset` is that of the first byte that was no more of the history before (replication.c, shiftReplicationId). */
+/**
+ * Returns the previous replication ID and its last offset. `second_repl_offset` is the offset of the first
+ * byte after that history (replication.c, shiftReplicationId).
+ */
 function getPreviousHistory(info: ParsedInfo): ArchivePosition["before"] {
   const { replId2 } = getReplicationInfo(info);
   const first = Number(info.get("replication")?.get("second_repl_offset") ?? -1);
   return replId2 === null || first < 0 ? null : { replId: replId2, offset: first - 1 };
 }
 
-/** Asks for a new base; false while another save or rewrite keeps the node from it. */
+/** Sends `BGREWRITEAOF` to a node. Returns false if another save or rewrite prevents it. */
 export async function requestAofRewrite(ctx: Context, node: RedisNode, action: string): Promise<boolean> {
   return withNode(ctx, node, async (redis) => {
     try {

@@ -6,11 +6,14 @@ import { readBackupCatalog, summarizeBackup, type BackupRepository } from "./cat
 import { groupByOrigin, toForeignBackupsJson, type ForeignBackupGroup } from "./owner.ts";
 
 interface AdoptBackupsRequest extends BackupRepository {
-  /** As `backup list` has it, or that of the cluster where only one is called so. */
+  /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */
   name: string;
 }
 
-/** For a cluster that has taken the place of a lost one: what that one has left is its own from then on. */
+/**
+ * Implements `vedette backup adopt`: makes this cluster the owner of the backups and archive of a lost
+ * cluster that it replaces.
+ */
 export const adoptBackupsOperation: Operation<
   AdoptBackupsRequest,
   { left: ForeignBackupGroup },

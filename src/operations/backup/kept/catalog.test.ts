@@ -46,7 +46,7 @@ const createOwner = (change: Partial<BackupOwner> = {}): BackupOwner => ({
 const createOwnBackup = (id: string, change: Partial<BackupManifest> = {}) =>
   createManifestFixture(id, { origin: createOrigin("aaaaaaaa"), ...change });
 
-describe("the backups of a store", () => {
+describe("backup catalog", () => {
   let dir = "";
   let store: DirectoryStore;
   beforeEach(async () => {
@@ -62,7 +62,7 @@ describe("the backups of a store", () => {
     }
   }
 
-  it("has the backups that are whole, the newest first, and tells of the rest", async () => {
+  it("lists complete backups newest first, and reports unreadable and orphaned files", async () => {
     const older = createOwnBackup("dump-1", { bytes: 1 });
     const newer = createOwnBackup("dump-2", { time: "2026-01-03T03:04:05.000Z", verified: null, bytes: 1 });
     const other = createManifestFixture("dump-3", { cluster: "other", bytes: 1 });
@@ -94,7 +94,7 @@ describe("the backups of a store", () => {
     });
   });
 
-  it("are still found when the store refuses to list hidden versions", async () => {
+  it("finds visible backups when the store refuses to list hidden versions", async () => {
     await storeBackups(createOwnBackup("dump-1"));
     const denyingStore = Object.assign(Object.create(store) as DirectoryStore, {
       includeHidden: () => Promise.reject(new VedetteError("listing object versions: AccessDenied")),
@@ -109,7 +109,7 @@ describe("the backups of a store", () => {
     expect(warnings).toEqual([expect.stringContaining("s3:ListBucketVersions")]);
   });
 
-  it("that failed verification are named when latest skips them", async () => {
+  it("names a newer backup that latest skips because it failed verification", async () => {
     const { verified } = createOwnBackup("dump-2");
     await storeBackups(
       createOwnBackup("dump-1"),
@@ -124,7 +124,7 @@ describe("the backups of a store", () => {
     });
   });
 
-  it("are never the newest when they say that they are from the future", async () => {
+  it("never treats a backup with a future timestamp as the newest", async () => {
     await storeBackups(
       createOwnBackup("dump-1"),
       createOwnBackup("dump-2", { time: "2099-01-01T00:00:00.000Z" }),
@@ -134,7 +134,7 @@ describe("the backups of a store", () => {
       "dump-2",
     ]);
     expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
-    // Clocks of two machines differ by seconds; the one here may be off by years.
+    // A clock skew of seconds between hosts is tolerated, but the local clock may also be wrong by years.
     const early = createOwner({ now: Date.parse("2026-01-02T03:03:35Z") });
     expect((await findBackup({ store, owner: early }, "latest", "restoring")).id).toBe("dump-1");
     await expect(
@@ -146,7 +146,7 @@ describe("the backups of a store", () => {
     expect((await findBackup({ store, owner: createOwner() }, "dump-2", "restoring")).id).toBe("dump-2");
   });
 
-  it("that cannot be read hide no other, and say why", async () => {
+  it("reports unreadable backups with the reason and still lists the others", async () => {
     await storeBackups(createOwnBackup("dump-1"), createOwnBackup("dump-2"), createOwnBackup("dump-3"));
     await store.replace("dump-4.json", JSON.stringify({ ...createOwnBackup("dump-4"), schema: 3 }));
     const reason = "S3 says InvalidObjectState";
@@ -186,7 +186,7 @@ describe("the backups of a store", () => {
     });
   });
 
-  it("of two clusters of one name are kept apart, and each is restored by its name all the same", async () => {
+  it("separates the backups of two clusters with the same name, but finds either by ID", async () => {
     const foreign = createManifestFixture("dump-2", {
       origin: createOrigin("bbbbbbbb"),
       time: "2027-01-01T00:00:00Z",
@@ -210,10 +210,10 @@ describe("the backups of a store", () => {
   });
 });
 
-describe("a backup that does not say whose it is", () => {
+describe("backup without an origin", () => {
   const old = summarizeBackup(createManifestFixture("dump-1"));
 
-  it("is a cluster's own when its history tells of it, or a person does, and else nobody's", () => {
+  it("belongs to a cluster only if its history records the backup or an operator has adopted it", () => {
     const adoption = { cluster: "mymaster", id: null, at: old.time };
     expect(isOwnedBy(createOwner(), old)).toBe(false);
     expect(isOwnedBy(createOwner({ isInHistory: ({ id }) => id === "dump-1" }), old)).toBe(true);
@@ -222,7 +222,7 @@ describe("a backup that does not say whose it is", () => {
     expect(isOwnedBy(createOwner({ adopted: [adoption] }), { ...old, cluster: "other" })).toBe(false);
   });
 
-  it("is known by what the history tells of it, and not in a copy of the cluster's directory", async () => {
+  it("matches the history by ID and size, except in a copy of the cluster's directory", async () => {
     const { topology } = buildDefaultCluster();
     const cause = `${old.id} to /srv/backups: 1 keys, ${old.bytes} bytes, verified`;
     const store = createMemoryStore();
@@ -236,11 +236,11 @@ describe("a backup that does not say whose it is", () => {
     expect(isOwnedBy(await loadOwner(false), old)).toBe(false);
   });
 
-  it("may be deleted by its name", () =>
+  it("can be deleted by its ID", () =>
     assertNoForeignBackups(createOwner(), [createManifestFixture("dump-1")], "deleting"));
 });
 
-it("the newest for a cluster that never ran is that of the only one of its name", () => {
+it("offers a cluster that never ran the backups of the only other cluster with its name", () => {
   const fresh = createOwner({ origin: null });
   const [a, b] = [
     createManifestFixture("dump-1", { origin: createOrigin("b") }),
@@ -255,7 +255,7 @@ it("the newest for a cluster that never ran is that of the only one of its name"
   expect(selectRestoreCandidates(fresh, [], [a, b, c])).toEqual([]);
 });
 
-it("what others have left is told by who made it", () => {
+it("groups the backups of other clusters by origin", () => {
   const [a, b] = ["dump-1", "dump-2"].map((id) =>
     summarizeBackup(createManifestFixture(id, { origin: createOrigin("b") })),
   );

@@ -14,25 +14,31 @@ import {
 } from "./owner.ts";
 
 export interface BackupCatalog {
-  /** The owner's, the newest first; behind all others those that say they were made later than now. */
+  /** This cluster's backups, newest first. Backups with a future timestamp come last. */
   backups: BackupManifest[];
-  /** Of other clusters, and those of which nobody can tell whose they are; in the same order. */
+  /** Backups that belong to other clusters or have an unknown owner, in the same order. */
   others: BackupManifest[];
-  /** Whose they are nobody knows. */
+  /** Backups whose manifest cannot be read, so their owner is unknown. */
   unread: UnreadableManifest[];
-  /** Names of files that belong to no backup, such as data whose manifest is gone. */
+  /** Names of files that belong to no backup, such as a data file without a manifest. */
   strays: string[];
-  /** IDs of the backups whose manifest or data is behind a delete marker. Empty unless the store is from `includeHidden`. */
+  /**
+   * IDs of the backups whose manifest or data is behind a delete marker. Empty unless the store is from
+   * `includeHidden`.
+   */
   hidden: Set<string>;
 }
 
-/** A store, and the cluster that looks into it. */
+/** A backup store together with the identity of the cluster that accesses it. */
 export interface BackupRepository {
   store: BackupStore;
   owner: BackupOwner;
 }
 
-/** The contents of a store. A backup is there when its manifest and its data are. */
+/**
+ * Reads all backup manifests in a store and groups them by ownership. A backup is listed only if both its
+ * manifest and its data file exist.
+ */
 export async function readBackupCatalog(store: BackupStore, owner: BackupOwner): Promise<BackupCatalog> {
   const files = await store.list();
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
@@ -70,12 +76,15 @@ export async function readBackupCatalog(store: BackupStore, owner: BackupOwner):
   };
 }
 
-/** It says that it was made later than the owner looks: none such is ever the newest. */
+/** Returns true if the backup's timestamp is in the future. Such a backup is never treated as the newest. */
 export function isFutureBackup({ now }: Pick<BackupOwner, "now">, { time }: BackupManifest): boolean {
   return isFutureTimestamp(Date.parse(time), now);
 }
 
-/** A file of another size was cut off or written over since it was verified. */
+/**
+ * Marks a backup as failed if its file size differs from the manifest: the file was truncated or overwritten
+ * after verification.
+ */
 function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest {
   if (bytes === manifest.bytes) return manifest;
   const emptyResult = { at: manifest.time, keys: {}, samples: 0, digest: null, ms: 0 };
@@ -84,11 +93,15 @@ function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest 
   return { ...manifest, verified: { ...emptyResult, ...manifest.verified, ok: false, problems } };
 }
 
+/** Returns the summary of a backup that is used to determine its owner. */
 export function summarizeBackup({ id, cluster, origin, time, bytes }: BackupManifest): StoredItemSummary {
   return { id, cluster, origin, time: Date.parse(time), bytes };
 }
 
-/** Returns the shelf with the hidden files that the backup `id` (or `latest`) may need. */
+/**
+ * Returns a view of the repository that includes the hidden files that the backup `id` (or `latest`) may
+ * need.
+ */
 export async function includeHiddenBackup(
   { store, owner }: BackupRepository,
   id: string,
@@ -97,7 +110,7 @@ export async function includeHiddenBackup(
   return { store: await tryIncludeHidden(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
 }
 
-/** One backup of a store, as `chosenFrom` names them. */
+/** Reads the catalog and returns the backup with the given ID, or the `latest` one; see `selectBackup`. */
 export async function findBackup(
   repository: BackupRepository,
   id: string,
@@ -107,8 +120,10 @@ export async function findBackup(
 }
 
 /**
- * One backup by its id, whoever made it; by `latest` the owner's newest good one; or a refusal that says what there is.
- * `latest` is a hidden backup only if no good one is visible.
+ * Selects a backup of any cluster by its ID, or this cluster's newest verified backup for `latest`. `latest`
+ * is a hidden backup only if no verified one is visible.
+ *
+ * @throws VedetteError if there is no such backup; the message describes the available ones
  */
 export function selectBackup(
   repository: BackupRepository,
@@ -139,7 +154,10 @@ export function selectBackup(
   throw new VedetteError(`${action}: ${store.place} has ${what} of ${owner.cluster}${detail}`, { next });
 }
 
-/** Several by their ids, each once, to be changed or deleted; throws for what belongs to another cluster. */
+/**
+ * Selects backups by ID for modification or deletion, ignoring duplicate IDs. Throws if one belongs to
+ * another cluster.
+ */
 export function selectBackupsToModify(
   repository: BackupRepository,
   catalog: BackupCatalog,
@@ -151,7 +169,10 @@ export function selectBackupsToModify(
   return chosen;
 }
 
-/** Throws for what says that it is another cluster's. What does not say whose it is may be deleted by its name. */
+/**
+ * Throws if any of the backups records another cluster as its origin. A backup without an origin may be
+ * deleted by its ID.
+ */
 export function assertNoForeignBackups(
   owner: BackupOwner,
   backups: readonly BackupManifest[],
@@ -169,7 +190,7 @@ export function assertNoForeignBackups(
   );
 }
 
-/** The backups that exist in place of the one that was looked for, and how to get at them. */
+/** Describes which backups exist instead of the requested one, and how to use them. */
 function describeAlternatives(
   owner: BackupOwner,
   { backups, others, unread }: BackupCatalog,

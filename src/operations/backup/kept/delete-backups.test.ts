@@ -18,7 +18,7 @@ beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-delete-"))));
 afterEach(() => rmSync(dir, { recursive: true }));
 
 it.each(["dump-1.json", "dump-1.rdb"])(
-  "a store that refuses to delete %s keeps no other backup",
+  "deletes the other backups when the store refuses to delete %s",
   async (locked) => {
     const store = new DirectoryStore(join(dir, "backups"));
     const signal = new AbortController().signal;

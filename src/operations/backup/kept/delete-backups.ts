@@ -14,10 +14,11 @@ import { clearKeyBaseline } from "./falls.ts";
 
 interface DeleteBackupsRequest extends BackupRepository {
   ids: readonly string[];
-  /** Even the last good one. */
+  /** Allows deleting the last verified backup. */
   force: boolean;
 }
 
+/** Implements `vedette backup delete`: deletes the given backups after confirmation. */
 export const deleteBackupsOperation: Operation<
   DeleteBackupsRequest,
   { going: BackupManifest[] },
@@ -45,7 +46,7 @@ export const deleteBackupsOperation: Operation<
   }),
 };
 
-/** Throws when `going` has the last good backup of `all`. */
+/** Throws if deleting the backups in `toDelete` would remove the last verified backup in `all`. */
 export function assertVerifiedBackupRemains(
   { topology }: Context,
   all: readonly BackupManifest[],
@@ -61,7 +62,10 @@ export function assertVerifiedBackupRemains(
   );
 }
 
-/** The one that was to stay may have been deleted, or found bad, while a person was asked. */
+/**
+ * Repeats `assertVerifiedBackupRemains` on the store's current contents. The backup that was to remain may
+ * have been deleted or failed verification during the confirmation prompt.
+ */
 export async function recheckVerifiedBackupRemains(
   ctx: Context,
   { store, owner }: BackupRepository,
@@ -73,13 +77,18 @@ export async function recheckVerifiedBackupRemains(
 
 export interface BackupDeletionResult {
   deleted: BackupManifest[];
-  /** Those for which a versioned bucket has only added delete markers. Their data is still stored. */
+  /** Backups for which a versioned bucket has only added delete markers. Their data is still stored. */
   hidden: BackupManifest[];
-  /** Those that are there still; whole, as far as the store allows it. */
+  /** Backups that could not be deleted. They remain complete if the store allows it. */
   failed: { id: string; error: unknown }[];
 }
 
-/** Each by itself: one that the store does not let go (it is locked, say) keeps no other. Throws when the store is silent. */
+/**
+ * Deletes backups one at a time. A backup that cannot be deleted, for example because it is locked, does not
+ * stop the others.
+ *
+ * @throws VedetteError if the store is unreachable
+ */
 export async function deleteBackups(
   ctx: Context,
   store: BackupStore,
@@ -103,20 +112,22 @@ export async function deleteBackups(
   return result;
 }
 
-/** The data last: data without a manifest is no backup, and a manifest without data would promise one. */
+/** Deletes the manifest first and then the data, so that no manifest refers to missing data. */
 async function deleteBackup(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
   const manifest = `${backup.id}.json`;
   await store.delete(manifest);
   try {
     return await store.delete(backup.file);
   } catch (error) {
-    // The data is there still, and nobody would know of it.
+    // Restore the manifest, because the remaining data file would otherwise be orphaned.
     await store.replace(manifest, serializeManifest(backup));
     throw error;
   }
 }
 
-/** Throws for what could not be deleted, with what became of the others. */
+/**
+ * Throws if any backup could not be deleted. The message lists each failure and the total number of backups.
+ */
 export function assertBackupsDeleted({ deleted, hidden, failed }: BackupDeletionResult): void {
   const [first] = failed;
   if (first === undefined) return;

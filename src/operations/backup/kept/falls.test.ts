@@ -37,7 +37,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-/** A backup, as `vedette backup` ends one. */
+/** Stores a backup and runs the key-count comparison, as the last step of `vedette backup` does. */
 async function addBackup(minute: number, keys: number, change: Partial<BackupManifest> = {}): Promise<void> {
   const time = new Date(Date.parse("2026-01-01T00:00:00Z") + minute * 60_000).toISOString();
   const expected = { ...createManifestFixture("dump-0").expected, keys: { db0: keys }, expires: {} };
@@ -56,7 +56,7 @@ const findIdBeforeDrop = async () => {
   return newest === undefined ? null : (findBackupBeforeKeyDrop(newest, others)?.id ?? null);
 };
 
-it("the last backup before keys went is kept, and is what was meant until they are back", async () => {
+it("pins the last backup before a drop, and suggests it until the keys are back", async () => {
   await addBackup(1, 900);
   await addBackup(2, 1000);
   expect([await listPinnedIds(), getBaseline()?.id]).toEqual([[], "dump-2"]);
@@ -91,7 +91,7 @@ it.each([
   expect(await listPinnedIds()).toEqual(pinned);
 });
 
-it("one that nobody could load is kept, and the last good one before it, too", async () => {
+it("pins both an unverified backup and the last verified backup before it", async () => {
   await addBackup(1, 1000);
   await addBackup(2, 1000, { verified: null });
   await addBackup(3, 0);
@@ -99,7 +99,7 @@ it("one that nobody could load is kept, and the last good one before it, too", a
   expect(await findIdBeforeDrop()).toBe("dump-1");
 });
 
-it("one whose keys were seen to go is kept, however many others there are by the next", async () => {
+it("pins a backup after a recorded drop, even if the count recovers before the next backup", async () => {
   await addBackup(1, 1000);
   records.set(KEY_COUNTS_RECORD.name, {
     ...getBaseline(),
@@ -114,7 +114,7 @@ it("one whose keys were seen to go is kept, however many others there are by the
   expect((await listBackups())[1]?.fall).toEqual({ time: "2026-01-01T00:01:30.000Z", keys: 3 });
 });
 
-it("what a person lets go before the next backup is not missed by that", async () => {
+it("does not pin a backup that was released before the next backup", async () => {
   await addBackup(1, 1000);
   await releaseBackups(store, await listBackups());
   await clearKeyBaseline(ctx, ["dump-1"]);

@@ -37,8 +37,10 @@ function toKeyBaseline({ id, time, expected }: BackupManifest, location: string)
 }
 
 /**
- * Returns when a key disappears (wall clock ms), or null if it has neither a key TTL nor field TTLs. A hash that keeps a
- * field without a TTL counts as volatile in INFO, so it gets a time that never comes.
+ * Returns when a key expires (Unix time in ms), or null if it has neither a key TTL nor field TTLs.
+ *
+ * A hash that also has a field without a TTL counts as volatile in `INFO` but never expires, so it gets
+ * `Number.MAX_SAFE_INTEGER`.
  */
 function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
   if (expiresAt <= 0 && fieldTtls === undefined) return null;
@@ -46,19 +48,25 @@ function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
   return Math.min(...times, Number.MAX_SAFE_INTEGER);
 }
 
-/** The fall in keys from an earlier backup to a later one; null when it is about as many keys, or more. */
+/**
+ * Returns the key-count drop from an earlier backup to a later one, or null if the count is similar or
+ * higher.
+ */
 export function findKeyDropBetween(before: BackupManifest, after: BackupManifest): KeyCountDrop | null {
   return detectKeyCountDrop(toKeyBaseline(before, ""), after.expected.keys, Date.parse(after.time));
 }
 
-/** It stays: far fewer keys were there at the next one, and nobody has said that it was meant so. */
+/**
+ * Returns true if the backup is pinned: the key count dropped sharply after it, and no operator has released
+ * it.
+ */
 export function isPinnedByKeyDrop({ fall, released }: BackupManifest): boolean {
   return fall !== null && !released;
 }
 
 /**
- * Of those that were made before `newest`, the last good one that has what has gone since; null when nothing has, or a person has
- * let it go.
+ * Returns the most recent verified, pinned backup before `newest` if it holds keys that `newest` lacks.
+ * Returns null if there was no drop or the backup was released.
  */
 export function findBackupBeforeKeyDrop(
   newest: BackupManifest,
@@ -71,8 +79,8 @@ export function findBackupBeforeKeyDrop(
 }
 
 /**
- * Looks whether keys have gone since the backup before this one, and has that one stay then. Nothing that fails here makes the new
- * one worse: it is told, and goes on.
+ * Compares a new backup with the previous ones, and pins those after which the key count dropped sharply.
+ * Errors are reported but do not fail the new backup.
  */
 export async function pinBackupsOnKeyDrop(
   ctx: Context,
@@ -92,13 +100,13 @@ export async function pinBackupsOnKeyDrop(
       KEY_COUNTS_RECORD,
       chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.place)),
     );
-    // Keys may have gone, and others have come since.
+    // A drop that was recorded earlier counts even if new keys have since restored the total.
     const beforeRecordedDrop =
       baseline?.fell == null ? undefined : earlier.find(({ id }) => id === baseline.id);
     if (baseline?.fell && beforeRecordedDrop !== undefined)
       await pinBackup(ctx, store, beforeRecordedDrop, baseline.fell);
-    // Of one that nobody could load nobody knows whether it can be restored.
-    // Nor whether those are ours that our history does not know.
+    // Also consider the last verified backup, because an unverified one may not be restorable, and the last
+    // ones in this cluster's history, because the others may be forged.
     const own = earlier.filter((backup) => owner.isInHistory(summarizeBackup(backup)));
     for (const before of new Set(
       [earlier, own].flatMap((candidates) => [candidates[0], candidates.find(hasPassedVerification)]),
@@ -119,7 +127,7 @@ export async function pinBackupsOnKeyDrop(
   }
 }
 
-/** Has a backup stay, unless a person has let it go already. */
+/** Pins a backup by recording the key-count drop in its manifest, unless it is already pinned or released. */
 async function pinBackup(
   ctx: Context,
   store: BackupStore,
@@ -135,21 +143,27 @@ async function pinBackup(
   );
 }
 
-/** The keys known before, as long as most of them are missing, and else the keys that are there now. */
+/** Returns the previous key baseline while most of its keys are still missing, otherwise the new one. */
 function chooseKeyBaseline(baseline: KeyCountBaseline | null, created: KeyCountBaseline): KeyCountBaseline {
   return baseline !== null && detectKeyCountDrop(baseline, created.keys, created.time) !== null
     ? baseline
     : created;
 }
 
-/** For backups that a person has let go or deleted: what they held is not missed any more. */
+/**
+ * Clears the key baseline if it belongs to one of these released or deleted backups, so that its keys are no
+ * longer reported as missing.
+ */
 export async function clearKeyBaseline({ runtime, clock }: Context, ids: readonly string[]): Promise<void> {
   const baseline = await runtime.store.read(KEY_COUNTS_RECORD);
   if (baseline !== null && baseline.id !== null && ids.includes(baseline.id))
     await runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(clock.now()));
 }
 
-/** A person says that keys were deleted on purpose: the backup that has them need not be kept for that. */
+/**
+ * Implements `vedette backup release`: unpins backups after the operator confirms that the keys were deleted
+ * on purpose.
+ */
 export const releaseBackupsOperation: Operation<
   BackupRepository & { ids: readonly string[] },
   { chosen: BackupManifest[] },
@@ -157,7 +171,7 @@ export const releaseBackupsOperation: Operation<
 > = {
   propose: async (ctx, { store, owner, ids }) => {
     const catalog = await readBackupCatalog(store, owner);
-    // A backup that somebody has deleted may be missed all the same.
+    // The key baseline may refer to a backup that has already been deleted.
     const baselineId = (await ctx.runtime.store.read(KEY_COUNTS_RECORD))?.id;
     const idsToSelect = ids.filter(
       (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
@@ -172,7 +186,7 @@ export const releaseBackupsOperation: Operation<
   },
 };
 
-/** From now on they may go as all others do. */
+/** Marks backups as released, so that retention prunes them like any other. */
 export async function releaseBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
   for (const backup of backups)
     await store.replace(`${backup.id}.json`, serializeManifest({ ...backup, released: true }));

@@ -1,9 +1,10 @@
-/** By so much the clocks of two machines may differ, and nobody need be told: ms. */
+/** The tolerated clock skew between two hosts, in ms. */
 const MAX_CLOCK_SKEW_MS = 5 * 60_000;
 
 /**
- * Whether something says that it was made later than now: by a clock that was wrong once, or by somebody who wants to be the newest.
- * NaN, which is no time at all, is no better.
+ * Returns true if `time` is later than `now` by more than the tolerated clock skew, or is NaN.
+ *
+ * Such a timestamp comes from a wrong clock, or from an attacker who wants a forged backup to be the newest.
  */
 export function isFutureTimestamp(time: number, now: number): boolean {
   return !(time <= now + MAX_CLOCK_SKEW_MS);

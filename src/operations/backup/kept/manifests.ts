@@ -2,12 +2,12 @@ import { describeError, VedetteError } from "../../../errors.ts";
 import { isStoreUnreachableError } from "../store/s3/failures.ts";
 import type { BackupStore, StoredFile } from "../store/store.ts";
 
-/** Read at the same time. */
+/** The number of manifests that are read concurrently. */
 const READ_CONCURRENCY = 8;
 
-/** A manifest that is there, and that nobody can read now. */
+/** A manifest that exists but cannot currently be read. */
 export interface UnreadableManifest {
-  /** Of the backup or the chain. */
+  /** The ID of the backup or chain. */
   id: string;
   why: string;
 }
@@ -18,17 +18,19 @@ export interface ManifestReadResult<T> {
 }
 
 interface ManifestKind<T> {
-  /** The prefix of their file names, before `-`. */
+  /** The part of the file name before the first `-`. */
   name: string;
-  /** A larger one is not read. */
+  /** The size limit; a larger manifest is not read. */
   maxBytes: number;
-  /** Throws with the reason for a text that it does not understand. */
+  /** Parses a manifest. Throws an error with the reason if the text is invalid. */
   parse: (text: string) => T;
 }
 
 /**
- * The manifests among the files of a store, as far as they can be had: one that cannot (it lies in an archive class of its
- * bucket, say) hides no other. Throws when the store itself has gone silent.
+ * Reads and parses the manifests among a store's files. An unreadable manifest, such as one in an archival
+ * storage class, is listed separately and does not affect the others.
+ *
+ * @throws VedetteError if the store is unreachable
  */
 export async function readManifests<T extends { id: string }>(
   store: BackupStore,
@@ -43,9 +45,9 @@ export async function readManifests<T extends { id: string }>(
     const readOne = async (id: string) => {
       try {
         const text = await store.read(`${id}.json`, maxBytes);
-        if (text === null) return; // deleted meanwhile
+        if (text === null) return; // deleted since it was listed
         const manifest = parse(text);
-        // Of a copy under another name the files would be taken for the backup's own, and deleted with it.
+        // Ignore a copy under another name. Deleting the copy would delete the original's files.
         if (manifest.id === id) result.found.push(manifest);
       } catch (error) {
         if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
@@ -57,7 +59,9 @@ export async function readManifests<T extends { id: string }>(
   return { ...result, unread: result.unread.toSorted((a, b) => b.id.localeCompare(a.id)) };
 }
 
-/** Without what was done, and where: that is told beside it. */
+/**
+ * Returns an error's description without its leading action and location, which the caller already displays.
+ */
 function extractReason(error: unknown, location: string): string {
   const description = describeError(error);
   const separator = description.indexOf(": ", Math.max(0, description.indexOf(location)));

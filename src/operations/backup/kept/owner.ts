@@ -2,35 +2,41 @@ import type { AdoptedOrigin, BackupOrigin, ClusterOrigin } from "../../../runtim
 import type { Context } from "../../context.ts";
 import { ADOPTED_ORIGINS_RECORD } from "../../../runtimes/notes.ts";
 
-/** The mark that says whose something in a store is. */
+/** Identifies the cluster that created an item in a backup store. */
 interface OriginLabel {
   cluster: string;
   origin: BackupOrigin | null;
 }
 
-/** A backup or an archive, as far as it matters whose it is. */
+/** The fields of a backup or archive chain that determine its owner. */
 export interface StoredItemSummary extends OriginLabel {
   id: string;
-  /** Wall clock ms. */
+  /** Unix time in ms. */
   time: number;
   bytes: number;
 }
 
-/** The cluster that looks into a store, which others may use, too: also some of the same name. */
+/**
+ * The identity of a cluster that accesses a backup store. Other clusters, even with the same name, may share
+ * the store.
+ */
 export interface BackupOwner {
   cluster: string;
-  /** Null: it was never brought up, and has made nothing yet. */
+  /** The cluster's identity; null if it has never been started and so has created no backups. */
   origin: ClusterOrigin | null;
   adopted: readonly AdoptedOrigin[];
   /**
-   * Whether its history tells that it has made a backup. What a backup says of itself anybody may have written who may write where it
-   * is; the history is its own.
+   * Returns true if the cluster's own history records that it created the backup. Unlike a manifest, the
+   * history cannot be forged with write access to the store.
    */
   isInHistory: (item: Pick<StoredItemSummary, "id" | "bytes">) => boolean;
-  /** When it looks: wall clock ms. */
+  /** The time of the access (Unix time in ms). */
   now: number;
 }
 
+/**
+ * Loads the cluster's identity, adopted origins and backup history, which determine the backups that it owns.
+ */
 export async function loadBackupOwner({ topology, runtime, clock }: Context): Promise<BackupOwner> {
   const [origin, adopted] = [
     await runtime.getOrigin(),
@@ -42,22 +48,24 @@ export async function loadBackupOwner({ topology, runtime, clock }: Context): Pr
   return { cluster: topology.name, origin, adopted, isInHistory, now: clock.now() };
 }
 
-/** The mark that a cluster writes into all that it keeps. */
+/**
+ * Returns the origin that the cluster writes into its backups and chains, or null if it has no identity yet.
+ */
 export async function getClusterOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
   const origin = await runtime.getOrigin();
   return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
 }
 
 /**
- * Id and size of the backup that an entry of the history tells of. The id alone would not do: two clusters with one schedule make
- * theirs in the same second.
+ * Returns the ID and size of the backup that a history entry describes. The ID alone is ambiguous, because
+ * two clusters with the same schedule create backups in the same second.
  */
 function parseBackupIdAndSize(cause: string): string {
   const [, id = "", bytes = ""] = /^(dump-\S+) to .*: \d+ keys, (\d+) bytes,/.exec(cause) ?? [];
   return `${id} ${bytes}`;
 }
 
-/** Whether something was made by the owner, or was given to it. */
+/** Returns true if the owner has created or adopted the backup or chain. */
 export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean {
   const { cluster, origin, time } = item;
   if (origin !== null)
@@ -68,14 +76,19 @@ export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean 
   return isAdopted || (cluster === owner.cluster && owner.isInHistory(item));
 }
 
-/** The name, for people, of the cluster that made something: clusters of one name differ in it. */
+/**
+ * Returns a display name for the cluster that created an item. It includes a prefix of the origin ID, which
+ * distinguishes clusters with the same name.
+ */
 export function formatOriginName({ cluster, origin }: OriginLabel): string {
   return `${cluster}-${origin === null ? "unknown" : origin.id.slice(0, 8)}`;
 }
 
 /**
- * The candidates for "the newest", among the owner's items and those of others. A cluster that was never brought up may be a lost one
- * on a new machine: then that is all that one single other of its name has left.
+ * Returns the backups or chains from which the latest one is chosen, normally the owner's own.
+ *
+ * A cluster that has never been started may be replacing a lost one on a new host. It gets the items of the
+ * other cluster with its name, if there is exactly one.
  */
 export function selectRestoreCandidates<T extends OriginLabel>(
   owner: BackupOwner,
@@ -89,21 +102,21 @@ export function selectRestoreCandidates<T extends OriginLabel>(
   return new Set(withOrigin.map(formatOriginName)).size === 1 ? withOrigin : [];
 }
 
-/** All that one other cluster has left in a store. */
+/** A summary of the backups and chains that one other cluster has in a store. */
 export interface ForeignBackupGroup extends OriginLabel {
-  /** As `nameOfOrigin`. */
+  /** The display name from `formatOriginName`. */
   name: string;
   count: number;
   bytes: number;
   newest: { id: string; time: number };
 }
 
-/** `NAME (in DIRECTORY on HOST)` */
+/** Formats another cluster's origin as `NAME (in DIRECTORY on HOST)`. */
 export function describeForeignOrigin({ name, origin }: ForeignBackupGroup): string {
   return origin === null ? name : `${name} (in ${origin.directory} on ${origin.host})`;
 }
 
-/** By who made it, whoever was at work last first. */
+/** Groups backups and chains by the cluster that created them. The group with the newest item comes first. */
 export function groupByOrigin(items: readonly StoredItemSummary[]): ForeignBackupGroup[] {
   const groups = new Map<string, ForeignBackupGroup>();
   for (const { id, time, bytes, cluster, origin } of items.toSorted((a, b) => b.time - a.time)) {
@@ -114,7 +127,7 @@ export function groupByOrigin(items: readonly StoredItemSummary[]): ForeignBacku
   return [...groups.values()];
 }
 
-/** The JSON for programs about what other clusters have left. */
+/** Returns the JSON output that summarizes the backups of other clusters. */
 export function toForeignBackupsJson(groups: readonly ForeignBackupGroup[]) {
   return groups.map(({ name, cluster, origin, count, bytes, newest }) => ({
     name,

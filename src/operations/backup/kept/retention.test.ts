@@ -21,7 +21,7 @@ describe("retention", () => {
     );
   };
 
-  it("keeps the newest good one of each hour, day, week and month, as many as wished", () => {
+  it("keeps the newest verified backup of each hour, day, week and month, up to the configured counts", () => {
     const times = [
       "2026-03-10T10:50",
       "2026-03-10T10:10",
@@ -42,7 +42,7 @@ describe("retention", () => {
     });
   });
 
-  it("lets nothing go for one that says it is from the future, and keeps that, too", () => {
+  it("keeps a backup with a future timestamp without pruning others in its favor", () => {
     const withoutFuture = getKeepReasons([
       createBackupAt("2026-03-10T10:50"),
       createBackupAt("2026-03-09T10:10"),
@@ -58,7 +58,7 @@ describe("retention", () => {
     });
   });
 
-  it("lets nothing that the cluster remembers go for what it does not, however much of that there is", () => {
+  it("never prunes backups in the cluster's history in favor of unknown backups", () => {
     const own = ["2026-03-10T10:10", "2026-03-09T10:10", "2026-03-08T10:10"].map((time) =>
       createBackupAt(time),
     );
@@ -82,7 +82,7 @@ describe("retention", () => {
     ).toEqual(withoutForged);
   });
 
-  it("never lets the last good one go, nor the newest, nor a bad one that is newer than the last good one", () => {
+  it("always keeps the last verified backup, the newest backup, and newer backups that failed verification", () => {
     const none = { hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     const bad = {
       verified: { ...createManifestFixture("dump-0").verified, ok: false } as BackupManifest["verified"],
@@ -112,7 +112,7 @@ describe("retention", () => {
     expect(getKeepReasons([], none)).toEqual({});
   });
 
-  it("prefers a good one to one that nobody could load, and has that rather than none", () => {
+  it("prefers a verified backup, and keeps an unverified one if the period has no other", () => {
     const unverified = { verified: null };
     const policy = { ...keep, hourly: 2, daily: 0, weekly: 0, monthly: 0 };
     expect(
@@ -131,7 +131,7 @@ describe("retention", () => {
     });
   });
 
-  it("has the last one before keys went stay, until a person lets it go", () => {
+  it("keeps the last backup before a key-count drop until it is released", () => {
     const many = { expected: { ...createManifestFixture("dump-0").expected, keys: { db0: 1000 } } };
     const none = { hourly: 0, daily: 0, weekly: 0, monthly: 0 };
     const keyDrop = { fall: { time: "", keys: 0 } };
@@ -160,7 +160,7 @@ describe("retention", () => {
     });
   });
 
-  it("counts periods that have a backup, not those on the calendar: a machine that was off loses nothing", () => {
+  it("counts only periods that have a backup, so downtime does not expire backups", () => {
     const times = ["2026-03-10T10:00", "2026-01-01T10:00"];
     expect(getKeepReasons(times.map((time) => createBackupAt(time)))["2026-01-01T10:00"]).toEqual([
       "hourly 2",

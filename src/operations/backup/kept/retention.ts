@@ -15,11 +15,11 @@ import type { BackupOwner } from "./owner.ts";
 
 export interface RetentionDecision {
   backup: BackupManifest;
-  /** Why it stays; empty when it may go. */
+  /** The reasons to keep the backup; empty if it may be pruned. */
   keepReasons: string[];
 }
 
-/** Those that may go. */
+/** Returns the backups that have no reason to be kept. */
 export function listPrunableBackups(decisions: readonly RetentionDecision[]): BackupManifest[] {
   return decisions.filter(({ keepReasons }) => keepReasons.length === 0).map(({ backup }) => backup);
 }
@@ -28,6 +28,7 @@ interface PruneRequest extends BackupRepository {
   decisions: readonly RetentionDecision[];
 }
 
+/** Implements `vedette backup prune --apply`: deletes the backups that the retention policy does not keep. */
 export const pruneBackupsOperation: Operation<
   PruneRequest,
   { going: BackupManifest[] },
@@ -50,6 +51,7 @@ export const pruneBackupsOperation: Operation<
   }),
 };
 
+/** Returns the JSON output that lists each backup with the reasons to keep it. */
 export function toRetentionJson(decisions: readonly RetentionDecision[], applied: boolean) {
   return {
     schema: 1,
@@ -62,15 +64,20 @@ const RETENTION_PERIODS = ["hourly", "daily", "weekly", "monthly"] as const;
 type RetentionPeriod = (typeof RETENTION_PERIODS)[number];
 
 /**
- * Which backups stay: of each of the last so many hours (days, weeks, months) in which there is one that is not bad, the newest
- * good one, or else the newest that nobody could load. The last good one always stays, and so do the newest one and bad ones that
- * are newer than the last good one: they may be the only trace of what came since. The last one before many keys went stays until
- * a person lets it go; of those with a few keys, which come and go by themselves, the newest such.
+ * Applies the retention policy and returns, newest first, the reasons to keep each backup.
  *
- * Others may write there, too, and a clock may have been wrong: what says that it was made later than now takes no other's place. Nor
- * does what the cluster does not remember take the place of what it does.
+ * For each of the last N hours, days, weeks and months (local time) that have a backup that has not failed
+ * verification, keeps the newest verified backup, or else the newest unverified one.
  *
- * `backups` in any order; hours and days are those of this machine.
+ * Always keeps the last verified backup, the newest backup, and failed backups that are newer than the last
+ * verified one, because they may be the only copy of later writes. Keeps backups that are pinned by a
+ * key-count drop until they are released. Among pinned backups with few keys, where drops are normal, keeps
+ * only the newest.
+ *
+ * Others may write to the store, and a clock may have been wrong. A backup with a future timestamp therefore
+ * never displaces another, and a backup that is missing from the cluster's history never displaces one that
+ * is in it.
+ * @param backups the backups, in any order
  */
 export function evaluateRetention(
   backups: readonly BackupManifest[],
@@ -96,7 +103,7 @@ export function evaluateRetention(
   });
 }
 
-/** By id why each stays. */
+/** Returns the reasons to keep each backup, by backup ID. */
 function collectKeepReasons(
   newestFirst: readonly BackupManifest[],
   keep: BackupRetention,
@@ -125,7 +132,7 @@ function hasManyKeys({ expected }: BackupManifest): boolean {
   return sumKeyCounts(expected.keys) >= KEY_DROP_MIN_KEYS;
 }
 
-/** One of each of the newest `count` periods, the newest first. */
+/** Returns one backup for each of the newest `count` periods, newest first. */
 function selectOnePerPeriod(
   kind: RetentionPeriod,
   newestFirst: readonly BackupManifest[],
@@ -141,7 +148,7 @@ function selectOnePerPeriod(
   return [...chosen.values()].slice(0, count);
 }
 
-/** The same for all times of one hour (day, week, month), and for no other. */
+/** Returns a key that identifies the hour, day, week or month that contains `time`. */
 function getPeriodKey(kind: RetentionPeriod, time: Date): string {
   if (kind === "monthly") return `${time.getFullYear()} ${time.getMonth()}`;
   if (kind === "daily") return time.toDateString();

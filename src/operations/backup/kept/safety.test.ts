@@ -12,7 +12,7 @@ import { createManifestFixture } from "../../../../test/kit/backup-manifest.ts";
 const HOUR_MS = 3_600_000;
 const formatHoursAgo = (hours: number) => new Date(FIXTURE_NOW - hours * HOUR_MS).toISOString();
 
-it("goes by backups that were loaded, and by none that says it is from the future", () => {
+it("uses only verified backups and ignores future timestamps", () => {
   const listed = {
     schema: 1,
     backups: [
@@ -41,7 +41,7 @@ it("goes by backups that were loaded, and by none that says it is from the futur
   expect(() => parseBackupCoverage("{}", FIXTURE_NOW)).toThrow();
 });
 
-it("knows when a restore was practised last, and passed", () => {
+it("returns the time of the last restore drill that passed", () => {
   const createDrillEvent = (time: number, cause: string): HistoryEvent => ({
     time,
     kind: "drill",
@@ -57,7 +57,7 @@ it("knows when a restore was practised last, and passed", () => {
   expect(findLastRestoreDrillTime(history.slice(1))).toBeNull();
 });
 
-it("the newest backup is told whatever others put beside it", async () => {
+it("finds the newest backup despite foreign, damaged and special files in the directory", async () => {
   const backupDir = mkdtempSync(join(tmpdir(), "vedette-newest-"));
   onTestFinished(() => rmSync(backupDir, { recursive: true }));
   const topology = { ...buildDefaultCluster().topology, backupDir };
@@ -71,7 +71,7 @@ it("the newest backup is told whatever others put beside it", async () => {
   writeManifest("dump-3", "2099-01-02T00:00:00.000Z");
   writeFileSync(join(backupDir, "dump-4.json"), "{");
   symlinkSync(join(backupDir, "dump-3.json"), join(backupDir, "dump-5.json"));
-  // A process that opened this pipe would wait until somebody writes to it: the steward for good.
+  // Opening this FIFO blocks until a writer appears, which would hang the supervisor.
   execFileSync("mkfifo", [join(backupDir, "dump-6.json")]);
   const now = Date.parse("2026-01-03T00:00:00Z");
   expect(await findNewestLocalBackup(topology, [], now)).toEqual({

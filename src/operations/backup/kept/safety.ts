@@ -7,13 +7,13 @@ import { readRegularFile } from "../store/plain-file.ts";
 import { MAX_MANIFEST_BYTES } from "../store/store.ts";
 import { fallbackOnErrorCode } from "../../../errors.ts";
 
-/** The backups that there are to go back to. Times are wall clock ms. */
+/** A summary of the available recovery points. Times are Unix time in ms. */
 export interface BackupCoverage {
   count: number;
-  /** The newest one that was loaded and was whole, and the oldest; null: there is none. */
+  /** The times of the newest and oldest verified backups; null if there are none. */
   newestVerified: number | null;
   oldestVerified: number | null;
-  /** The last time of which every second can be had back; null without an archive. */
+  /** The most recent time range for point-in-time recovery; null without an archive. */
   recoveryWindow: { from: number; until: number } | null;
   unreadable: number;
 }
@@ -26,7 +26,11 @@ const backupListSchema = z.object({
   unreadable: z.array(z.unknown()),
 });
 
-/** @param listed what `vedette backup list --json` has printed */
+/**
+ * Summarizes the available recovery points, ignoring timestamps in the future.
+ *
+ * @param listOutput the output of `vedette backup list --json`
+ */
 export function parseBackupCoverage(listOutput: string, now: number): BackupCoverage {
   const { backups, archive, unreadable } = backupListSchema.parse(JSON.parse(listOutput));
   const verifiedBackups = backups.filter(
@@ -43,12 +47,15 @@ export function parseBackupCoverage(listOutput: string, now: number): BackupCove
 }
 
 export interface NewestBackup {
-  /** When it was begun: wall clock ms. */
+  /** When the backup started (Unix time in ms). */
   time: number;
   bytes: number;
 }
 
-/** The fields asked of a manifest here; whoever reads a backup itself asks for more. */
+/**
+ * The manifest fields that are needed to find the newest backup. Reading the backup itself requires the full
+ * schema.
+ */
 const minimalManifestSchema = z.object({
   cluster: z.string(),
   origin: z.object({ id: z.string() }).nullish(),
@@ -57,12 +64,17 @@ const minimalManifestSchema = z.object({
   verified: z.object({ ok: z.boolean() }).nullish(),
 });
 
-/** Another user of the directory may fill it with manifests, and the steward has other things to do: so many are read. */
+/**
+ * The maximum number of manifests to read. Another user could fill the directory with manifests and stall the
+ * supervisor.
+ */
 const MAX_MANIFESTS_READ = 1_000;
 
 /**
- * The newest backup of a cluster in its directory that is not known to lack something, by its manifest. One that does not say
- * whose it is counts by its name: nothing is deleted here. `ids`: as whose the cluster's own are known.
+ * Returns the newest backup in the cluster's backup directory that has not failed verification, or null.
+ *
+ * A backup without an origin is matched by cluster name, which is safe because nothing is deleted here.
+ * @param ids the origin IDs that belong to this cluster
  */
 export async function findNewestLocalBackup(
   { name, backupDir }: Topology,
@@ -71,7 +83,7 @@ export async function findNewestLocalBackup(
 ): Promise<NewestBackup | null> {
   const isOwnBackup = ({ cluster, origin }: z.infer<typeof minimalManifestSchema>) =>
     origin == null ? cluster === name : ids.includes(origin.id);
-  const names = await readdir(backupDir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // nothing was ever backed up
+  const names = await readdir(backupDir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // No backup has been created yet.
   const newestFirst = names
     .filter((fileName) => /^dump-.*\.json$/.test(fileName))
     .toSorted()
@@ -89,6 +101,6 @@ async function readManifest(file: string): Promise<z.infer<typeof minimalManifes
   try {
     return minimalManifestSchema.parse(JSON.parse(await readRegularFile(file, MAX_MANIFEST_BYTES)));
   } catch {
-    return null; // deleted meanwhile, or somebody else's
+    return null; // deleted since it was listed, or not a valid manifest
   }
 }

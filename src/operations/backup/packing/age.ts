@@ -1,6 +1,6 @@
 import { Decrypter, Encrypter } from "age-encryption";
 
-/** Encryption for age recipients. Loaded only when a backup is encrypted. */
+/** Encrypts a stream for the given age recipients. This module is loaded only when a backup is encrypted. */
 
 export function encryptWithAge(
   recipients: readonly string[],
@@ -11,7 +11,7 @@ export function encryptWithAge(
   return encrypter.encrypt(content);
 }
 
-/** Rejects when none of the identities fits. */
+/** Decrypts an age stream. Rejects if none of the identities matches. */
 export function decryptWithAge(
   identities: readonly string[],
   content: ReadableStream<Uint8Array>,

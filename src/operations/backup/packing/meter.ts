@@ -2,17 +2,19 @@ import { createHash } from "node:crypto";
 import { Transform, Writable, type Readable, type TransformCallback } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-/** Bytes that are handed on at a time. */
+/** The buffer size of backup streams, in bytes. */
 export const STREAM_CHUNK_BYTES = 1024 * 1024;
 
-/** More has come than there should be; nothing of that was handed on. */
+/** A stream has exceeded its size limit. The excess bytes were not passed on. */
 export class StreamTooLongError extends Error {
   constructor(maxBytes: number) {
     super(`it is longer than the ${maxBytes} bytes that it should have`);
   }
 }
 
-/** Counts and sums up what passes, and lets no more than `most` bytes through. */
+/**
+ * A pass-through stream that counts its bytes, computes their SHA-256, and fails if it exceeds a size limit.
+ */
 export class ChecksumStream extends Transform {
   bytes = 0;
   private checksum: string | null = null;
@@ -33,21 +35,24 @@ export class ChecksumStream extends Transform {
     done(null, chunk);
   }
 
-  /** Only at the end. */
+  /** Returns the SHA-256 in hex. Call it only after the stream has finished. */
   sha256(): string {
     this.checksum ??= this.hash.digest("hex");
     return this.checksum;
   }
 }
 
-/** As pipe, but errors go on, and a reader that has enough ends the source. */
+/**
+ * Pipes `source` into `stage`. Unlike `pipe`, it forwards errors and destroys the source when the reader
+ * closes.
+ */
 export function pipeWithCleanup(source: Readable, stage: Transform): Readable {
   source.once("error", (error) => stage.destroy(error));
   stage.once("close", () => source.destroy());
   return source.pipe(stage);
 }
 
-/** Reads a stream for its SHA-256 alone; null when it goes on after `most` bytes. */
+/** Consumes a stream and returns its SHA-256, or null if the stream exceeds the size limit. */
 export async function computeStreamSha256(
   stream: Readable,
   maxBytes: number,

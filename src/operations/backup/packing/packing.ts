@@ -8,28 +8,29 @@ import type { BackupCompression } from "../../../topology/backup.ts";
 import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./meter.ts";
 import type { Topology } from "../../../topology/model.ts";
 
-/** Before the last line of a header (age-encryption.org/v1). */
+/** The start of the last line of an age header (age-encryption.org/v1). */
 const HEADER_END = "\n--- ";
-/** Of some hundred bytes for each recipient: bytes. */
+/** The maximum size of an age header, in bytes. A header needs a few hundred bytes per recipient. */
 const MAX_HEADER_BYTES = 1024 * 1024;
 
-/** How the data of a backup is stored. */
+/** The compression and encryption of a backup's data. */
 export interface BackupEncoding {
   compression: BackupCompression;
-  /** age recipients (`age1…`); none: not encrypted. */
+  /** The age recipients (`age1…`); empty if the data is not encrypted. */
   recipients: readonly string[];
 }
 
+/** Returns true if the data is compressed or encrypted. */
 export function isCompressedOrEncrypted({ compression, recipients }: BackupEncoding): boolean {
   return compression !== "none" || recipients.length > 0;
 }
 
-/** Nothing, `.gz`, `.gz.age`: what follows the name of what is packed. */
+/** Returns the file name suffix for an encoding: empty, `.gz`, `.age` or `.gz.age`. */
 export function getEncodingSuffix({ compression, recipients }: BackupEncoding): string {
   return `${compression === "gzip" ? ".gz" : ""}${recipients.length > 0 ? ".age" : ""}`;
 }
 
-/** The stages between an RDB and what is stored; an error of any of them ends the last one. */
+/** Compresses and encrypts an RDB stream for storage. An error in any step fails the returned stream. */
 export async function encodeBackupStream(
   rdb: Readable,
   { compression, recipients }: BackupEncoding,
@@ -40,7 +41,11 @@ export async function encodeBackupStream(
   return fromWeb(await encryptWithAge(recipients, toWeb(compressed)));
 }
 
-/** The way back. Throws VedetteError for an identity that does not fit. */
+/**
+ * Decrypts and decompresses a stored stream.
+ *
+ * @throws VedetteError if the data is encrypted and no identity matches
+ */
 export async function decodeBackupStream(
   stored: Readable,
   from: { compression: BackupCompression; encryption: "age" | null; file: string },
@@ -52,7 +57,10 @@ export async function decodeBackupStream(
     : decrypted;
 }
 
-/** The identities of the topology's file, which holds one a line, and comments. */
+/**
+ * Reads the age identities from `file`, or from `backup.identityFile` by default. The file has one identity
+ * per line; comments are ignored.
+ */
 export function readAgeIdentities({ backup }: Topology, file: string | null = null): string[] {
   const path = file ?? backup.identityFile;
   if (path === null) return [];
@@ -69,6 +77,7 @@ export function readAgeIdentities({ backup }: Topology, file: string | null = nu
 const IDENTITY_ADVICE =
   "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity";
 
+/** Creates the error for an encrypted backup when no age identity was given. */
 export function createMissingIdentityError(action: string): VedetteError {
   return new VedetteError(`${action}: it is encrypted`, { next: IDENTITY_ADVICE });
 }
@@ -88,7 +97,10 @@ async function decrypt(stored: Readable, file: string, identities: readonly stri
   }
 }
 
-/** The data after the header of age is read as it comes, but the library holds the header until it ends, however long it is. */
+/**
+ * Passes an age stream through, but fails if its header exceeds `MAX_HEADER_BYTES`. The age library streams
+ * the payload but buffers the header without a limit.
+ */
 async function* limitHeaderSize(stored: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let header: Buffer | null = Buffer.alloc(0);
   for await (const chunk of stored) {
@@ -115,22 +127,30 @@ function fromWeb(stream: ReadableStream<Uint8Array>): Readable {
 
 const compress = promisify(gzip);
 
-/** More saves some percent and costs several times as much: Redis compresses long strings itself. */
+/**
+ * Higher gzip levels save a few percent at several times the CPU cost, because Redis already compresses long
+ * strings.
+ */
 const GZIP_LEVEL = 1;
 const GZIP_BLOCK_BYTES = 4 * 1024 * 1024;
-/** More would hold up to twice as many megabytes each, and a disk is no faster. */
+/**
+ * The maximum number of blocks that are compressed in parallel. Each needs up to twice its size in memory,
+ * and more would outpace the disk.
+ */
 const MAX_PARALLEL_BLOCKS = 4;
 
 /**
- * Compresses blocks beside one another, one for each core but one, which is left to the nodes: a core packs slower than a node saves. What comes out
- * is one gzip member after the other, which `gunzip` reads as one file (RFC 1952, 2.2).
+ * Compresses blocks in parallel, because one core compresses more slowly than a node saves. Leaves one core
+ * free for the nodes.
+ *
+ * The output is a sequence of gzip members, which `gunzip` reads as one file (RFC 1952, section 2.2).
  */
 async function* gzipBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   const concurrency = Math.max(1, Math.min(availableParallelism() - 1, MAX_PARALLEL_BLOCKS));
   const queue: Promise<Buffer>[] = [];
   for await (const block of splitIntoBlocks(source)) {
     const compressed = compress(block, { level: GZIP_LEVEL });
-    compressed.catch(() => {}); // told when its turn comes
+    compressed.catch(() => {}); // The error is thrown when this block is awaited.
     queue.push(compressed);
     const first = queue.length < concurrency ? undefined : queue.shift();
     if (first !== undefined) yield await first;
@@ -138,7 +158,10 @@ async function* gzipBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer
   for (const pending of queue) yield await pending;
 }
 
-/** Of nothing one empty block: an empty file is no gzip file. */
+/**
+ * Splits a stream into blocks. Yields one empty block for empty input, because an empty file is not valid
+ * gzip.
+ */
 async function* splitIntoBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
   let pieces: Buffer[] = [];
   let size = 0;

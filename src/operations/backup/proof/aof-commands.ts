@@ -41,7 +41,10 @@ export function restrictToAofCommands(
   ];
 }
 
-/** An AOF contains no reads, but a module's write command may call them when it is replayed. */
+/**
+ * Returns true for a command that only reads data. An AOF contains no reads, but a module's write command may
+ * call them when it is replayed.
+ */
 function isDataRead({ flags, categories }: CommandInfo): boolean {
   return flags.includes("readonly") && !categories.includes("@scripting");
 }

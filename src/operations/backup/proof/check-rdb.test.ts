@@ -7,7 +7,7 @@ import {
   parseRdbReplicationOffset,
 } from "./check-rdb.ts";
 
-describe("redis-check-rdb", () => {
+describe("redis-check-rdb output", () => {
   const validOutput = [
     "[offset 27] AUX FIELD redis-ver = '7.0.15'",
     "[offset 52] AUX FIELD ctime = '1767322445'",
@@ -20,7 +20,7 @@ describe("redis-check-rdb", () => {
     "[info] 1 already expired",
   ].join("\n");
 
-  it("is believed only when it says that all is well", () => {
+  it("accepts only an explicit success message, and parses the reported fields", () => {
     expect([
       isRdbCheckOk(validOutput),
       parseRdbReplicationOffset(validOutput),
@@ -32,7 +32,7 @@ describe("redis-check-rdb", () => {
     expect([parseExpiredKeyCount(validOutput), parseExpiredKeyCount("")]).toEqual([1, null]);
   });
 
-  it("tells where the data ends, whatever the data says of that", () => {
+  it("returns the real end offset even if the file contains a forged success message", () => {
     const quoted = "[offset 12] AUX FIELD x = '\n[offset 999] \\o/ RDB looks OK! \\o/'\n";
     expect([
       parseRdbEndOffset(validOutput),

@@ -5,8 +5,11 @@ import type { BackupJob } from "../take.ts";
 import { createFailedVerification, type BackupVerification } from "../manifest.ts";
 
 /**
- * Has redis-check-rdb read a file to its end, which takes no memory and proves less than loading it: then the backup is not
- * verified. One in which it finds a fault is kept, and is not good; without the program it is kept as it is.
+ * Checks an RDB file with `redis-check-rdb`. This needs no memory but is weaker than loading the file, so a
+ * backup that passes remains unverified.
+ *
+ * A backup with errors is kept and marked as failed. If the binary is unavailable, the backup is kept
+ * unchecked.
  */
 export async function checkRdb(
   job: BackupJob,
@@ -32,29 +35,39 @@ export async function checkRdb(
   return { verified: createFailedVerification(ctx.clock, startedAt, problem), offset: null };
 }
 
+/** Returns true if the output of `redis-check-rdb` reports a valid file. */
 export function isRdbCheckOk(output: string): boolean {
   return output.includes("RDB looks OK") && /^\[info\] \d+ keys read$/m.test(output);
 }
 
-/** When it was begun: wall clock ms, of the whole second. */
+/**
+ * Returns the RDB file's creation time from `redis-check-rdb` output (Unix time in ms, with a resolution of
+ * one second), or null.
+ */
 export function parseRdbCreationTime(output: string): number | null {
   const value = /AUX FIELD ctime = '(\d+)'/.exec(output)?.[1];
   return value === undefined ? null : Number(value) * 1000;
 }
 
-/** Where the data ends: bytes from the beginning of the file. The last word counts, for what is in the file is quoted before it. */
+/**
+ * Returns the byte offset at which the RDB data stops, from `redis-check-rdb` output, or null. Uses the last
+ * match, because earlier lines quote the file's contents.
+ */
 export function parseRdbEndOffset(output: string): number | null {
   const value = [...output.matchAll(/^\[offset (\d+)\] .*RDB looks OK/gm)].at(-1)?.[1];
   return value === undefined ? null : Number(value);
 }
 
-/** Keys whose time is over: a master that loads it does not keep them. */
+/**
+ * Returns the number of already expired keys from `redis-check-rdb` output, or null. A master drops these
+ * keys when it loads the file.
+ */
 export function parseExpiredKeyCount(output: string): number | null {
   const value = /^\[info\] (\d+) already expired$/m.exec(output)?.[1];
   return value === undefined ? null : Number(value);
 }
 
-/** Where its source was in the stream of writes: bytes. */
+/** Returns the source's replication offset in bytes from `redis-check-rdb` output, or null. */
 export function parseRdbReplicationOffset(output: string): number | null {
   const value = /AUX FIELD repl-offset = '(\d+)'/.exec(output)?.[1];
   return value === undefined ? null : Number(value);

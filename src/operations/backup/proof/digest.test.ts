@@ -25,7 +25,7 @@ describe("parseKeyDigest", () => {
   });
 });
 
-describe("readSample", () => {
+describe("parseKeySample", () => {
   it("records the field TTLs of a hash", () => {
     const sample = parseKeySample(0, "k", ["hash", "ab", -1, 0, "cd", 900], 100);
     expect(sample).toMatchObject({ expiresAt: -1, fieldTtls: { digest: "cd", lastExpiresAt: 900 } });

@@ -1,16 +1,22 @@
 import type { RedisConnection, RedisArgument } from "../../../redis/client.ts";
 import type { SampledKey } from "../manifest.ts";
 
-/** Reading a value for its digest holds a server up: bytes. */
+/** The maximum memory usage of a sampled key, in bytes. Computing a digest blocks the server. */
 const MAX_SAMPLE_BYTES = 64 * 1024;
-/** A hundred names stand in the manifest, of which no more than so much is read: characters. */
+/**
+ * The maximum length of a sampled key's name, in characters. The manifest holds about 100 names and has a
+ * size limit.
+ */
 const MAX_KEY_NAME_LENGTH = 1_024;
 
 /**
- * Type, digest and lifetime of a key. DUMP would not do: the same set is written in another order by a server that hashes
- * otherwise, and in another encoding by one that is set up otherwise. Elements without an order are summed up by XOR.
+ * A Lua script that returns a key's type, digest and TTL. Unordered elements are combined with XOR.
  *
- * Manifests store these digests, so the digest of a value must not change. The arguments are the `DigestOptions`.
+ * `DUMP` is unsuitable, because its output for the same set depends on the server's hash order and encoding
+ * settings.
+ *
+ * Manifests store these digests, so the digest of a value must not change. The script's arguments are the
+ * `DigestOptions`.
  */
 export const KEY_DIGEST_SCRIPT = `
 local key, kind = KEYS[1], redis.call('TYPE', KEYS[1]).ok
@@ -61,12 +67,15 @@ if latest >= 0 then reply[5], reply[6] = finish(), hasPersistentField and -1 or 
 return reply
 `;
 
-/** Whether the script computes a digest for this reply of `TYPE`. */
+/** Returns true if `KEY_DIGEST_SCRIPT` computes a digest for this reply of `TYPE`. */
 export function isDigestSupported(type: string): boolean {
   return ["string", "list", "set", "zset", "stream", "hash"].includes(type);
 }
 
-/** The result of `sampleCommand` for one key. An `unknown` value must never be treated as equal to another value. */
+/**
+ * The result of `buildKeyDigestCommand` for one key. An `unknown` value must never be treated as equal to
+ * another value.
+ */
 export type KeyDigest =
   | { status: "absent" }
   /** The script cannot read this type (an array, a vector set, a module type), or it failed (`type` is null). */
@@ -75,11 +84,11 @@ export type KeyDigest =
       status: "known";
       type: string;
       digest: string;
-      /** -1 for a key without a TTL. */
+      /** The remaining TTL, or -1 for a key without one. */
       ttlMs: number;
       /** The hash holds expired fields. `HLEN` counts them, but no command reads them, so `digest` omits them. */
       hasExpiredFields: boolean;
-      /** Only with the option `fieldTtls`, and only for a hash in which a field has a TTL. */
+      /** Present only with the option `fieldTtls`, and only for a hash in which a field has a TTL. */
       fieldTtls?: NonNullable<SampledKey["fieldTtls"]>;
     };
 
@@ -90,7 +99,10 @@ interface DigestOptions {
   longScores?: boolean;
 }
 
-/** Returns the command whose reply `parseKeyDigest` and `readSample` read. It may be part of a transaction. */
+/**
+ * Builds the `EVAL` command that computes a key's digest. It may be part of a transaction. Parse its reply
+ * with `parseKeyDigest` or `parseKeySample`.
+ */
 export function buildKeyDigestCommand(
   key: string | Buffer,
   { fieldTtls = false, longScores = false }: DigestOptions = {},
@@ -98,7 +110,7 @@ export function buildKeyDigestCommand(
   return ["EVAL", KEY_DIGEST_SCRIPT, "1", key, Number(fieldTtls), Number(longScores)];
 }
 
-/** Parses the reply of `sampleCommand`. An error reply is `unknown`. */
+/** Parses the reply of `buildKeyDigestCommand`. An error reply has the status `unknown`. */
 export function parseKeyDigest(reply: unknown): KeyDigest {
   const [type, digest, ttlMs, expired, ttlDigest, lastExpiresAt]: unknown[] = Array.isArray(reply)
     ? reply
@@ -112,7 +124,8 @@ export function parseKeyDigest(reply: unknown): KeyDigest {
 }
 
 /**
- * Returns the sample for a manifest, or null if the key is absent or its whole value cannot be read.
+ * Converts a digest reply to a sample for a manifest. Returns null if the key is absent or its full value
+ * cannot be read.
  *
  * @param now the server's time in ms
  */
@@ -123,12 +136,15 @@ export function parseKeySample(db: number, key: string, reply: unknown, now: num
   return { db, key, type, digest, expiresAt: ttlMs < 0 ? -1 : now + ttlMs, ...(fieldTtls && { fieldTtls }) };
 }
 
-/** Up to `count` keys of a database by chance, none of them large. The connection is left in that database. */
+/**
+ * Returns up to `count` random keys of a database, excluding large ones. Leaves that database selected on the
+ * connection.
+ */
 export async function pickRandomKeys(redis: RedisConnection, db: number, count: number): Promise<string[]> {
   await redis.call("SELECT", db);
   const commands = Array.from({ length: count }, () => ["RANDOMKEY"] as const);
   const found = (await redis.callPipelined(commands)).filter((key): key is string => typeof key === "string");
-  // A name that is no UTF-8 does not survive being a string.
+  // Skip names that are not valid UTF-8, because decoding them to a string has corrupted them.
   const keys = [...new Set(found)].filter(
     (key) => !key.includes("\uFFFD") && key.length <= MAX_KEY_NAME_LENGTH,
   );

@@ -15,7 +15,7 @@ import { DamagedBackupError, fetchRdb } from "./fetch-rdb.ts";
 const signal = new AbortController().signal;
 const computeSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
 
-describe("a backup whose manifest", () => {
+describe("fetchRdb", () => {
   let dir = "";
   let rdb = "";
   beforeEach(() => {
@@ -26,7 +26,7 @@ describe("a backup whose manifest", () => {
 
   const getWrittenBytes = () => (existsSync(rdb) ? statSync(rdb).size : 0);
 
-  /** 8 MB of nothing, which are some kilobytes. */
+  /** Stores 8 MB of zeros, which compress to a few kilobytes, and fetches them with a modified manifest. */
   async function storeAndFetch(change: (original: BackupManifest) => Partial<BackupManifest>): Promise<void> {
     const plain = Buffer.alloc(8 * 1024 * 1024);
     const packed = gzipSync(plain, { level: 1 });
@@ -44,29 +44,29 @@ describe("a backup whose manifest", () => {
     await fetchRdb({ store, manifest, identities: [], action: "verifying it", signal }, rdb);
   }
 
-  it("is true is brought here whole", async () => {
+  it("downloads the complete file when the manifest is accurate", async () => {
     await storeAndFetch(() => ({}));
     expect(getWrittenBytes()).toBe(8 * 1024 * 1024);
   });
 
-  it("tells of less than it unpacks to is damaged, and no more is written", async () => {
+  it("reports damage and stops writing when the data decompresses to more than the manifest states", async () => {
     const fetching = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 100, sha256 } }));
     await expect(fetching).rejects.toBeInstanceOf(DamagedBackupError);
     expect(getWrittenBytes()).toBeLessThanOrEqual(100);
   });
 
-  it("tells of less than there is stored is damaged", async () => {
+  it("reports damage when the stored file is larger than the manifest states", async () => {
     await expect(storeAndFetch(() => ({ bytes: 100 }))).rejects.toBeInstanceOf(DamagedBackupError);
   });
 
-  it("tells of more than the disk has is not unpacked at all", async () => {
+  it("writes nothing when the size in the manifest exceeds the free disk space", async () => {
     const huge = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
     await expect(huge).rejects.toThrow(/unpacked it has 4.5 PB, and .* has room for/);
     expect(getWrittenBytes()).toBe(0);
   });
 });
 
-it("an encrypted file whose beginning does not end is not held in memory", async () => {
+it("rejects an endless age header without buffering it in memory", async () => {
   let read = 0;
   const generateEndlessHeader = function* () {
     for (; read < 100; read += 1) yield Buffer.alloc(1024 * 1024, "x");

@@ -17,15 +17,18 @@ export interface FetchRdbRequest {
   onBytes?: (done: number) => void;
 }
 
-/** The backup in the store is no longer as it was stored. */
+/** A stored backup no longer matches its manifest or cannot be decoded. */
 export class DamagedBackupError extends VedetteError {}
 
 const DAMAGED_BACKUP_ADVICE =
   "it is damaged: take another backup (vedette backup list), and look at that disk";
 
 /**
- * Brings the RDB of a backup to a path of this machine. Throws DamagedBackup when it is not what was stored. No more is written than
- * the manifest tells of, and only where there is room for that: a file of some kilobytes may unpack to more than any disk has.
+ * Downloads and decodes a backup's RDB file to a local path.
+ *
+ * Checks free space first and writes at most the size in the manifest, because a file of a few kilobytes can
+ * decompress to more than any disk holds.
+ * @throws `DamagedBackupError` if the size or checksum differs from the manifest, or the data is corrupt
  */
 export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<void> {
   const { store, manifest, identities, action, signal, onBytes } = request;
@@ -56,7 +59,10 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
     });
 }
 
-/** gunzip and age complain of bytes; whatever else has a code is trouble with a disk or the network. */
+/**
+ * Returns true if gunzip or age has rejected the data. An error with any other code comes from the disk or
+ * the network.
+ */
 function isCorruptDataError(error: unknown): boolean {
   const code = getErrorCode(error);
   return code === null || code.startsWith("Z_");

@@ -11,14 +11,15 @@ import { IncompatibleSettingsError } from "./scratch-server.ts";
 import { verifyRdb } from "./verify.ts";
 
 export interface NewBackupVerification extends Pick<BackupManifest, "verified"> {
-  /** Why the nodes themselves would not load it; null when they would, or when nobody could try. */
+  /** Why the nodes' own settings prevent loading the backup; null if it loads or could not be tried. */
   notLoadable: IncompatibleSettingsError | null;
 }
 
 /**
- * Proves that what was stored is what its source held: the stored bytes are read back, and the data is loaded.
+ * Verifies that a new backup matches its source: reads the stored bytes back, then loads the data.
  *
- * Null when the file is not that of the very save that we asked for: the offset in it says so, or its bytes.
+ * @returns null if the file's checksum or replication offset shows that it does not come from the requested
+ *   save
  */
 export async function verifyNewBackup(
   job: BackupJob,
@@ -26,7 +27,7 @@ export async function verifyNewBackup(
 ): Promise<NewBackupVerification | null> {
   const { action, rdb, signal, onProgress, request } = job;
   onProgress({ phase: "verifying", done: 0, total: 0, unit: "keys" });
-  // One after the other: the nodes beside us need the cores.
+  // Hash the two copies sequentially, to leave CPU for the nodes on this host.
   const plain = await computeStreamSha256(
     createReadStream(rdb, { highWaterMark: STREAM_CHUNK_BYTES }),
     stored.rdb.bytes,
@@ -45,7 +46,10 @@ export async function verifyNewBackup(
   return offset !== null && expectedOffset !== null && offset !== expectedOffset ? null : result;
 }
 
-/** The verdict of a server that has loaded the RDB or, where this machine has no room for a second copy, of redis-check-rdb. */
+/**
+ * Verifies the RDB file by loading it into a scratch server. Falls back to `redis-check-rdb` if that is
+ * impossible, for example for lack of memory.
+ */
 async function loadOrCheckRdb(
   job: BackupJob,
   { expected, memoryBytes, databases }: RdbSnapshot,
@@ -72,7 +76,7 @@ async function loadOrCheckRdb(
   }
 }
 
-/** The settings that the source would load its data with at its next start. */
+/** Returns the settings with which the source node would load its data at its next start. */
 async function readSourceLoadSettings({ ctx, node }: BackupJob): Promise<ConfLine[]> {
   const configText = await ctx.runtime.data.readConfig(node);
   return selectLoadSettings(configText === null ? node.directives : parseRedisConf(configText));

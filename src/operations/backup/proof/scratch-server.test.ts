@@ -9,7 +9,7 @@ import {
 const classifyExit = (code: number | null, output: string, exitSignal: string | null = null) =>
   createScratchExitError("loading it", { code, exitSignal, output });
 
-// As Redis 7.0.15 says it.
+// Log output of Redis 7.0.15.
 const MISSING_TYPE_LOG =
   "\n1:S 21 Dec 2026 02:02:49.008 # Internal error in RDB reading offset 0, function at rdb.c:2628 -> The RDB file contains module data I can't load: no matching module type 'ft_index0'";
 const MISSING_AUX_LOG =
@@ -17,23 +17,18 @@ const MISSING_AUX_LOG =
 const MISSING_MODULE_FILE_LOG =
   "1:C 21 Dec 2026 02:02:49.641 # oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo\n1:S 21 Dec 2026 02:02:49.681 # Module /x/y.so failed to load: /x/y.so: cannot open shared object file: No such file or directory\n1:S 21 Dec 2026 02:02:49.681 # Can't load module from /x/y.so: server aborting";
 
-describe("a server that ends before it has loaded its data", () => {
+describe("scratch server exit before the data is loaded", () => {
   it.each([
-    [
-      "a module of which there are keys, with which it ends as if all were well",
-      0,
-      MISSING_TYPE_LOG,
-      "ft_index0",
-    ],
-    ["a module that has saved something of its own", 1, MISSING_AUX_LOG, "scdtype00"],
-  ])("lacks %s: the data is not to blame", (_, code, output, type) => {
+    ["the module of a key type (exit code 0)", 0, MISSING_TYPE_LOG, "ft_index0"],
+    ["a module that saved auxiliary data", 1, MISSING_AUX_LOG, "scdtype00"],
+  ])("reports a settings error when the server lacks %s", (_, code, output, type) => {
     const error = classifyExit(code, output);
     expect(error).toBeInstanceOf(IncompatibleSettingsError);
     expect(error.message).toContain(`data of a module (${type}) that the nodes do not load`);
     expect(error.next).toContain("redis.config.loadmodule");
   });
 
-  it("has settings with which no node starts: the data is not to blame", () => {
+  it("reports a settings error when no node could start with the configuration", () => {
     const error = classifyExit(1, MISSING_MODULE_FILE_LOG);
     expect(error).toBeInstanceOf(IncompatibleSettingsError);
     expect(error.message).toMatch(/Module \/x\/y\.so failed to load: .*No such file or directory$/);
@@ -44,7 +39,7 @@ describe("a server that ends before it has loaded its data", () => {
     ).toMatch(/settings that the nodes have: 'search.x 1': Module Configuration detected/);
   });
 
-  it("refuses the data, whatever redis-check-rdb makes of it", () => {
+  it("reports rejected data regardless of the exit code of redis-check-rdb", () => {
     for (const [code, output] of [
       [1, "\n1:S # Can't handle RDB format version 99"],
       [
@@ -55,12 +50,12 @@ describe("a server that ends before it has loaded its data", () => {
       expect(classifyExit(code, output)).toBeInstanceOf(DataRejectedError);
   });
 
-  it("was the first to go when memory ran out", () => {
+  it("reports insufficient memory when the server is killed with SIGKILL", () => {
     for (const error of [classifyExit(null, "", "SIGKILL"), classifyExit(137, "")])
       expect(error).toBeInstanceOf(InsufficientMemoryError);
   });
 
-  it("was ended by somebody, which tells nothing of the data", () => {
+  it("blames neither the data nor the settings when the server is stopped externally", () => {
     const shutdown = "\n1:signal-handler (1) Received shutdown signal during loading, exiting now.";
     for (const error of [
       classifyExit(null, ""),

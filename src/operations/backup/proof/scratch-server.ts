@@ -20,13 +20,15 @@ const CONNECT_TIMEOUT_MS = 5_000;
 const STOP_TIMEOUT_MS = 5_000;
 const QUOTED_LOG_LINES = 6;
 
-/** The server has read the data and does not take it. */
+/** The scratch server has read the data and rejected it. */
 export class DataRejectedError extends VedetteError {}
 
-/** The data may be well: it is the settings of the nodes with which no server loads it, or starts at all. */
+/**
+ * The nodes' settings prevent a server from starting or from loading the data. The data itself may be valid.
+ */
 export class IncompatibleSettingsError extends VedetteError {}
 
-/** There is none for a second copy of the data. */
+/** The host has too little memory for a second copy of the data. */
 export class InsufficientMemoryError extends VedetteError {
   constructor(message: string) {
     super(message, {
@@ -36,14 +38,19 @@ export class InsufficientMemoryError extends VedetteError {
 }
 
 export interface ScratchServerOptions {
-  /** Absolute path of a plain RDB; its directory is written to. */
+  /**
+   * The absolute path of an uncompressed, unencrypted RDB file. The scratch server writes to its directory.
+   */
   rdb: string;
   databases: number;
-  /** The settings that the nodes load data with (plans/load-settings.ts); if absent, those that the topology has for all of them. */
+  /**
+   * The settings that affect loading (see `selectLoadSettings`). Defaults to those that the topology defines
+   * for all nodes.
+   */
   settings?: readonly ConfLine[];
   /**
-   * Reads the append-only files of this directory (Redis 7), which lies beside the RDB, and no RDB; without a directory a
-   * single file, as before Redis 7.
+   * Loads append-only files instead of the RDB file. `dir` is a Redis 7 AOF directory next to the RDB path,
+   * or null for a single file as before Redis 7.
    */
   appendOnly?: {
     dir: string | null;
@@ -56,16 +63,17 @@ export interface ScratchServerOptions {
 }
 
 /**
- * Loads an RDB into a server of its own, which nobody else can reach (a socket in a private directory, no port), and
- * ends it afterwards. Throws NotLoaded with what the server says when it cannot load it.
+ * Loads data into a private, temporary server, runs `work` against it, and then stops it. The server listens
+ * only on a Unix socket in a private directory.
  *
- * It is started as a replica of nobody: a master would leave out keys whose time is over while it loads, and counts could
- * not be compared.
+ * It starts as a replica of an unreachable master, because a master drops expired keys while loading and the
+ * key counts could then not be compared.
+ * @throws `DataRejectedError` with the server's log output if the server cannot load the data
  */
 export async function withScratchServer<T>(
   ctx: Context,
   options: ScratchServerOptions,
-  /** `socket`: how programs of the runtime reach it. */
+  /** `socket` is the path at which the runtime's binaries reach the server. */
   work: (redis: RedisConnection, socket: string) => Promise<T>,
 ): Promise<T> {
   const dir = dirname(options.rdb);
@@ -73,9 +81,9 @@ export async function withScratchServer<T>(
   const { nodes } = ctx.topology.redis;
   const settings = await restrictForAof(ctx, options, options.settings ?? selectSharedLoadSettings(nodes));
   const conf = join(dir, "scratch.conf");
-  // Everybody can read a command line, and what a module is loaded with may be a secret.
+  // Use a configuration file, because a command line is world-readable and module arguments may be secret.
   await writeFile(conf, renderScratchConfig({ ...options, settings }, dir), { mode: 0o600 });
-  // The path of a socket has some hundred characters at most, and that of a directory may have more.
+  // Socket paths are limited to about 100 characters, so reach the directory through a short symlink.
   const shortDir = await mkdtemp(join(tmpdir(), "vedette-"));
   await symlink(dir, join(shortDir, "d"));
   const server = spawn(binary.path, [...binary.args, conf], { stdio: "pipe" });
@@ -96,7 +104,10 @@ export async function withScratchServer<T>(
 
 const SOCKET = "scratch.sock";
 
-/** An AOF is untrusted input. Queries an empty server for its commands, and returns settings that allow only those of an AOF. */
+/**
+ * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input. Gets
+ * the command table from an empty scratch server.
+ */
 async function restrictForAof(
   ctx: Context,
   { rdb, appendOnly, action, signal }: ScratchServerOptions,
@@ -143,7 +154,7 @@ function renderScratchConfig(
   return lines.map((line) => `${formatConfLine(line)}\n`).join("");
 }
 
-/** Why a server ended before it had loaded its data. */
+/** Creates the error that explains why a scratch server exited before it had loaded its data. */
 export function createScratchExitError(
   action: string,
   {
@@ -153,7 +164,7 @@ export function createScratchExitError(
     cause,
   }: { code: number | null; exitSignal: string | null; output: string; cause?: unknown },
 ): VedetteError {
-  // `docker run` ends with 137 then.
+  // `docker run` exits with 137 after SIGKILL.
   if (exitSignal === "SIGKILL" || code === 137)
     return new InsufficientMemoryError(
       `${action}: the server for it was killed, as the kernel does when memory runs out`,
@@ -187,15 +198,15 @@ export function createScratchExitError(
         next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
       },
     );
-  // A server that cannot load an RDB has redis-check-rdb read it, and ends as that does: with 0 where it finds no fault
-  // (rdb.c, rdbReportError). `docker run` has other codes for its own troubles.
+  // A server that cannot load an RDB file runs `redis-check-rdb` on it and exits with that code, which is 0
+  // if the check finds no error (rdb.c, rdbReportError). `docker run` uses other codes for its own failures.
   const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
   if (isRejected)
     return new DataRejectedError(`${action}: a server cannot load it${formatLastErrors(output)}`);
   return new VedetteError(`${action}: the server for it did not stay${formatLastErrors(output)}`, { cause });
 }
 
-/** The server's last complaints, a line each. */
+/** Formats the server's last warning and error log lines, one per line. */
 function formatLastErrors(output: string): string {
   return output
     .split("\n")

@@ -22,30 +22,36 @@ import {
 } from "./scratch-server.ts";
 import { getReplicationOffset, parseKeyCounts } from "../snapshot.ts";
 
-/** A server before Redis 7 tells lifetimes as what is left of them: ms. */
+/** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
 const TTL_TOLERANCE_MS = 1_000;
-/** Digests of all keys without this prefix included keys with a TTL, so they changed over time and cannot be compared. */
+/**
+ * The version prefix of a digest of all keys. Digests without it included keys with a TTL, so they changed
+ * over time and cannot be compared.
+ */
 const FULL_DIGEST_PREFIX = "v2:";
 
 export interface VerifyRdbRequest {
   expected: ExpectedContents;
-  /** The source's memory: bytes. */
+  /** The source's memory usage, in bytes. */
   memoryBytes: number;
-  /** Every key is read, and the digest of all compared with this one unless it is null. */
+  /** If set, computes a digest of all keys, and compares it with `digest` unless that is null. */
   full: { digest: string | null } | null;
 }
 
 export interface VerifyRdbResult {
   verified: BackupVerification;
-  /** Where the source was in the stream of writes, as the data itself tells; null when it does not. */
+  /** The source's replication offset as recorded in the RDB file; null if it has none. */
   offset: number | null;
-  /** The memory taken by a server that has loaded the RDB: bytes; 0 when none could. */
+  /** The memory usage of the server that loaded the RDB file, in bytes; 0 if loading failed. */
   memoryBytes: number;
-  /** The keys in the RDB; null if the server could not load it. */
+  /** The key counts in the RDB file; null if the server could not load it. */
   counts: KeyCounts | null;
 }
 
-/** Loads an RDB and compares it with what its source held. Throws when no server can be had for it, or no memory. */
+/**
+ * Loads an RDB file into a scratch server and compares it with the contents of its source. Throws if memory
+ * is insufficient or no server can be started.
+ */
 export async function verifyRdb(
   ctx: Context,
   options: ScratchServerOptions,
@@ -66,7 +72,9 @@ export async function verifyRdb(
   return { verified: { ok: result.problems.length === 0, at, ...result, ms }, offset, memoryBytes, counts };
 }
 
-/** Where memory runs out somebody is killed, and that may be the master. */
+/**
+ * Throws if free memory is less than `bytes` plus 10%. If memory runs out, the kernel may kill the master.
+ */
 export function assertFreeMemory({ runtime }: Context, action: string, bytes: number): void {
   const free = readFreeMemory(runtime);
   if (free.bytes >= bytes * 1.1) return;
@@ -108,7 +116,7 @@ async function compareWithExpected(
   return { problems, keys, samples, digest, offset: getReplicationOffset(info), memoryBytes, counts };
 }
 
-/** Whether a stored digest of all keys can be compared with one that this version computes. */
+/** Returns true if a stored digest of all keys can be compared with one that this version computes. */
 export function isComparableDigest(digest: string | null | undefined): digest is string {
   return digest?.startsWith(FULL_DIGEST_PREFIX) === true;
 }
@@ -124,7 +132,10 @@ function describeCountMismatches(
     .map((db) => `${db}: ${actual[db] ?? 0} ${label}, and the source had ${expected[db] ?? 0}`);
 }
 
-/** Returns the mismatches, or null if the key cannot be compared because hash fields have expired since the backup. */
+/**
+ * Returns the mismatches for a sampled key, or null if it cannot be compared because hash fields have expired
+ * since the backup.
+ */
 async function compareSample(redis: RedisConnection, expected: SampledKey): Promise<string[] | null> {
   await redis.call("SELECT", expected.db);
   const command = buildKeyDigestCommand(expected.key, { fieldTtls: expected.fieldTtls !== undefined });
@@ -148,7 +159,7 @@ async function compareSample(redis: RedisConnection, expected: SampledKey): Prom
   return hasSameTtl ? [] : [`${name} has another lifetime`];
 }
 
-/** Whether a sorted set matches a sample from Redis before 7.2, which formats scores differently. */
+/** Returns true if a sorted set matches a sample from Redis before 7.2, which formats scores differently. */
 async function hasSameLongScores(
   redis: RedisConnection,
   { key, type, digest }: SampledKey,
@@ -158,7 +169,10 @@ async function hasSameLongScores(
   return actual.status === "known" && actual.digest === digest;
 }
 
-/** XOR over all keys: no order is needed, and no memory. */
+/**
+ * Computes a digest of all keys that cannot expire. Combines them with XOR, which needs neither ordering nor
+ * extra memory.
+ */
 async function computeFullDigest(redis: RedisConnection, counts: KeyCounts): Promise<string> {
   const options = { fieldTtls: sumKeyCounts(counts.hashesWithFieldTtls) > 0, longScores: true };
   const sum = Buffer.alloc(16);
@@ -182,7 +196,7 @@ async function computeFullDigest(redis: RedisConnection, counts: KeyCounts): Pro
   return FULL_DIGEST_PREFIX + sum.toString("hex");
 }
 
-/** Whether a key has a digest that is the same at any later time. The server hides expired keys and fields. */
+/** Returns true if a key's digest cannot change over time. The server hides expired keys and fields. */
 function isStable(key: KeyDigest): key is Extract<KeyDigest, { status: "known" }> {
   return key.status === "known" && key.ttlMs < 0 && !key.hasExpiredFields && key.fieldTtls === undefined;
 }

@@ -22,7 +22,7 @@ const neverAborted = new AbortController().signal;
 const options = { cluster: "mymaster", signal: neverAborted };
 const createStream = (...chunks: string[]) => Readable.from(chunks.map((chunk) => Buffer.from(chunk)));
 
-describe("a directory of backups", () => {
+describe("DirectoryStore", () => {
   let dir = "";
   let store: DirectoryStore;
   beforeEach(async () => {
@@ -32,7 +32,7 @@ describe("a directory of backups", () => {
   });
   afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
 
-  it("shows a file only when it is whole, to its owner only, and never replaces one", async () => {
+  it("publishes a file only when complete, with owner-only permissions, and never overwrites on create", async () => {
     expect(await store.create("a.rdb", createStream("one", "two"), options)).toBe(true);
     expect(await store.create("a.rdb", createStream("three"), options)).toBe(false);
     await store.replace("a.json", "{}");
@@ -51,7 +51,7 @@ describe("a directory of backups", () => {
     expect(await store.read("a.rdb")).toBeNull();
   });
 
-  it("keeps nothing of what failed or was given up", async () => {
+  it("leaves no file behind after a failed or aborted write", async () => {
     const broken = new Readable({ read() {} });
     broken.push("half");
     setImmediate(() => broken.destroy(new Error("the source is gone")));
@@ -64,7 +64,7 @@ describe("a directory of backups", () => {
     expect(readdirSync(dir)).toEqual([]);
   });
 
-  it("is rid of what killed backups of the same cluster have left, and after a day those of others", async () => {
+  it("deletes the cluster's own leftover temporary files, and those of other clusters after a day", async () => {
     for (const name of [".tmp-mymaster~1", ".tmp-mymaster2~2", "dump-1.rdb"])
       writeFileSync(join(dir, name), "x");
     await store.prepare("mymaster");
@@ -76,7 +76,7 @@ describe("a directory of backups", () => {
   });
 
   it.each(["../theirs", "/etc/theirs", "..", "", "a/b", ".tmp-x", "a\0", "a\nb", "\u001b]0;x"])(
-    "knows no file called %j, since names come from what others may write",
+    "rejects the unsafe file name %j",
     async (name) => {
       const outsideFile = join(dir, "..", "theirs");
       writeFileSync(outsideFile, "theirs");
@@ -96,7 +96,7 @@ describe("a directory of backups", () => {
     },
   );
 
-  it("does not follow a link out of it, nor wait for a pipe, and neither hides a file", async () => {
+  it("neither follows symlinks nor blocks on a FIFO, and still lists regular files", async () => {
     const outsideFile = join(dir, "..", "theirs");
     writeFileSync(outsideFile, "theirs");
     symlinkSync(outsideFile, join(dir, "dump-1.json"));
@@ -119,7 +119,7 @@ describe("a directory of backups", () => {
     ]);
   });
 
-  it("reads no more of a small file than one has", async () => {
+  it("rejects a file that exceeds the manifest size limit", async () => {
     writeFileSync(join(dir, "dump-1.json"), "x");
     truncateSync(join(dir, "dump-1.json"), 3 * 1024 ** 3);
     await expect(store.read("dump-1.json")).rejects.toMatchObject({
@@ -127,7 +127,7 @@ describe("a directory of backups", () => {
     });
   });
 
-  it("tells how much still fits", async () => {
+  it("reports the free space, and fails to prepare an unusable path", async () => {
     expect(await store.getFreeBytes()).toBeGreaterThan(0);
     await expect(new DirectoryStore("/dev/null/x").prepare("x")).rejects.toThrow(/writing to \/dev\/null\/x/);
   });

@@ -20,20 +20,28 @@ import { syncToDisk } from "../../../runtimes/disk-sync.ts";
 
 const PRIVATE_FILE_MODE = 0o600;
 const PRIVATE_DIR_MODE = 0o700;
-/** Bytes: the REDIS_AUTOSYNC_BYTES of Redis. */
+/** The number of bytes between two syncs to disk, the same as REDIS_AUTOSYNC_BYTES in Redis. */
 const SYNC_INTERVAL_BYTES = 4 * 1024 * 1024;
 const TEMP_FILE_PREFIX = ".tmp-";
-/** With what stands around it, it has to be a file's name: characters. */
+/**
+ * The maximum length of the owner part of a temporary file's name, so that the full name stays within the
+ * file system's limit.
+ */
 const MAX_OWNER_LENGTH = 180;
 
 /**
- * Backups as files of a directory, which only their owner reads. Others may write there: nothing that they name or link to is read,
- * written or deleted elsewhere.
+ * A backup store in a local directory. Its files are readable only by their owner.
+ *
+ * Other users may write to the directory, so no name or symlink can make the store read, write or delete a
+ * file outside it.
  */
 export class DirectoryStore implements BackupStore {
   constructor(readonly place: string) {}
 
-  /** A directory that is there keeps its mode: it may be shared on purpose. */
+  /**
+   * Creates the directory and deletes leftover temporary files. An existing directory keeps its mode, because
+   * it may be shared on purpose.
+   */
   async prepare(cluster: string): Promise<void> {
     await this.withErrorContext("writing to", async () => {
       await mkdir(this.place, { recursive: true, mode: PRIVATE_DIR_MODE });
@@ -97,7 +105,7 @@ export class DirectoryStore implements BackupStore {
   async replace(name: string, text: string): Promise<void> {
     await this.withTempFile(name, "", async (temporary, path) => {
       await writeWithIncrementalSync(temporary, [Buffer.from(text)]);
-      // Not write-file-atomic, which writes to where a link of that name leads.
+      // `write-file-atomic` is not used here because it follows a symlink at the target path.
       await rename(temporary, path);
       await syncToDisk(this.place);
     });
@@ -109,7 +117,7 @@ export class DirectoryStore implements BackupStore {
     return "deleted";
   }
 
-  /** Nobody has written to it for a day: whoever began it is gone. */
+  /** Returns true if a temporary file has not been modified for a day, so its writer is gone. */
   private async isAbandoned(name: string): Promise<boolean> {
     const stats = await statRegularFile(join(this.place, name));
     return stats !== null && Date.now() - stats.mtimeMs > DAY_MS;
@@ -119,7 +127,9 @@ export class DirectoryStore implements BackupStore {
     return join(this.place, requireStoreFileName(name, action, this.place));
   }
 
-  /** `work` writes a file under a temporary name, of which nothing is left afterwards. */
+  /**
+   * Runs `work` with a temporary path and the final path, and always removes the temporary file afterwards.
+   */
   private async withTempFile<T>(
     name: string,
     cluster: string,
@@ -144,7 +154,10 @@ export class DirectoryStore implements BackupStore {
   }
 }
 
-/** Two clusters may share a directory, and neither deletes what the other is at. The name may come out of a manifest. */
+/**
+ * Returns a cluster's prefix for temporary files, so that clusters that share a directory do not delete each
+ * other's. The name is sanitized because it may come from a manifest.
+ */
 function getTempFilePrefix(cluster: string): string {
   return `${TEMP_FILE_PREFIX}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, MAX_OWNER_LENGTH)}~`;
 }
@@ -158,8 +171,10 @@ function getAdvice(error: unknown): string | null {
 }
 
 /**
- * Onto the disk all the time, as Redis writes its own RDB: what piles up until one sync at the end holds up whoever else syncs
- * meanwhile, such as a master its append-only file and with it all clients, for 200 to 350 ms at 200 MB.
+ * Writes a new file and syncs it incrementally, as Redis does for its RDB file.
+ *
+ * A single sync at the end would block other processes that sync, such as a master that writes its AOF, and
+ * so all clients (200 to 350 ms for 200 MB).
  */
 async function writeWithIncrementalSync(
   path: string,
@@ -181,13 +196,14 @@ async function writeWithIncrementalSync(
   }
 }
 
-/** False when the name is taken. */
+/** Gives a temporary file its final name without overwriting. Returns false if the name is taken. */
 async function publishFile(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to);
   } catch (error) {
     if (getErrorCode(error) === "EEXIST") return false;
-    // A file system without hard links (some network shares): rename would replace, so look first.
+    // Some network file systems have no hard links. `rename` would overwrite, so check for an existing file
+    // first.
     if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(getErrorCode(error) ?? "")) throw error;
     if ((await lstat(to).catch(fallbackOnErrorCode("ENOENT", null))) !== null) return false;
     await rename(from, to);

@@ -6,7 +6,10 @@ import { DirectoryStore } from "./directory-store.ts";
 import type { BackupStore } from "./store.ts";
 import { systemClock, type Clock } from "../../../clock.ts";
 
-/** The store that a person names (a directory, or `s3://bucket/folder`), or the topology's. */
+/**
+ * Opens the backup store that `to` names (a directory or `s3://bucket/folder`), or the configured store if
+ * `to` is null.
+ */
 export async function openBackupStore(
   topology: Topology,
   to: string | null,
@@ -18,7 +21,10 @@ export async function openBackupStore(
   return openS3Store(resolveBucketSettings(to, backup.s3));
 }
 
-/** Another bucket is reached as the topology's is. */
+/**
+ * Returns the settings for the bucket in `to`, with the endpoint, region and addressing style of the
+ * configured bucket.
+ */
 function resolveBucketSettings(to: string, configured: S3Settings | null): S3Settings {
   const location = parseS3Url(to);
   if (location === null)
@@ -28,24 +34,28 @@ function resolveBucketSettings(to: string, configured: S3Settings | null): S3Set
 }
 
 /**
- * Big enough for 1.2 TiB in the 10,000 parts that S3 allows. All parts have this size, since some servers (Cloudflare's)
- * want them equal, and nobody knows at the start how long a backup becomes. Two of them are all the memory it takes.
+ * The size of a multipart upload part, which allows 1.2 TiB within S3's limit of 10,000 parts.
+ *
+ * The size is fixed, because some servers (Cloudflare's) require equal parts and the size of a backup is not
+ * known in advance. An upload holds at most two parts in memory.
  */
 const PART_BYTES = 128 * 1024 * 1024;
 
-/** For a request that moves no file, with its retries: ms. */
+/** The timeout for a request that transfers no file, including retries, in ms. */
 const REQUEST_TIMEOUT_MS = 15_000;
 
 /**
- * Backups in a bucket. Credentials come from where every S3 client has them: environment, profile, web identity, role
- * of the machine. What `seams` has is for tests: parts have 5 MiB at least.
+ * Opens a backup store in an S3 bucket. Credentials come from the standard AWS sources: environment, profile,
+ * web identity or instance role.
+ *
+ * @param overrides overrides for tests; a part must be at least 5 MiB
  */
 export async function openS3Store(
   settings: S3Settings,
   overrides: { partBytes?: number; clock?: Clock; requestTimeoutMs?: number } = {},
 ): Promise<BackupStore> {
   const { partBytes = PART_BYTES, clock = systemClock, requestTimeoutMs = REQUEST_TIMEOUT_MS } = overrides;
-  // Lazily: to load the client takes a tenth of a second, which only those who use it should pay.
+  // Import lazily, because loading the S3 client takes about 0.1 s.
   const { S3Bucket } = await import("./s3/bucket.ts");
   const { S3Store } = await import("./s3/objects.ts");
   return new S3Store(await S3Bucket.open(settings, requestTimeoutMs), partBytes, clock);

@@ -5,12 +5,12 @@ import { ForeignContentError, readBoundedText } from "../../../runtimes/text-wit
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
 
-/** The system's error codes for a link that we do not follow, and for a socket. */
+/** The error codes that `open` returns for a symlink with O_NOFOLLOW and for a socket. */
 const NOT_REGULAR_FILE_CODES = new Set(["ELOOP", "EMLINK", "ENXIO"]);
 
 /**
- * Opens a file of a directory in which others may write: no link, which may lead to any file of ours, and no pipe, at which one
- * waits for good.
+ * Opens a regular file in a directory that other users can write to. Rejects a symlink, which could point to
+ * any of this user's files, and a FIFO, which would block forever.
  */
 export async function openRegularFile(path: string): Promise<FileHandle> {
   const file = await open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK).catch((error: unknown) => {
@@ -21,13 +21,13 @@ export async function openRegularFile(path: string): Promise<FileHandle> {
   throw createNotRegularFileError();
 }
 
-/** Null for what is no plain file, or is gone. */
+/** Returns a file's stats, or null if it does not exist or is not a regular file. */
 export async function statRegularFile(path: string): Promise<Stats | null> {
   const stats = await lstat(path).catch(fallbackOnErrorCode("ENOENT", null));
   return stats?.isFile() === true ? stats : null;
 }
 
-/** A small file, whole. */
+/** Reads a small regular file as text. Throws if it exceeds the size limit. */
 export async function readRegularFile(path: string, maxBytes: number): Promise<string> {
   const file = await openRegularFile(path);
   return readBoundedText(file.createReadStream({ end: maxBytes }), maxBytes);

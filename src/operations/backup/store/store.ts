@@ -4,12 +4,12 @@ import { ForeignContentError } from "../../../runtimes/text-within.ts";
 import { isStoreUnreachableError } from "./s3/failures.ts";
 
 /**
- * The largest manifest of a backup that is read: bytes. Ours have some 100 kB at most. Whoever may write to a store may put a file of
- * any size there, and manifests are held in memory.
+ * The maximum size of a backup manifest, in bytes. Real manifests are at most about 100 kB, but anyone with
+ * write access to the store can add a file of any size, and manifests are held in memory.
  */
 export const MAX_MANIFEST_BYTES = 8 * 1024 * 1024;
 
-/** Whether a name is taken, by us or by somebody who wants to be in the way. */
+/** Returns true if a name exists in the store, even if the entry is invalid, such as a planted symlink. */
 export async function isStoreNameTaken(store: BackupStore, name: string): Promise<boolean> {
   try {
     return (await store.read(name)) !== null;
@@ -19,45 +19,58 @@ export async function isStoreNameTaken(store: BackupStore, name: string): Promis
   }
 }
 
-/** A file in a store. */
+/** A file in a backup store. */
 export interface StoredFile {
   name: string;
   bytes: number;
-  /** A delete marker hides it. Only a store from `includeHidden` lists such files. */
+  /** Set if a delete marker hides the file. Only a store from `includeHidden` lists such files. */
   isHidden?: true;
 }
 
-/** `hidden`: a versioned bucket has added a delete marker, and keeps the earlier versions. */
+/**
+ * The result of deleting a file. `hidden` means that a versioned bucket has added a delete marker and keeps
+ * the earlier versions.
+ */
 export type DeleteOutcome = "deleted" | "hidden";
 
-/** Whose a file is while it is half written, and what ends the writing. */
+/** The cluster that owns a file while it is partially written, and the signal that aborts the write. */
 export type StoreWriteOptions = { cluster: string; signal: AbortSignal };
 
 /**
- * Where backups are kept: a directory or a bucket. Names are as `fileName` has them, and no others are listed: whoever may write
- * there may write anything. Errors are VedetteErrors that name the store, the cause and what to do.
+ * A directory or bucket that holds backups.
+ *
+ * Only names that pass `requireStoreFileName` are accepted or listed, because anyone with write access can
+ * create arbitrary files. Errors are `VedetteError`s that name the store, the cause and the next step.
  */
 export interface BackupStore {
-  /** For people: an absolute path, or `s3://bucket/prefix`. */
+  /** The location for display: an absolute path, or `s3://bucket/prefix`. */
   readonly place: string;
-  /** Makes what is missing and proves that it may be written to; deletes what killed backups of `cluster` have left. */
+  /**
+   * Creates the location if needed, checks that it is writable, and deletes the leftovers of killed backups
+   * of `cluster`.
+   */
   prepare(cluster: string): Promise<void>;
-  /** Bytes that still fit; null where nobody can tell. */
+  /** Returns the free space in bytes, or null if it is unknown. */
   getFreeBytes(): Promise<number | null>;
-  /** Every file, in the order of their names; none where nothing was ever stored. */
+  /** Lists all files, sorted by name. Returns an empty list if nothing was ever stored. */
   list(): Promise<StoredFile[]>;
-  /** A small file, whole; null when there is none. Throws for one of more than `mostBytes` (by default `MANIFEST_BYTES`). */
+  /**
+   * Reads a small file as text, or returns null if it does not exist. Throws if it exceeds the size limit
+   * (`MAX_MANIFEST_BYTES` by default).
+   */
   read(name: string, maxBytes?: number): Promise<string | null>;
-  /** The bytes of a file, as they are stored. Throws when there is none. */
+  /** Opens a stream of a file's stored bytes. Throws if the file does not exist. */
   open(name: string): Promise<Readable>;
   /**
-   * Stores `content` under a name that nobody has, or returns false and has stored nothing when it is taken. Until
-   * everything is stored nothing has that name; when `content` fails or `signal` aborts nothing is left.
+   * Stores `content` under a new name. Returns false and stores nothing if the name is taken.
+   *
+   * The name appears only when the file is complete. If `content` fails or `signal` aborts, nothing is left
+   * behind.
    */
   create(name: string, content: Readable, options: StoreWriteOptions): Promise<boolean>;
-  /** Writes a small file, in one piece, in place of what may be there. */
+  /** Atomically creates or replaces a small file. */
   replace(name: string, text: string): Promise<void>;
-  /** Fine when it is gone already. */
+  /** Deletes a file. Succeeds if the file does not exist. */
   delete(name: string): Promise<DeleteOutcome>;
   /**
    * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
@@ -67,8 +80,8 @@ export interface BackupStore {
 }
 
 /**
- * Returns `store.includeHidden(prefix)` where that is possible. A failure is reported and returns `store` itself, because it must
- * not block access to the visible backups.
+ * Returns `store.includeHidden(prefix)` if the store supports it. On failure, reports a warning and returns
+ * `store` itself, so that the visible backups stay accessible.
  */
 export async function tryIncludeHidden(
   store: BackupStore,
@@ -86,16 +99,19 @@ export async function tryIncludeHidden(
   }
 }
 
-/** As all that we store is called. Nothing else gets out of a directory, into a folder, or to a file that is hidden there. */
+/** The pattern for the names of stored files. It excludes path traversal, subdirectories and dotfiles. */
 const FILE_NAME_PATTERN = /^[A-Za-z0-9][\w.-]{0,199}$/;
 
+/** Returns true if `name` is a valid name for a file in a backup store. */
 export function isValidStoreFileName(name: string): boolean {
   return FILE_NAME_PATTERN.test(name);
 }
 
 /**
- * The name, if it is one. Names come out of manifests, and whoever may write to a store may write those: `../../data/dump.rdb` would
- * be read, written over and deleted with the rights of whoever asks.
+ * Returns `name` if it is a valid name for a stored file, and throws otherwise.
+ *
+ * Names come from manifests, which anyone with write access to the store can forge. A name such as
+ * `../../data/dump.rdb` would be read, overwritten or deleted with the caller's permissions.
  */
 export function requireStoreFileName(name: string, action: string, location: string): string {
   if (isValidStoreFileName(name)) return name;

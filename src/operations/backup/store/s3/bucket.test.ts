@@ -11,7 +11,7 @@ import {
 import { issueCertificate, createCertificateAuthority } from "../../../../certificates/authority.ts";
 import { openS3Store } from "../open-store.ts";
 
-/** Which nobody reaches but through the proxy. */
+/** An endpoint that is reachable only through the test proxy. */
 const ENDPOINT = "https://s3.example.invalid";
 const proxiedHosts: string[] = [];
 const servers: Server[] = [];
@@ -25,7 +25,7 @@ async function startListening(server: Server): Promise<number> {
 beforeEach(async () => {
   proxiedHosts.length = 0;
   stubAwsCredentials();
-  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0"); // Node reads trusted authorities at its start alone
+  vi.stubEnv("NODE_TLS_REJECT_UNAUTHORIZED", "0"); // Node.js reads trusted CAs only at startup.
   const validity = { notBefore: Date.now() - 60_000, notAfter: Date.now() + 60_000 };
   const pair = await issueCertificate(await createCertificateAuthority({ name: "a", ...validity }), {
     name: "s3",
@@ -59,18 +59,18 @@ afterEach(() => {
 const getListError = async () =>
   (await expectVedetteError((await openS3Store(createS3Settings({ endpoint: ENDPOINT }))).list())).message;
 
-it("a bucket is reached through the proxy of the environment", async () => {
+it("connects to the bucket through the proxy in HTTPS_PROXY", async () => {
   expect(await getListError()).toContain("from behind the proxy");
   expect(new Set(proxiedHosts)).toEqual(new Set(["s3.example.invalid:443"]));
 });
 
-it("and without it where NO_PROXY has its server", async () => {
+it("bypasses the proxy when NO_PROXY matches the endpoint", async () => {
   vi.stubEnv("NO_PROXY", "example.invalid");
   expect(await getListError()).toContain(`${ENDPOINT} does not answer`);
   expect(proxiedHosts).toEqual([]);
 });
 
-it("a proxy that does not answer is told, and not taken for the bucket", async () => {
+it("names the proxy in the error when the proxy is unreachable", async () => {
   vi.stubEnv("HTTPS_PROXY", "http://127.0.0.1:1");
   const error = await expectVedetteError(
     (await openS3Store(createS3Settings({ endpoint: ENDPOINT }))).list(),

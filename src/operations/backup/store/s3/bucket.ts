@@ -9,29 +9,29 @@ import { createS3Error } from "./failures.ts";
 import { getProxyForUrl } from "../../../../runtimes/proxy-for.ts";
 
 const CONNECT_TIMEOUT_MS = 4_000;
-/** Nothing comes or goes for so long; how long a file takes as a whole is nobody's business. */
+/** How long a connection may be idle, in ms. A transfer as a whole has no time limit. */
 const SOCKET_IDLE_TIMEOUT_MS = 60_000;
 
-/** Of an answer that is no file, such as a page of a thousand names: bytes. */
+/** The maximum size of a response that is not a file, such as a listing page of 1,000 names, in bytes. */
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
-/** The options that every request is sent with. */
+/** The options for sending an S3 request. */
 export interface S3SendOptions {
   abortSignal?: AbortSignal;
 }
 
-/** A bucket, or a folder in it, and the client that talks to it. */
+/** An S3 bucket, or a folder in it, together with its client. */
 export class S3Bucket {
   readonly name: string;
-  /** For people. */
+  /** The `s3://` URL for display. */
   readonly location: string;
-  /** The prefix of the keys of all files. */
+  /** The key prefix of all files. */
   readonly prefix: string;
 
   private constructor(
     private readonly client: S3Client,
     private readonly settings: S3Settings,
-    /** For a request that moves no file, with its retries. */
+    /** The timeout for a request that transfers no file, including retries. */
     private readonly requestTimeoutMs: number,
   ) {
     this.name = settings.bucket;
@@ -40,22 +40,27 @@ export class S3Bucket {
   }
 
   static async open(settings: S3Settings, requestTimeoutMs: number): Promise<S3Bucket> {
-    // It would tell everybody with Node.js 20 that its versions of 2027 need a newer one: ours is pinned.
+    // On Node.js 20, the SDK warns that its 2027 releases need a newer runtime. The SDK version is pinned, so
+    // the warning does not apply.
     process.env["AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED"] ??= "true";
     const client = createS3Client(settings, settings.region);
     if (await hasRegion(client)) return new S3Bucket(client, settings, requestTimeoutMs);
     client.destroy();
-    // The first is what the AWS CLI reads and this client does not; the second is what servers without regions expect.
+    // The AWS CLI reads `AWS_DEFAULT_REGION`, but this client does not. Servers without regions expect
+    // `us-east-1`.
     const region = process.env["AWS_DEFAULT_REGION"] ?? "us-east-1";
     return new S3Bucket(createS3Client(settings, region), settings, requestTimeoutMs);
   }
 
-  /** The parameters that name a file in a request. */
+  /** Returns the request parameters that identify a file. */
   getObjectParams(name: string): { Bucket: string; Key: string } {
     return { Bucket: this.name, Key: this.prefix + name };
   }
 
-  /** A short request; `doing` is for people. Fails with a VedetteError when the answer takes too long. */
+  /**
+   * Sends a short request with a timeout. On failure, throws a VedetteError whose message starts with
+   * `action`.
+   */
   sendWithTimeout<T>(
     action: string,
     request: (client: S3Client, options: S3SendOptions) => Promise<T>,
@@ -65,7 +70,7 @@ export class S3Bucket {
     );
   }
 
-  /** As `ask`, but null for an error that `isAnswer`: that a file is missing, say. */
+  /** Like `S3Bucket.sendWithTimeout`, but returns null for an expected error, such as a missing file. */
   sendOrNull<T>(
     action: string,
     isExpectedError: (error: unknown) => boolean,
@@ -79,7 +84,7 @@ export class S3Bucket {
     );
   }
 
-  /** A request that may take as long as it does, as long as something moves. */
+  /** Sends a request that has no time limit as long as data is being transferred. */
   async send<T>(action: string, request: (client: S3Client) => Promise<T>): Promise<T> {
     try {
       return await request(this.client);
@@ -94,8 +99,9 @@ export class S3Bucket {
 }
 
 /**
- * The checksum that a body is sent with. Buckets whose files are locked take none without a checksum, and this one is as old as S3: other servers
- * know it, too. A machine that is kept to FIPS has none.
+ * Returns the `Content-MD5` parameter for a request body, or nothing in FIPS mode, where MD5 is unavailable.
+ *
+ * Buckets with Object Lock require a checksum, and this is the one that non-AWS servers also support.
  */
 export function getContentMd5Param(body: Buffer): { ContentMD5?: string } {
   return getFips() === 1 ? {} : { ContentMD5: createHash("md5").update(body).digest("base64") };
@@ -106,7 +112,8 @@ function createS3Client({ endpoint, pathStyle }: S3Settings, region: string | nu
     ...(endpoint !== null && { endpoint }),
     ...(region !== null && { region }),
     forcePathStyle: pathStyle,
-    // Servers other than Amazon's do not know the checksums that the client would add; payloads are signed anyway.
+    // Non-AWS servers do not support the checksums that the client adds by default. Payloads are signed
+    // anyway.
     requestChecksumCalculation: "WHEN_REQUIRED",
     responseChecksumValidation: "WHEN_REQUIRED",
     maxAttempts: 3,
@@ -116,7 +123,7 @@ function createS3Client({ endpoint, pathStyle }: S3Settings, region: string | nu
       httpsAgent: new ProxiedAgent(process.env),
     },
   });
-  // Beneath what makes values of an answer, which first reads all of it, however long it is.
+  // Limit the response size before the deserializer runs, because it buffers the entire body.
   client.middlewareStack.add(
     (next, { commandName }) =>
       async (input) => {
@@ -129,7 +136,7 @@ function createS3Client({ endpoint, pathStyle }: S3Settings, region: string | nu
   return client;
 }
 
-/** Only files may be of any length: they are read as they come. */
+/** Limits a response body to `MAX_RESPONSE_BYTES`. File downloads are exempt because they are streamed. */
 function limitResponseSize(response: unknown, isFile: boolean): void {
   if (typeof response !== "object" || response === null) return;
   const { body, statusCode } = response as { body?: unknown; statusCode?: number };
@@ -145,12 +152,14 @@ async function hasRegion(client: S3Client): Promise<boolean> {
   }
 }
 
-/** As many as the S3 client opens by itself. */
+/** Matches the S3 client's default connection pool. */
 const POOL_OPTIONS: AgentOptions = { keepAlive: true, maxSockets: 50 };
 
 /**
- * Connections for the S3 client, each through the proxy that the environment has for where it goes: a bucket is a host of its own,
- * and so is who gives credentials. Node.js 20 knows nothing of proxies.
+ * An HTTPS agent that sends each connection through the proxy that the environment configures for its
+ * destination.
+ *
+ * The bucket and the credential provider are different hosts, and Node.js 20 has no built-in proxy support.
  */
 class ProxiedAgent extends Agent {
   constructor(private readonly env: NodeJS.ProcessEnv) {
@@ -164,7 +173,7 @@ class ProxiedAgent extends Agent {
     const proxy = getProxyForUrl(`https://${host}:${options.port ?? 443}`, this.env);
     if (proxy === null) return super.createConnection(options, callback);
     return new HttpsProxyAgent({ ...POOL_OPTIONS, proxy }).createConnection(options, (error, stream) => {
-      // Else it reads as if the bucket did not answer.
+      // Name the proxy, or the error would suggest that the bucket is unreachable.
       callback?.(
         error && new Error(`the proxy ${new URL(proxy).host}: ${error.message}`, { cause: error }),
         stream,

@@ -15,7 +15,7 @@ const createError = (name: string, more: object = {}) =>
 const withStatus = (httpStatusCode: number) => ({ $metadata: { httpStatusCode } });
 const convertError = (cause: unknown) => createS3Error("listing (s3://backups/redis)", settings, cause);
 
-describe("what S3 and the network say", () => {
+describe("S3 error classification", () => {
   test.each([
     [createError("NoSuchBucket"), "there is no bucket backups", "create it"],
     [createError("NoSuchUpload"), "the upload is gone", "lifecycle rule"],
@@ -66,7 +66,7 @@ describe("what S3 and the network say", () => {
     ],
     [createError("Unknown", withStatus(503)), "https://s3.example:9000 answers with status 503", null],
     [createError("SomethingElse"), "listing (s3://backups/redis)", null],
-  ])("%s: %s", (cause, message, next) => {
+  ])("explains %s as: %s", (cause, message, next) => {
     const { message: actualMessage, next: advice, cause: actualCause } = convertError(cause);
     expect(actualMessage).toContain(message);
     if (next === null) expect(advice).toBeNull();
@@ -75,17 +75,17 @@ describe("what S3 and the network say", () => {
     expect(actualMessage + String(advice)).not.toContain("hunter2");
   });
 
-  test("an error without words gets its name in their place", () => {
+  test("uses the error's name when it has no message", () => {
     const cause = Object.assign(new Error("UnknownError"), { name: "ServerSideTrouble" });
     expect(describeError(convertError(cause))).toBe("listing (s3://backups/redis): ServerSideTrouble");
   });
 
-  test("what is explained already stays as it is", () => {
+  test("returns a VedetteError unchanged", () => {
     const known = new VedetteError("known");
     expect(convertError(known)).toBe(known);
   });
 
-  test("a missing bucket is no missing file", () => {
+  test("does not treat a missing bucket as a missing file", () => {
     expect(isS3NotFoundError(createError("NotFound", withStatus(404)))).toBe(true);
     expect(isS3NotFoundError(createError("NoSuchBucket", withStatus(404)))).toBe(false);
   });

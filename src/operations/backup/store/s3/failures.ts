@@ -1,16 +1,16 @@
 import { getErrorCode, toSingleLine, VedetteError } from "../../../../errors.ts";
 import type { S3Settings } from "../../../../topology/s3-url.ts";
 
-/** The details in an error of the S3 client, as far as it gives them. */
+/** The details that an error of the S3 client provides. */
 interface S3ErrorDetails {
-  /** S3's own code (`NoSuchBucket`) or the class of the client's error. */
+  /** The S3 error code (`NoSuchBucket`) or the class name of the client's error. */
   name: string;
-  /** The server's own words; empty where it has sent none. */
+  /** The server's error message; empty if it sent none. */
   message: string;
-  /** Of Node.js: `ECONNREFUSED`. */
+  /** The Node.js error code, such as `ECONNREFUSED`. */
   code: string;
   status: number | null;
-  /** Where the bucket is, when it is not where it was looked for. */
+  /** The bucket's actual region, if the request went to the wrong one. */
   region: string | null;
 }
 
@@ -23,10 +23,13 @@ const BAD_CREDENTIAL_ERRORS =
   /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|ExpiredToken|TokenRefreshRequired|AuthFailure)$/;
 const WRONG_REGION_ERRORS =
   /^(PermanentRedirect|TemporaryRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException)$/;
-/** The error names that the client gives to an answer without a body, as one to HEAD is, or to one that names no cause. */
+/**
+ * The error names that the client uses for a response without a body (such as a reply to HEAD) or without an
+ * error code.
+ */
 const GENERIC_ERRORS = /^(|Error|Unknown|UnknownError|Forbidden|Unauthorized|\d+)$/;
 const OBJECT_LOCK_PATTERN = /\b(lock(ed)?|retention|legal hold|worm|immutable)\b/i;
-/** Of a server's own words: characters. */
+/** The maximum length of a quoted server message, in characters. */
 const MAX_MESSAGE_LENGTH = 300;
 const NO_CREDENTIAL_ERRORS = /^(CredentialsProviderError|TokenProviderError)$/;
 const UNREACHABLE_ERRORS =
@@ -35,7 +38,11 @@ const CERTIFICATE_ERRORS = /CERT|SELF_SIGNED|UNABLE_TO_/;
 const REQUIRED_PERMISSIONS =
   "s3:ListBucket, ListBucketMultipartUploads, GetObject, PutObject, DeleteObject and AbortMultipartUpload";
 
-/** `error` of the S3 client as people should read it: `doing` is what we did, and to which place. */
+/**
+ * Converts an error of the S3 client to a VedetteError with a readable cause and advice.
+ *
+ * @param action the failed action and its location
+ */
 export function createS3Error(action: string, settings: S3Settings, error: unknown): VedetteError {
   if (error instanceof VedetteError) return error;
   const { reason, next } = diagnose(error, settings) ?? { reason: "" };
@@ -45,24 +52,31 @@ export function createS3Error(action: string, settings: S3Settings, error: unkno
   });
 }
 
-/** HEAD has no body, and so no code: its 404 is called NotFound. */
+/**
+ * Returns true if the error means that the object does not exist. A reply to HEAD has no body and so no error
+ * code; the client names its 404 `NotFound`.
+ */
 export function isS3NotFoundError(error: unknown): boolean {
   const { name, status } = getErrorDetails(error);
   return name === "NoSuchKey" || name === "NotFound" || (status === 404 && name !== "NoSuchBucket");
 }
 
+/**
+ * Returns true if a conditional write failed because the object already exists or another write conflicts
+ * with it.
+ */
 export function isS3ConflictError(error: unknown): boolean {
   const { name, status } = getErrorDetails(error);
   return status === 412 || name === "PreconditionFailed" || name === "ConditionalRequestConflict";
 }
 
-/** Nobody answered at all. */
+/** Returns true if the error is a network failure or timeout, so the server did not reply. */
 export function isStoreUnreachableError(error: unknown): boolean {
   const { name, code } = getErrorDetails(error);
   return UNREACHABLE_ERRORS.test(code) || UNREACHABLE_ERRORS.test(name);
 }
 
-/** The server does not know such a request, or one with such a header. */
+/** Returns true if the server does not support the request or one of its headers. */
 export function isS3UnsupportedError(error: unknown): boolean {
   const { name, status } = getErrorDetails(error);
   return status === 501 || name === "NotImplemented" || name === "MethodNotAllowed";
@@ -122,7 +136,7 @@ function diagnoseCredentials(
   return null;
 }
 
-/** Refusals that the server gives a name: it knows better than we do what it means. */
+/** Explains a rejection that has an S3 error code by quoting the server's own message. */
 function diagnoseServerError(
   { name, message, status }: S3ErrorDetails,
   { bucket, endpoint }: S3Settings,
@@ -167,7 +181,7 @@ function diagnoseNetwork(
 
 function formatServerName(endpoint: string | null): string {
   if (endpoint === null) return "S3";
-  // Somebody may have put credentials into the URL.
+  // Show only the origin, because the URL may contain credentials.
   return URL.canParse(endpoint) ? new URL(endpoint).origin : "the endpoint";
 }
 
@@ -192,7 +206,10 @@ function getProperty(value: unknown, key: string): unknown {
   return typeof value === "object" && value !== null ? Reflect.get(value, key) : undefined;
 }
 
-/** Without a body to read, the client calls every error "UnknownError", which says nothing to anybody. */
+/**
+ * Replaces the message "UnknownError", which the client uses for every response without a body, with the
+ * error's name.
+ */
 function replaceUnknownErrorMessage(error: unknown): unknown {
   if (error instanceof Error && error.message === "UnknownError") error.message = error.name;
   return error;

@@ -28,15 +28,18 @@ import { listHiddenVersions, type HiddenVersion } from "./versions.ts";
 import { DAY_MS } from "../../../../topology/units.ts";
 
 /**
- * Of what a list tells, so much is believed: a server that goes on for ever would fill our memory. An archive that grows every second
- * has 600,000 files a week.
+ * The maximum number of pages in a listing, so that an endless listing cannot exhaust memory. An archive that
+ * is extended every second has about 600,000 files per week.
  */
 const MAX_LIST_PAGES = 2_000;
-/** Of uploads that nobody has completed: the next backup goes on with them. */
+/**
+ * The maximum number of pages of incomplete uploads to clean up at once. The next backup handles the rest.
+ */
 const MAX_UPLOAD_LIST_PAGES = 10;
-/** Never an object: what is begun with this name is abandoned at once. */
+/** The name of the upload that tests write access. It is aborted immediately and never becomes an object. */
 const PROBE_NAME = ".vedette-probe";
 
+/** A backup store in an S3 bucket. */
 export class S3Store implements BackupStore {
   constructor(
     private readonly bucket: S3Bucket,
@@ -50,15 +53,17 @@ export class S3Store implements BackupStore {
   }
 
   async prepare(): Promise<void> {
-    // Not HeadBucket: its refusals have no body that would tell why, and who may see one folder only may not ask it.
+    // Avoid HeadBucket: its errors have no body that gives the reason, and credentials that are limited to
+    // one folder may not call it.
     await this.listPage({ MaxKeys: 1 });
-    // Proves that we may write, and leaves less than an object would: servers without it cannot take backups anyway.
+    // Test write access without creating an object. Backups need multipart uploads anyway.
     await abortMultipartUpload(this.bucket, await startMultipartUpload(this.bucket, PROBE_NAME));
-    // A user who may not abandon old uploads may back up all the same, and the bucket's own rules are a second net.
+    // Backups work without permission to abort old uploads, and the bucket's lifecycle rules can clean them
+    // up instead.
     await this.abortStaleUploads().catch(() => {});
   }
 
-  /** Nobody can tell how much a bucket takes. */
+  /** Returns null, because a bucket has no known capacity. */
   async getFreeBytes(): Promise<null> {
     return null;
   }
@@ -73,7 +78,7 @@ export class S3Store implements BackupStore {
         throw this.createEndlessListError();
       token = next;
       for (const { Key = "", Size = 0 } of page.Contents ?? []) {
-        // Consoles make an object of the folder itself.
+        // Web consoles create an object for the folder itself, which is not a valid file name.
         const name = Key.slice(this.bucket.prefix.length);
         if (isValidStoreFileName(name) && !this.hidden.has(name)) files.push({ name, bytes: Size });
       }
@@ -115,7 +120,7 @@ export class S3Store implements BackupStore {
   }
 
   async create(name: string, content: Readable, { signal }: StoreWriteOptions): Promise<boolean> {
-    // Asked first, since a server that does not know `If-None-Match` would overwrite.
+    // Check first, because a server that ignores `If-None-Match` would overwrite the object.
     if (await this.hasObject(this.getObjectParams("storing", name))) return false;
     return uploadMultipart(this.bucket, name, content, { signal, partBytes: this.partBytes });
   }
@@ -183,8 +188,8 @@ export class S3Store implements BackupStore {
   }
 
   /**
-   * Deletes what killed backups have left, whatever their cluster: keys do not tell it. Only what is older than a day,
-   * because another cluster's backup into the same folder may be on its way now.
+   * Aborts the incomplete uploads of killed backups. Keys do not identify the cluster, so only uploads older
+   * than a day are aborted: another cluster may be uploading to the same folder.
    */
   private async abortStaleUploads(): Promise<void> {
     for (const { Key, UploadId, Initiated } of await this.listUploads()) {

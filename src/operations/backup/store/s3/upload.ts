@@ -9,10 +9,11 @@ import { PassThrough, pipeline, type Readable } from "node:stream";
 import { getContentMd5Param, type S3Bucket } from "./bucket.ts";
 import { isS3ConflictError, isS3UnsupportedError } from "./failures.ts";
 
-// Not the Upload of @aws-sdk/lib-storage: when it is aborted it returns at once, lets the parts on their way go on, and
-// cleans up behind our back, or never while its stream is silent. Whoever then exits leaves parts that cost money.
+// This module does not use `Upload` from @aws-sdk/lib-storage. When aborted, that class returns immediately,
+// keeps sending the current parts, and cleans up in the background, or never if its stream stalls. A process
+// that then exits leaves parts that cost money.
 
-/** An upload that is not complete: nobody sees it but who lists uploads. */
+/** Identifies an incomplete multipart upload, which is visible only in the list of uploads. */
 export interface MultipartUpload {
   Bucket: string;
   Key: string;
@@ -20,8 +21,11 @@ export interface MultipartUpload {
 }
 
 /**
- * Stores `content` under a name in parts of `partBytes`; false when somebody else has stored under it meanwhile. When
- * it fails, nothing is left, and `content` is destroyed if it was read from; what `content` or `signal` fail with is passed on as it is.
+ * Uploads `content` in parts of `partBytes`. Returns false if another writer has taken the name in the
+ * meantime.
+ *
+ * On failure, aborts the upload and destroys `content` if it was read from. Errors from `content` and
+ * `signal` are rethrown unchanged.
  */
 export async function uploadMultipart(
   bucket: S3Bucket,
@@ -29,10 +33,12 @@ export async function uploadMultipart(
   content: Readable,
   { signal, partBytes }: { signal: AbortSignal; partBytes: number },
 ): Promise<boolean> {
-  // A stream that fails while nobody reads it yet would end the process; whoever reads it later is told all the same.
+  // An unhandled stream error would crash the process before reading starts. The reader still receives the
+  // error later.
   content.on("error", () => {});
   const target = await startMultipartUpload(bucket, name);
-  // `content` may never be done with being destroyed (a generator that waits, say); a stream of ours is at once.
+  // Destroying `content` may never finish (for example, a blocked generator), but a PassThrough is destroyed
+  // immediately.
   const source = new PassThrough();
   pipeline(content, source, () => {});
   const stop = () => source.destroy(new Error("aborted"));
@@ -45,7 +51,7 @@ export async function uploadMultipart(
     if (!stored) await abortMultipartUpload(bucket, target);
     return stored;
   } catch (error) {
-    // The first error is worth more than the news that the bucket is gone for this too.
+    // Report the original error even if aborting the upload also fails.
     await abortMultipartUpload(bucket, target).catch(() => {});
     signal.throwIfAborted();
     throw error;
@@ -55,7 +61,10 @@ export async function uploadMultipart(
   }
 }
 
-/** Never aborted: nobody would know the id of what has begun. */
+/**
+ * Starts a multipart upload. It takes no abort signal, because the ID of an upload that had already started
+ * would be lost.
+ */
 export async function startMultipartUpload(bucket: S3Bucket, name: string): Promise<MultipartUpload> {
   const object = bucket.getObjectParams(name);
   const { UploadId } = await bucket.sendWithTimeout(`beginning to store ${name}`, (client, options) =>
@@ -64,7 +73,7 @@ export async function startMultipartUpload(bucket: S3Bucket, name: string): Prom
   return { ...object, UploadId };
 }
 
-/** Fine when it is gone already. */
+/** Aborts a multipart upload. Succeeds if the upload no longer exists. */
 export async function abortMultipartUpload(bucket: S3Bucket, target: MultipartUpload): Promise<void> {
   const isGone = (error: unknown) => error instanceof Error && error.name === "NoSuchUpload";
   await bucket.sendOrNull(`deleting what is stored of ${target.Key}`, isGone, (client, options) =>
@@ -72,7 +81,7 @@ export async function abortMultipartUpload(bucket: S3Bucket, target: MultipartUp
   );
 }
 
-/** One part is on its way while the next one fills. */
+/** Uploads all parts in order. One part is sent while the next one is filled. */
 async function sendAllParts(
   bucket: S3Bucket,
   target: MultipartUpload,
@@ -92,7 +101,7 @@ async function sendAllParts(
     await sending;
     return completedParts;
   } finally {
-    // A part that arrives after its upload was aborted would stay.
+    // Wait for the in-flight part, because a part that arrives after the upload is aborted would stay stored.
     partController.abort();
     await Promise.allSettled([sending]);
   }
@@ -114,7 +123,10 @@ async function sendPart(
   completedParts.push({ PartNumber, ETag });
 }
 
-/** Two buffers in turn: what was given is overwritten when the one after the next is asked for. */
+/**
+ * Splits a stream into parts, alternating between two buffers. A yielded part is overwritten when the second
+ * part after it is requested.
+ */
 async function* splitIntoParts(content: Readable, partBytes: number): AsyncGenerator<Buffer> {
   let [filling, other] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)];
   let filled = 0;

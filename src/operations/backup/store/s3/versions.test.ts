@@ -9,7 +9,7 @@ const createEntry = (name: string, VersionId: string, IsLatest = false) => ({
   Size: 7,
 });
 
-it("finds the newest version behind a current delete marker, also on the next page", async () => {
+it("finds the newest version behind a current delete marker, even across pages", async () => {
   const pages = [
     {
       Versions: [createEntry("recreated", "3", true), createEntry("recreated", "1")],

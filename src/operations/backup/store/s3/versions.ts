@@ -4,7 +4,7 @@ import { isValidStoreFileName } from "../store.ts";
 import type { S3Bucket } from "./bucket.ts";
 import { isS3UnsupportedError } from "./failures.ts";
 
-/** Bounds the time and memory that a listing takes. A page has up to 1,000 entries. */
+/** Limits the time and memory that a listing takes. A page has up to 1,000 entries. */
 const MAX_PAGES = 2_000;
 
 /** The newest version of an object whose current version is a delete marker. */
@@ -15,7 +15,10 @@ export interface HiddenVersion {
 
 type VersionPage = Pick<ListObjectVersionsCommandOutput, "Versions" | "DeleteMarkers">;
 
-/** Returns the hidden objects whose file name starts with `prefix`, by file name. Empty on a server without versioning. */
+/**
+ * Returns the hidden objects whose file name starts with `prefix`, keyed by file name. Returns an empty map
+ * on a server without versioning.
+ */
 export function listHiddenVersions(bucket: S3Bucket, prefix: string): Promise<Map<string, HiddenVersion>> {
   return collectHiddenVersions(listVersionPages(bucket, prefix), bucket.prefix);
 }
@@ -55,7 +58,8 @@ async function* listVersionPages(bucket: S3Bucket, prefix: string): AsyncGenerat
 }
 
 /**
- * Returns the version after which the next page begins, or undefined to skip the older versions of the last key.
+ * Returns the version after which the next page starts, or undefined to skip the older versions of the last
+ * key.
  *
  * Prefers the entries of the page to `NextVersionIdMarker`, which OpenStack Swift always sets to "null".
  */
