@@ -12,14 +12,14 @@ shift
 # For the proxy: two files a client, and some for itself and its checks, which must find a place when there is none for clients.
 # HAProxy takes as many files as the hard limit allows.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all support -H and -n
-files=$(ulimit -Hn)
-case $files in
+max_open_files=$(ulimit -Hn)
+case $max_open_files in
 *[!0-9]*) ;; # unlimited
-*) [ "$files" -gt 132 ] && export VEDETTE_PLACES=$(((files - 130) / 2)) ;;
+*) [ "$max_open_files" -gt 132 ] && export VEDETTE_PLACES=$(((max_open_files - 130) / 2)) ;;
 esac
 
 # What tells this process from a later one with the same pid, as in node-start.sh.
-identity() {
+read_identity() {
   if [ -r "/proc/$1/stat" ]; then
     sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '{ print $20 }'
   else
@@ -27,6 +27,6 @@ identity() {
   fi
 }
 
-boot=$(cat /proc/sys/kernel/random/boot_id 2>/dev/null || echo none)
-printf '%s %s %s\n' "$$" "$(identity $$)" "$boot" >"$pid_file.$$" && mv -f "$pid_file.$$" "$pid_file" || exit 1
+boot_id=$(cat /proc/sys/kernel/random/boot_id 2>/dev/null || echo none)
+printf '%s %s %s\n' "$$" "$(read_identity $$)" "$boot_id" >"$pid_file.$$" && mv -f "$pid_file.$$" "$pid_file" || exit 1
 exec "$@"

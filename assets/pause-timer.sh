@@ -13,17 +13,17 @@ shift 2
 trap '' HUP # the terminal that paused may go
 
 # of KEY: a time of the record, in whole seconds.
-of() { sed -n 's/.*"'"$1"'": *\([0-9]*\)[0-9]\{3\}.*/\1/p' "$record" 2>/dev/null; }
+read_timestamp() { sed -n 's/.*"'"$1"'": *\([0-9]*\)[0-9]\{3\}.*/\1/p' "$record" 2>/dev/null; }
 
 while grep -q "\"id\": *\"$id\"" "$record" 2>/dev/null; do
-  now=$(date +%s) begin=$(of since) end=$(of until)
-  left=$((${end:-0} + 1 - now))
+  now=$(date +%s) started_at=$(read_timestamp since) ends_at=$(read_timestamp until)
+  remaining=$((${ends_at:-0} + 1 - now))
   # Written down by a clock that was ahead: it is over (src/topology/span.ts).
-  if [ $((${begin:-0} - now)) -gt 10 ]; then left=0; fi
-  if [ "$left" -le 0 ]; then
+  if [ $((${started_at:-0} - now)) -gt 10 ]; then remaining=0; fi
+  if [ "$remaining" -le 0 ]; then
     "$@"
-    left=5
+    remaining=5
   fi
-  if [ "$left" -gt 5 ]; then left=5; fi
-  sleep "$left"
+  if [ "$remaining" -gt 5 ]; then remaining=5; fi
+  sleep "$remaining"
 done

@@ -7,7 +7,7 @@
 # word, it has exited, crashed or been killed with -9, which no handler inside it could notice: then every process
 # that RUN_DIR names is killed, and DIR is deleted.
 set -u
-dir=$1 run=$2
+dir=$1 run_dir=$2
 # Ctrl-C and a closed terminal end the program; we still have to clean up after it.
 trap '' HUP INT TERM
 
@@ -16,7 +16,7 @@ while read -r word; do
 done
 
 # What tells a process from a later one with the same pid, as in node-start.sh.
-identity() {
+read_identity() {
   if [ -r "/proc/$1/stat" ]; then
     sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '$1 != "Z" && $1 != "X" { print $20 }'
   else
@@ -25,31 +25,31 @@ identity() {
 }
 
 # end PID IDENTITY: false if it was not there any more.
-end() {
-  [ -n "$1" ] && [ -n "$2" ] && [ "$(identity "$1")" = "$2" ] && kill -9 "$1" 2>/dev/null
+kill_process() {
+  [ -n "$1" ] && [ -n "$2" ] && [ "$(read_identity "$1")" = "$2" ] && kill -9 "$1" 2>/dev/null
 }
 
-field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$2"; }
+read_json_field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$2"; }
 
 # end_all: false if nothing was left. The steward first: it would bring nodes back.
-end_all() {
-  found=1
-  for claim in "$run"/claims/steward/*.json; do
-    [ -f "$claim" ] || continue
-    end "$(field pid "$claim")" "$(field start "$claim")" && found=0
+kill_all() {
+  kill_status=1
+  for lock_file in "$run_dir"/claims/steward/*.json; do
+    [ -f "$lock_file" ] || continue
+    kill_process "$(read_json_field pid "$lock_file")" "$(read_json_field start "$lock_file")" && kill_status=0
   done
-  for file in "$run"/*.pid; do
+  for file in "$run_dir"/*.pid; do
     [ -f "$file" ] || continue
     read -r pid start _ <"$file" || continue
-    end "$pid" "$start" && found=0
+    kill_process "$pid" "$start" && kill_status=0
   done
-  return $found
+  return $kill_status
 }
 
 # A start script may have been on its way and not have noted its pid yet.
-quiet=0
-while [ $quiet -lt 5 ]; do
-  if end_all; then quiet=0; else quiet=$((quiet + 1)); fi
+idle_rounds=0
+while [ $idle_rounds -lt 5 ]; do
+  if kill_all; then idle_rounds=0; else idle_rounds=$((idle_rounds + 1)); fi
   sleep 0.1
 done
 # Small file systems that a drill has filled there.

@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
-import { thirdPartyLicenses } from "./licenses.mjs";
+import { renderThirdPartyLicenses } from "./licenses.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
@@ -31,20 +31,22 @@ const programs = {
 const requireBanner =
   'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url); const __filename = import.meta.filename;';
 
-async function inputFiles() {
+async function listInputFiles() {
   const sources = await readdir(join(root, "src"), { recursive: true });
-  const own = sources.filter(
+  const sourceFiles = sources.filter(
     (file) => /\.(ts|js|json|sh|html|css)$/.test(file) && !file.endsWith(".test.ts"),
   );
-  const house = ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.types.json"];
+  const projectFiles = ["package.json", "package-lock.json", "tsconfig.json", "tsconfig.types.json"];
   const scripts = ["scripts/build.mjs", "scripts/licenses.mjs"];
-  return [...own.map((file) => join("src", file)), ...house, ...scripts].sort((a, b) => (a < b ? -1 : 1));
+  return [...sourceFiles.map((file) => join("src", file)), ...projectFiles, ...scripts].sort((a, b) =>
+    a < b ? -1 : 1,
+  );
 }
 
 // By content, not by time: going to another branch and back must not rebuild.
-async function fingerprint() {
+async function hashInputs() {
   const hash = createHash("sha256");
-  for (const file of await inputFiles()) {
+  for (const file of await listInputFiles()) {
     const content = await readFile(join(root, file));
     hash.update(`${file}\0${content.length}\0`).update(content);
   }
@@ -67,7 +69,7 @@ async function writeStamp(stamp, startedAt) {
 
 // ioredis gives a class its 600 methods one by one, and V8 copies the list of all that are there for each: 35 ms at every start of
 // a command. After a deletion it keeps them in a table.
-const quickMethods = {
+const ioredisStartupPlugin = {
   name: "quick-methods",
   setup(build) {
     build.onLoad({ filter: /ioredis[\\/]built[\\/]utils[\\/]Commander\.js$/ }, async ({ path }) => {
@@ -75,16 +77,16 @@ const quickMethods = {
       const loop = "commands.forEach(function (commandName) {";
       if (!text.includes(loop))
         throw new Error(`${path} is written in another way: look whether quick-methods is needed`);
-      const table =
+      const patch =
         "{ const { sendCommand } = Commander.prototype; delete Commander.prototype.sendCommand; Commander.prototype.sendCommand = sendCommand; }";
-      return { contents: text.replace(loop, `${table}\n${loop}`), loader: "js" };
+      return { contents: text.replace(loop, `${patch}\n${loop}`), loader: "js" };
     });
   },
 };
 
 // In code esbuild escapes them; in comments of packages it leaves them, and for a single one V8 keeps the whole file at two
 // bytes a character: 5 MB of the steward.
-const BEYOND_ASCII = /[\u0080-\uffff]/g;
+const NON_ASCII = /[\u0080-\uffff]/g;
 
 async function bundle(options, { dev, version }) {
   const { build } = await import("esbuild");
@@ -97,7 +99,7 @@ async function bundle(options, { dev, version }) {
     minifySyntax: true,
     sourcemap: dev ? "linked" : false,
     legalComments: "none",
-    plugins: [quickMethods],
+    plugins: [ioredisStartupPlugin],
     metafile: true,
     write: false,
     logLevel: "warning",
@@ -106,15 +108,18 @@ async function bundle(options, { dev, version }) {
   });
   const files = result.outputFiles.map(({ path, text }) => ({
     path,
-    text: path.endsWith(".js") ? text.replace(BEYOND_ASCII, "?") : text,
+    text: path.endsWith(".js") ? text.replace(NON_ASCII, "?") : text,
   }));
   return { files, inputs: Object.keys(result.metafile.inputs) };
 }
 
-function bundleLibrary(how) {
+function bundleLibrary(settings) {
   const entryPoints = { index: "src/index.ts" };
   const banner = { js: requireBanner };
-  return bundle({ entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner }, how);
+  return bundle(
+    { entryPoints, format: "esm", splitting: true, chunkNames: "library-[hash]", banner },
+    settings,
+  );
 }
 
 // An `import` would make Node scan the whole bundle for named exports before it runs.
@@ -126,13 +131,13 @@ await createRequire(import.meta.url)("./${script}")["${name}"]();
 }
 
 /** Builds the shared bundle and one entry point for each program in it. */
-async function bundlePrograms(how) {
-  const starts = Object.entries(programs).map(
+async function bundlePrograms(settings) {
+  const loaders = Object.entries(programs).map(
     ([name, file]) => `"${name}": async () => (await import("./${file}")).ended`,
   );
   const { files, inputs } = await bundle(
     {
-      stdin: { contents: `module.exports = { ${starts.join(", ")} };`, resolveDir: root },
+      stdin: { contents: `module.exports = { ${loaders.join(", ")} };`, resolveDir: root },
       format: "cjs",
       // Each process holds the text. Names stay, for stack traces, and Node prints the line at which it has crashed.
       minifyWhitespace: true,
@@ -141,7 +146,7 @@ async function bundlePrograms(how) {
       define: { "import.meta.url": "__url" },
       banner: { js: '"use strict"; const __url = require("node:url").pathToFileURL(__filename).href;' },
     },
-    how,
+    settings,
   );
   const { text } = files.find(({ path }) => path.endsWith(".js"));
   const maps = files.filter(({ path }) => path.endsWith(".map"));
@@ -155,8 +160,8 @@ async function bundlePrograms(how) {
 
 // What is loaded first is written last, each by rename: a command that starts meanwhile sees the old program or the new.
 async function writeOutputs(files) {
-  const last = ({ path }) => (/^(?:library|programs)-/.test(basename(path)) ? 0 : 1);
-  for (const { path, text } of files.toSorted((a, b) => last(a) - last(b))) {
+  const getWriteOrder = ({ path }) => (/^(?:library|programs)-/.test(basename(path)) ? 0 : 1);
+  for (const { path, text } of files.toSorted((a, b) => getWriteOrder(a) - getWriteOrder(b))) {
     const temporary = `${path}.${process.pid}.tmp`;
     await writeFile(temporary, text);
     if (text.startsWith("#!")) await chmod(temporary, 0o755);
@@ -164,7 +169,7 @@ async function writeOutputs(files) {
   }
 }
 
-async function removeLeftovers(keep) {
+async function removeStaleOutputs(keep) {
   for (const name of await readdir(dist)) {
     if (!keep.has(name)) await rm(join(dist, name), { recursive: true, force: true });
   }
@@ -182,10 +187,10 @@ async function main() {
   const [force, types, dev] = [flags.has("--force"), flags.has("--types"), flags.has("--dev")];
 
   const startedAt = new Date();
-  const hash = await fingerprint();
+  const hash = await hashInputs();
   const stamp = await readStamp();
-  const fresh = stamp?.hash === hash && stamp.dev === dev && (stamp.types || !types);
-  if (fresh && !force) {
+  const isUpToDate = stamp?.hash === hash && stamp.dev === dev && (stamp.types || !types);
+  if (isUpToDate && !force) {
     await writeStamp(stamp, startedAt);
     return;
   }
@@ -196,17 +201,19 @@ async function main() {
   const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
   await mkdir(dist, { recursive: true });
   await rm(stampFile, { force: true });
-  const bundles = await Promise.all([bundleLibrary, bundlePrograms].map((make) => make({ dev, version })));
+  const bundles = await Promise.all(
+    [bundleLibrary, bundlePrograms].map((createBundle) => createBundle({ dev, version })),
+  );
   const files = bundles.flatMap((each) => each.files);
   await writeOutputs(files);
   await writeFile(
     join(dist, "THIRD-PARTY-LICENSES.txt"),
-    await thirdPartyLicenses(
+    await renderThirdPartyLicenses(
       root,
       bundles.flatMap((each) => each.inputs),
     ),
   );
-  await removeLeftovers(
+  await removeStaleOutputs(
     new Set([...files.map((file) => relative(dist, file.path)), "THIRD-PARTY-LICENSES.txt"]),
   );
   if (types) emitTypes();

@@ -11,10 +11,10 @@ import { fileURLToPath } from "node:url";
 import { formatFailure } from "./test-report.mjs";
 
 const self = fileURLToPath(import.meta.url);
-const BUSY = "--keep-busy";
+const BUSY_FLAG = "--keep-busy";
 
 /** Takes all that it can get of a processor, in pieces, so that it hears when its parent has gone. */
-function keepBusy() {
+function generateCpuLoad() {
   process.once("disconnect", () => process.exit());
   const work = () => {
     const end = performance.now() + 50;
@@ -36,47 +36,49 @@ function runOnce(args, directory) {
 }
 
 /** The tests that failed, the most frequent first: `{times, forGood, first}`. */
-function rank(summaries) {
-  const found = new Map();
+function rankFailures(summaries) {
+  const byTest = new Map();
   for (const { failures, timeouts } of summaries) {
     const all = [...failures.map((each) => [each, 1]), ...timeouts.map((each) => [each, 0])];
-    for (const [each, forGood] of all) {
+    for (const [each, fatalCount] of all) {
       const key = `${each.file} ${each.test}`;
-      const known = found.get(key) ?? { times: 0, forGood: 0, first: each };
-      found.set(key, { ...known, times: known.times + 1, forGood: known.forGood + forGood });
+      const entry = byTest.get(key) ?? { count: 0, fatalCount: 0, first: each };
+      byTest.set(key, { ...entry, count: entry.count + 1, fatalCount: entry.fatalCount + fatalCount });
     }
   }
-  return [...found.values()].toSorted((a, b) => b.forGood - a.forGood || b.times - a.times);
+  return [...byTest.values()].toSorted((a, b) => b.fatalCount - a.fatalCount || b.count - a.count);
 }
 
-function main(given) {
+function main(cliArgs) {
   const runs = Number(process.env["FLAKY_RUNS"] || 5);
   if (!Number.isInteger(runs) || runs < 1) {
     console.error("FLAKY_RUNS must be a whole number above 0");
     process.exit(2);
   }
-  const args = given.some((each) => each.startsWith("--project")) ? given : ["--project", "live", ...given];
+  const args = cliArgs.some((each) => each.startsWith("--project"))
+    ? cliArgs
+    : ["--project", "live", ...cliArgs];
   const directory = mkdtempSync(join(tmpdir(), "vedette-flaky-"));
-  const busy = Array.from({ length: availableParallelism() }, () => fork(self, [BUSY]));
+  const loadProcesses = Array.from({ length: availableParallelism() }, () => fork(self, [BUSY_FLAG]));
   const summaries = [];
   try {
     for (let run = 1; run <= runs; run++) {
-      console.log(`\nrun ${run} of ${runs}, with ${busy.length} processors kept busy`);
+      console.log(`\nrun ${run} of ${runs}, with ${loadProcesses.length} processors kept busy`);
       const summary = runOnce(args, directory);
       if (summary === null) break;
       summaries.push(summary);
     }
   } finally {
-    for (const child of busy) child.kill();
+    for (const child of loadProcesses) child.kill();
     rmSync(directory, { recursive: true, force: true });
   }
-  const ranked = rank(summaries);
+  const ranked = rankFailures(summaries);
   console.log(`\n${ranked.length || "no"} tests failed in ${summaries.length} of ${runs} runs`);
-  for (const { times, forGood, first } of ranked)
-    console.log(`  ${times} times, ${forGood} of them failing the run: ${formatFailure(first)}`);
-  const whole = summaries.length === runs;
-  process.exitCode = whole && ranked.every(({ forGood }) => forGood === 0) ? 0 : 1;
+  for (const { count, fatalCount, first } of ranked)
+    console.log(`  ${count} times, ${fatalCount} of them failing the run: ${formatFailure(first)}`);
+  const allRunsFinished = summaries.length === runs;
+  process.exitCode = allRunsFinished && ranked.every(({ fatalCount }) => fatalCount === 0) ? 0 : 1;
 }
 
-if (process.argv[2] === BUSY) keepBusy();
+if (process.argv[2] === BUSY_FLAG) generateCpuLoad();
 else main(process.argv.slice(2));

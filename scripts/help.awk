@@ -12,8 +12,8 @@ BEGIN {
   group = text
   sub(/:.*/, "", group)
   sub(/^[^:]*: /, "", text)
-  if (group != last) printf "\n%s\n", group
-  last = group
+  if (group != last_group) printf "\n%s\n", group
+  last_group = group
   printf "  %-22s %s\n", name, text
 }
 

@@ -2,16 +2,16 @@
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
-function packageDirectories(inputs) {
-  const found = new Set();
+function listPackageDirectories(inputs) {
+  const directories = new Set();
   for (const input of inputs) {
     const match = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(input);
-    if (match) found.add(match[1]);
+    if (match) directories.add(match[1]);
   }
-  return [...found].sort((a, b) => (a < b ? -1 : 1));
+  return [...directories].sort((a, b) => (a < b ? -1 : 1));
 }
 
-async function licenseText(directory) {
+async function readLicenseText(directory) {
   const names = await readdir(directory);
   const files = names.filter((name) => /^(licen[cs]e|copying|notice)([.-].*)?$/i.test(name)).sort();
   const texts = await Promise.all(files.map((name) => readFile(join(directory, name), "utf8")));
@@ -22,15 +22,15 @@ async function licenseText(directory) {
  * One text with name, version, licence and licence text of every package among `inputs` (paths as esbuild's
  * metafile gives them, relative to `root`).
  */
-export async function thirdPartyLicenses(root, inputs) {
+export async function renderThirdPartyLicenses(root, inputs) {
   const sections = [];
-  for (const directory of packageDirectories(inputs)) {
-    const about = JSON.parse(await readFile(join(root, directory, "package.json"), "utf8"));
-    const text = await licenseText(join(root, directory));
+  for (const directory of listPackageDirectories(inputs)) {
+    const manifest = JSON.parse(await readFile(join(root, directory, "package.json"), "utf8"));
+    const text = await readLicenseText(join(root, directory));
     sections.push(
-      `${about.name} ${about.version} (${about.license})\n\n${text || "No licence file in the package."}`,
+      `${manifest.name} ${manifest.version} (${manifest.license})\n\n${text || "No licence file in the package."}`,
     );
   }
-  const rule = `\n\n${"-".repeat(78)}\n\n`;
-  return `Vedette's bundles contain code of these packages.${rule}${sections.join(rule)}\n`;
+  const separator = `\n\n${"-".repeat(78)}\n\n`;
+  return `Vedette's bundles contain code of these packages.${separator}${sections.join(separator)}\n`;
 }

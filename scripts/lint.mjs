@@ -27,26 +27,26 @@ const CHECKS = [
 ];
 
 /** Resolves with whether it passed, once all that it said is printed. */
-function check([tool, ...args]) {
+function runCheck([tool, ...args]) {
   return new Promise((resolve) => {
     const child = spawn(tool, args, {
       cwd: root,
       env: { ...process.env, PATH },
       stdio: ["ignore", "pipe", "pipe"],
     });
-    const said = [];
-    child.stdout.on("data", (data) => said.push(data));
-    child.stderr.on("data", (data) => said.push(data));
+    const output = [];
+    child.stdout.on("data", (data) => output.push(data));
+    child.stderr.on("data", (data) => output.push(data));
     child.on("error", (error) =>
-      said.push(Buffer.from(`running ${tool}: ${error.message}. Is it installed?\n`)),
+      output.push(Buffer.from(`running ${tool}: ${error.message}. Is it installed?\n`)),
     );
     child.on("close", (code) => {
-      process.stdout.write(Buffer.concat(said));
+      process.stdout.write(Buffer.concat(output));
       if (code !== 0) console.error(`lint: ${tool} failed`);
       resolve(code === 0);
     });
   });
 }
 
-const passed = await Promise.all(CHECKS.map(check));
+const passed = await Promise.all(CHECKS.map(runCheck));
 process.exitCode = passed.every(Boolean) ? 0 : 1;

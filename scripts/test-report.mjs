@@ -2,7 +2,7 @@
 import { stripVTControlCharacters } from "node:util";
 
 /** The summary truncates error messages; Vitest has printed them in full. */
-const LINE_LENGTH = 200;
+const MAX_ERROR_LENGTH = 200;
 
 /** Only tests that start real processes can time out because the machine is busy. */
 const RETRYABLE_FILES = /^test\/(live|docker|attack)\//;
@@ -41,7 +41,7 @@ export function summarize(first, retry) {
     ...[first, retry].flatMap((run) => (run === null ? [] : findRunnerFailures(run))),
   ];
   if (failures.length === 0 && passed === 0)
-    failures.push(runnerFailure("no test ran (extended tests need ALL=1)"));
+    failures.push(createRunnerFailure("no test ran (extended tests need ALL=1)"));
   return {
     passed,
     failed: failures.length,
@@ -52,13 +52,13 @@ export function summarize(first, retry) {
 }
 
 function findRunnerFailures({ outcomes, exitCode }) {
-  if (outcomes === null) return [runnerFailure("vitest exited without a report: see above")];
+  if (outcomes === null) return [createRunnerFailure("vitest exited without a report: see above")];
   if (exitCode !== 0 && !outcomes.some(isFailed))
-    return [runnerFailure("vitest failed outside a test: see above")];
+    return [createRunnerFailure("vitest failed outside a test: see above")];
   return [];
 }
 
-function runnerFailure(error) {
+function createRunnerFailure(error) {
   return { file: "", test: null, line: null, error };
 }
 
@@ -66,7 +66,7 @@ function describeFailure({ file, test, errors }) {
   const { name, message, line } = errors.find((each) => !isWaitTimeout(each)) ??
     errors[0] ?? { name: "Error", message: "see above", line: null };
   const [firstLine] = stripVTControlCharacters(`${name}: ${message}`).split("\n");
-  return { file, test, line, error: firstLine.slice(0, LINE_LENGTH) };
+  return { file, test, line, error: firstLine.slice(0, MAX_ERROR_LENGTH) };
 }
 
 /** Formats a failure as `file:line: test: error`. */

@@ -16,9 +16,9 @@ import { formatSummary, selectRetries, summarize } from "./test-report.mjs";
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** Exit code of the command; 1 when a signal ended it or it could not start. */
-function run(command, args, more = {}) {
+function runCommand(command, args, extraEnv = {}) {
   return new Promise((resolve) => {
-    const child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...process.env, ...more } });
+    const child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...process.env, ...extraEnv } });
     child.on("error", (error) => {
       console.error(`running ${command}: ${error.message}`);
       resolve(1);
@@ -36,17 +36,17 @@ async function readOutcomes(file) {
 }
 
 /** On a disk a fifth of a cluster's start is syncing, of which no test sees anything. `ALL=1` and the soak stay there. */
-const IN_MEMORY = "/dev/shm";
-const ROOM_BYTES = 4 * 1024 ** 3;
+const TMPFS_DIR = "/dev/shm";
+const MIN_FREE_BYTES = 4 * 1024 ** 3;
 
 /** In containers it is small, and no program may lie in it. */
-function hasRoom(directory) {
+function isUsableTmpfs(directory) {
   try {
     const mount = readFileSync("/proc/mounts", "utf8")
       .split("\n")
       .findLast((line) => line.includes(` ${directory} `));
     const { bavail, bsize } = statfsSync(directory);
-    return /tmpfs rw/.test(mount) && !mount.includes("noexec") && bavail * bsize >= ROOM_BYTES;
+    return /tmpfs rw/.test(mount) && !mount.includes("noexec") && bavail * bsize >= MIN_FREE_BYTES;
   } catch {
     return false; // not Linux
   }
@@ -54,8 +54,10 @@ function hasRoom(directory) {
 
 /** Returns the arguments that a retry keeps: all but the test files, which it replaces. */
 function dropFileFilters(args) {
-  const isOptionValue = (at) => /^-[^=]+$/.test(args[at - 1] ?? "");
-  return args.filter((each, at) => each.startsWith("-") || (isOptionValue(at) && !each.endsWith(".test.ts")));
+  const isOptionValue = (index) => /^-[^=]+$/.test(args[index - 1] ?? "");
+  return args.filter(
+    (each, index) => each.startsWith("-") || (isOptionValue(index) && !each.endsWith(".test.ts")),
+  );
 }
 
 async function runVitest(args, directory) {
@@ -63,20 +65,20 @@ async function runVitest(args, directory) {
   await rm(file, { force: true });
   const vitest = join(root, "node_modules", "vitest", "vitest.mjs");
   const reporters = ["--reporter=default", `--reporter=${join(root, "scripts", "test-reporter.mjs")}`];
-  const exitCode = await run(process.execPath, [vitest, "run", ...reporters, ...args], {
+  const exitCode = await runCommand(process.execPath, [vitest, "run", ...reporters, ...args], {
     TEST_OUTCOMES_FILE: file,
   });
   return { exitCode, outcomes: await readOutcomes(file) };
 }
 
-async function runTests(given) {
-  const args = given.some((each) => each.startsWith("--project")) ? given : ["--project=all", ...given];
+async function runTests(cliArgs) {
+  const args = cliArgs.some((each) => each.startsWith("--project")) ? cliArgs : ["--project=all", ...cliArgs];
   const directory = await mkdtemp(join(tmpdir(), "vedette-test-"));
   delete process.env.VEDETTE_VIA; // tests expect the messages for direct CLI use, even under make
-  if (given.length === 0 && process.env.TEST_ALL !== "1") {
+  if (cliArgs.length === 0 && process.env.TEST_ALL !== "1") {
     // The default tests use no network, and each of about 300 Node.js processes would parse this file.
     delete process.env.NODE_EXTRA_CA_CERTS;
-    if (hasRoom(IN_MEMORY)) process.env.TEST_CLUSTERS_IN ??= IN_MEMORY;
+    if (isUsableTmpfs(TMPFS_DIR)) process.env.TEST_CLUSTERS_IN ??= TMPFS_DIR;
   }
   // Tests share the cache of config dry runs, and leave nothing in the home directory.
   process.env.XDG_CACHE_HOME = join(directory, "cache");
@@ -88,7 +90,7 @@ async function runTests(given) {
     retry = await runVitest(["--no-file-parallelism", ...dropFileFilters(args), ...files], directory);
   }
   await rm(directory, { recursive: true });
-  if (given.length === 0)
+  if (cliArgs.length === 0)
     console.log("Separate suites, not counted here: make attack, make soak, make test-kubernetes");
   return summarize(first, retry);
 }
@@ -99,11 +101,11 @@ async function main() {
   // The type checker, Helm, promtool and Docker are written in Go, and a fifth of their short lives is collecting garbage.
   process.env.GOGC ??= "300";
   // Lint has no deadlines: it gets what the tests leave of the processors while they wait. Two checkers would both check what they share.
-  const [linted, summary] = await Promise.all([
-    lint ? run("nice", ["-n", "19", "npm", "run", "--silent", "lint"], { GOMAXPROCS: "1" }) : 0,
+  const [lintExitCode, summary] = await Promise.all([
+    lint ? runCommand("nice", ["-n", "19", "npm", "run", "--silent", "lint"], { GOMAXPROCS: "1" }) : 0,
     runTests(args),
   ]);
-  if (linted !== 0) {
+  if (lintExitCode !== 0) {
     const error = "see `lint:` above, or type make lint";
     summary.failures.push({ file: "npm run lint", test: null, line: null, error });
     summary.failed += 1;
