@@ -1,5 +1,5 @@
-# The steward for those who run the cluster with Compose alone; docs/docker.md tells what it does and what it cannot. On Kubernetes it is
-# `kubernetes.vedetteImage`: docs/kubernetes.md.
+# The supervisor image for clusters that run with Docker Compose alone. See docs/docker.md for its features and limits.
+# On Kubernetes, you can use this image as `kubernetes.vedetteImage` (docs/kubernetes.md).
 #
 #   docker build -t vedette-steward:local .
 #   docker compose --profile steward up -d

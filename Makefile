@@ -1,22 +1,24 @@
-# Everything Vedette does, by its short name. `make` alone lists the targets.
+# Shortcuts for Vedette's commands. Run `make` without arguments to list the targets.
 #
-# A target is one `vedette` command; its exit code is in make's error line (make itself always exits with 2).
-# Scripts that need the exact code call `node dist/vedette.js COMMAND` (or `npx vedette COMMAND`).
+# Most targets run one `vedette` command. If it fails, make exits with 2 and shows the command's exit code in its error
+# line. Scripts that need the exact code should call `node dist/vedette.js COMMAND` or `npx vedette COMMAND`.
 
 .DEFAULT_GOAL := help
 
-# Only from the command line (`make logs NODE=redis-master`): npm, for one, exports a NODE of its own.
+# Accept these variables only from the command line (`make logs NODE=redis-master`), not from the environment. For
+# example, npm exports its own NODE.
 $(foreach name,FILE ARGS NODE YES RUNTIME SCENARIO,$(if $(filter command,$(firstword $(origin $(name)))),,$(eval $(name) :=)))
 
 export VEDETTE_VIA := make
 
-# An argument as the shell needs it, whatever is in it.
+# $(call quote,TEXT): quotes TEXT as one shell argument.
 quote = '$(subst ','\'',$(1))'
 flags = $(if $(FILE),-f $(call quote,$(FILE))) $(if $(RUNTIME),--runtime $(call quote,$(RUNTIME))) $(if $(YES),--yes)
 node = $(if $(NODE),$(call quote,$(NODE)))
-# $(call vedette,COMMAND): FILE, RUNTIME, YES and ARGS stand behind the command.
+# $(call vedette,COMMAND): runs COMMAND, followed by the options from FILE, RUNTIME, YES and ARGS.
 vedette = node dist/vedette.js $(strip $(1) $(flags) $(ARGS))
-# A screen that says "not well" is an answer: at a terminal make adds no error line to it. Scripts get the failure.
+# $(call screen,COMMAND): runs a status command, for which exit code 1 means that the cluster is unhealthy. On a
+# terminal, ignores that code so that make adds no error line. Scripts still get the failure.
 screen = $(vedette) || { code=$$?; [ $$code -eq 1 ] && [ -t 1 ] || exit $$code; }
 needs_node = @if [ -z $(call quote,$(NODE)) ]; then echo 'Which node? make $@ NODE=redis-slave-1' >&2; exit 2; fi
 
@@ -24,7 +26,8 @@ needs_node = @if [ -z $(call quote,$(NODE)) ]; then echo 'Which node? make $@ NO
 help:
 	@awk -f scripts/help.awk Makefile
 
-# Installs and builds what is missing; silent (and some milliseconds) when nothing is.
+# These targets install missing dependencies and build Vedette. If everything is up to date, they print nothing and take
+# a few milliseconds.
 .PHONY: ready ready-build ready-lint ready-test ready-monitoring
 ready:
 	@scripts/bootstrap.sh $(if $(filter docker,$(RUNTIME)),docker,runtime)
@@ -35,7 +38,7 @@ ready-lint:
 ready-test:
 	@TEST_ALL=$(ALL) scripts/bootstrap.sh test
 
-# Only where the cluster is one of processes: containers have it in their images.
+# Only the local runtime needs the monitoring binaries. With Docker, they are in the images.
 ready-monitoring:
 	@$(if $(filter docker,$(RUNTIME)),true,scripts/bootstrap.sh monitoring)
 

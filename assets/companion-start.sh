@@ -1,16 +1,17 @@
 #!/bin/sh
-# Becomes a process beside the cluster (an exporter, Prometheus, Alertmanager, Grafana), having noted its pid.
+# Writes a PID file, and then replaces itself with an auxiliary service (an exporter, Prometheus, Alertmanager, Grafana
+# or HAProxy).
 #
 #   sh companion-start.sh PID_FILE PROGRAM ARG...
 #
-# Unlike node-start.sh it claims nothing: of two such processes one finds its port taken and ends, without harm. HAProxy would not,
-# so those who start it take turns (local-companions.ts).
+# Unlike node-start.sh, this script takes no lock: a second instance finds its port in use and exits. HAProxy can share
+# its port with another instance, so callers must serialize its starts.
 set -u
 pid_file=$1
 shift
 
-# For the proxy: two files a client, and some for itself and its checks, which must find a place when there is none for clients.
-# HAProxy takes as many files as the hard limit allows.
+# Compute the proxy's client limit. HAProxy can open files up to the hard limit, and needs two per client. Reserve 130
+# for HAProxy itself and its health checks, which must still work when all client slots are in use.
 # shellcheck disable=SC3045 # dash, bash and BusyBox all support -H and -n
 max_open_files=$(ulimit -Hn)
 case $max_open_files in
@@ -18,7 +19,8 @@ case $max_open_files in
 *) [ "$max_open_files" -gt 132 ] && export VEDETTE_PLACES=$(((max_open_files - 130) / 2)) ;;
 esac
 
-# What tells this process from a later one with the same pid, as in node-start.sh.
+# read_identity PID: prints the start time of the process, which distinguishes it from a later process with the same
+# PID. The format matches node-start.sh.
 read_identity() {
   if [ -r "/proc/$1/stat" ]; then
     sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '{ print $20 }'

@@ -1,48 +1,62 @@
 #!/bin/sh
-# Runs the server of a pod, answers what Kubernetes asks of it, and does what has to be done before the pod ends.
+# Runs the server in a Kubernetes pod, and implements the pod's probes and its preStop hook.
 #
 #   sh pod.sh NODE_DIR serve|started|ready|hand-over|lives
 #   sh pod.sh NODE_DIR end TERM|KILL SECONDS
 #   sh pod.sh NODE_DIR hold "UNTIL REASON"
 #
-# `serve` is the container's own process. When the server ends by itself, so does the container, and Kubernetes begins a new one and tells
-# why. After `end` the container stays, with the node's disk in it: whoever has stopped a node may put other data there. The node starts again when
-# the file `stopped` is gone.
+# serve      The container's main process. If the server exits by itself, the container exits too, and Kubernetes
+#            restarts it and reports the cause.
+# started    Succeeds if the server replies, even if it is loading or busy.
+# ready      Succeeds if the Redis node is a master, or a replica in sync. A rolling update replaces the next pod once
+#            this one is ready, so the node must have its data by then. `serve` runs this check itself and maintains the
+#            file `ready` for Kubernetes. A kubelet exec costs ten times as much as the check, and more than everything
+#            else in an idle cluster.
+# hand-over  Switches over before a Kubernetes node is drained or the pod is replaced. A master pauses writes, waits for
+#            its replicas to catch up and requests a failover, so the new master has every acknowledged write. A failure
+#            costs a few seconds but no data: the node still stops, and the Sentinels fail over by themselves.
+# lives      Prints the server's PID if it is running.
+# end        Stops the server but keeps the container and its volume available, for example for a restore. The server
+#            starts again when the file `stopped` is deleted.
+# hold       Takes a restart hold.
 #
-# `started`: it answers, be it that it loads its data or is busy. `ready`: a data node takes part, as master or as a replica in sync. The next
-# pod is replaced when this one is ready, so that must not come before its data. `serve` looks itself, and leaves a file `ready` for Kubernetes: a
-# command that the kubelet has run in a container costs the machine ten times what the look does, and more than all else that an idle
-# cluster does together.
-#
-# `hand-over`, before a machine is drained or a pod replaced: a master takes no more writes, waits until its replicas have all of them,
-# and asks the Sentinels for a failover. What was acknowledged is in the next master then. Whatever goes wrong costs some seconds and no
-# data: this node ends all the same, and the Sentinels find out by themselves.
+# The uppercase settings come from NODE_DIR/start.env. POSIX sh has no local variables, so every variable is global.
+# "Sets" in a function's comment lists the results that other functions read. Temporary variables are not listed: search
+# the file before you reuse a name.
 set -u
 
 node_dir=$1
 # shellcheck source=/dev/null
 . "$node_dir/start.env"
-query_timeout=3 # s
+query_timeout=3 # seconds
 
-query_server() { # ask HOST PORT COMMAND...
+# query_server HOST PORT [COMMAND...]: runs a command with redis-cli and prints the reply. Without COMMAND, reads one
+# command per line from stdin. Gives up after `query_timeout` seconds. Exports REDISCLI_AUTH.
+# Closes descriptor 4, or BusyBox's `timeout` would keep the command pipe of connect_to_leader open.
+query_server() {
   query_host=$1 query_port=$2
   shift 2
   if [ -s "$node_dir/secret" ]; then
-    IFS= read -r REDISCLI_AUTH <"$node_dir/secret" # each time: it may have been changed since
+    IFS= read -r REDISCLI_AUTH <"$node_dir/secret" # reread each time, because the password can be rotated
     export REDISCLI_AUTH
   fi
   timeout "$query_timeout" "$REDIS_CLI" -h "$query_host" -p "$query_port" ${CLI_USER:+--user "$CLI_USER"} \
-    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null 4>&- # or busybox's timeout keeps `open_lines` open
+    ${TLS_CA:+--tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY"} "$@" 2>/dev/null 4>&-
 }
+# query_self [COMMAND...]: runs query_server against this node.
 query_self() { query_server "${LOCAL_HOST:-127.0.0.1}" "$PORT" "$@"; }
-# To the log of the server.
+# log_message TEXT...: writes a line to the server's stdout, which is the pod's log.
 log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*" >"/proc/$(cut -d' ' -f1 "$PID_FILE")/fd/1"; }
 
+# is_started: succeeds if the server replies to PING, even with a LOADING, BUSY or MASTERDOWN error.
 is_started() {
-  [ ! -e "$stopped_file" ] || return 0 # it is meant to say nothing
+  [ ! -e "$stopped_file" ] || return 0 # the server was stopped on purpose
   case $(query_self PING) in PONG | LOADING* | BUSY* | MASTERDOWN*) ;; *) return 1 ;; esac
 }
 
+# check_ready: succeeds if the node is a master, or a replica in sync. On a master, it also runs the isolation check
+# (guard) and returns its status. On a replica, it cleans up after an earlier isolation.
+# Sets `info` to the reply to INFO replication.
 check_ready() {
   info=$(query_self INFO replication)
   case $info in
@@ -55,18 +69,21 @@ check_ready() {
   esac
 }
 
-# ------------------------------------------------------------------------------------------------------- its life
+# --- Server lifecycle ------------------------------------------------------------------------------------------
 
 stopped_file=$node_dir/stopped
 ready_file=$node_dir/ready
 leaving_file=$node_dir/leaving
 
-# remind PID: tells a server to end until it has. It refuses while it writes its first append-only file, as after each full copy, and does not
-# come back to it (finishShutdown).
+# terminate_server PID: sends SIGTERM every second until the server exits. Redis refuses to shut down while it writes
+# its initial AOF, as it does after every full resync, and does not retry (finishShutdown in the Redis source).
 terminate_server() {
   while kill -TERM "$1" 2>/dev/null; do sleep 1; done
 }
 
+# run_server: runs node-start.sh and exits with the server's exit code. While the file `stopped` exists, it waits
+# instead, and then starts the server again.
+# Sets `server_pid`. The trap for SIGTERM and SIGINT sets `terminating`.
 run_server() {
   terminating='' server_pid=''
   rm -f "$leaving_file"
@@ -80,19 +97,20 @@ run_server() {
     sh "${0%/*}/node-start.sh" "$node_dir" &
     server_pid=$!
     [ "$KIND" != redis ] || watch_server "$server_pid" &
-    # A signal ends the wait, not the server.
+    # A signal interrupts `wait`, so repeat it until the server has exited.
     while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
     server_pid=''
-    # Nothing else ends with 0 than a server that was told to, and has saved what it had.
+    # Exit code 0 means that the server shut down on request and saved its data.
     if [ "$exit_code" -eq 0 ] && [ "$KIND" = redis ]; then : >"$node_dir/clean-stop"; fi
     [ -e "$stopped_file" ] || exit "$exit_code"
   done
 }
 
-# watch PID: looks at a data node for as long as it lives. A master more often: it has to find out that it is cut off before others promote
-# another one.
+# watch_server PID: runs check_ready until the Redis process exits, and maintains the file `ready`. Checks a synced
+# replica every 3 s, and otherwise every second: a master must detect its isolation before the Sentinels promote another
+# node. Runs in the background.
 watch_server() {
-  rm -f "$ready_file" "$isolated_file" # a server that starts has a fence of its own, which is not to be lifted for what the one before it saw
+  rm -f "$ready_file" "$isolated_file" # a leftover marker would lift the new server's startup fence
   while kill -0 "$1" 2>/dev/null; do
     interval=1
     if check_ready; then
@@ -106,16 +124,19 @@ watch_server() {
   rm -f "$ready_file"
 }
 
-# lives: is the process of the pid file still there? Sets pid. A pid alone may be another's by now.
+# is_server_alive: succeeds if the process in PID_FILE is running. Also compares the start time, because the PID may
+# have been reused. Sets `pid`.
 is_server_alive() {
   pid='' identity='' stat=''
   { read -r pid identity _ <"$PID_FILE" && read -r stat <"/proc/$pid/stat"; } 2>/dev/null || return 1
-  # shellcheck disable=SC2086 # its words, from the third on: before them is a name that may hold anything
+  # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
   set -- ${stat##*') '}
   [ "$1" != Z ] && [ "${20}" = "$identity" ]
 }
 
-# end SIGNAL SECONDS: prints already, gone, or living. The time begins anew for as long as it comes further with saving.
+# stop_server SIGNAL SECONDS: creates the file `stopped`, signals the server and waits for it to exit. The timeout of
+# SECONDS restarts whenever a save makes progress.
+# Prints `already` (it was not running), `gone` (it exited) or `living` (timeout).
 stop_server() {
   : >"$stopped_file"
   if ! is_server_alive; then
@@ -123,7 +144,7 @@ stop_server() {
     return
   fi
   kill "-$1" "$pid"
-  [ "$1" = KILL ] || kill -CONT "$pid" # one that is frozen sees the signal only once it goes on
+  [ "$1" = KILL ] || kill -CONT "$pid" # a stopped process handles the signal only after SIGCONT
   ticks_left=$(($2 * 10)) last_listing=''
   while is_server_alive; do
     if [ "$ticks_left" -le 0 ]; then
@@ -131,40 +152,46 @@ stop_server() {
       return
     fi
     ticks_left=$((ticks_left - 1))
-    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$pid" 2>/dev/null # as `remind` does
+    [ $((ticks_left % 10)) -ne 1 ] || kill "-$1" "$pid" 2>/dev/null # repeat every second; see terminate_server
     if listing=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$listing" != "$last_listing" ]; then last_listing=$listing ticks_left=$(($2 * 10)); fi
     sleep 0.1
   done
   echo gone
 }
 
-# ---------------------------------------------------------------------------------------------------- a machine that is cut off
+# --- Fencing of an isolated master -----------------------------------------------------------------------------
 
-# A master that is cut off together with clients would go on taking their writes, and a failover on the other side throws them away. It only refuses
-# writes: who is master stays the Sentinels' business.
+# A master that is partitioned together with some clients would keep accepting their writes, and a failover on the other
+# side would discard them. The fence only rejects writes. The Sentinels still decide which node is master.
 isolated_file=$node_dir/cut-off
 preserved_dir=${DATA_DIR:-}/held/cut-off
 
-# heard INFO SECONDS: have most of its replicas answered so lately? They do each second. Sets others and hearing.
+# has_replica_majority INFO SECONDS: succeeds if a majority of the replicas have acknowledged within SECONDS, or if the
+# cluster has no replicas. Replicas acknowledge once per second. INFO is the reply to INFO replication.
+# Sets `peer_count` (the other Redis nodes) and `acked_count`.
 has_replica_majority() {
   peer_count=$(($(printf '%s\n' "$REDIS_NODES" | grep -c .) - 1))
   acked_count=$(printf '%s\n' "$1" | awk -F 'lag=' -v most="$2" '/^slave[0-9]+:.*state=online/ && $2 + 0 <= most { n++ } END { print n + 0 }')
   [ "$peer_count" -eq 0 ] || [ $((acked_count * 2)) -gt "$peer_count" ]
 }
 
-# guard INFO: most of its replicas hear it, or a majority of the Sentinels answers, or it takes no writes. Replicas alone do not tell, for one
-# may be on the same machine; nor do Sentinels, which may all be starting anew while nothing is wrong.
+# guard INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
+# lifts the fence when the isolation ends. INFO is the reply to INFO replication.
+# Neither signal is enough alone: a replica may be on the same Kubernetes node, and all Sentinels may be restarting
+# while the master is healthy.
 guard() {
   if [ -e "$isolated_file" ]; then
-    # Within reach again it may have been replaced: then it waits until it is told. Replicas would follow the other one.
+    # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
+    # still treat it as master. Otherwise it stays fenced until it is demoted.
     if has_replica_majority "$1" 2 || { poll_sentinels 2 && [ "$votes" -ge "$MAJORITY" ]; }; then lift_fence; fi
     return
   fi
-  # Its replicas follow it still, and so get all that it took.
+  # The replicas still replicate from this node and receive all its writes, so the preserved AOF is not needed.
   if [ -d "$preserved_dir" ] && has_replica_majority "$1" 1; then rm -rf "$preserved_dir"; fi
-  # Two seconds until replicas are missed, one until the next look, and these: it is closed before the others' five of down-after are over.
+  # Detection takes 2 s for the replica lag, 1 s until the next check and 1.5 s for this query. The fence is therefore
+  # in place before the Sentinels' down-after of 5 s expires.
   if has_replica_majority "$1" 1 || { poll_sentinels 1.5 && [ "$reply_count" -ge "$MAJORITY" ]; }; then return; fi
-  # On a machine that is very busy nobody answers in that time either, and nothing is wrong.
+  # Check the replicas again, because the queries can also time out on a healthy but overloaded host.
   if has_replica_majority "$(query_self INFO replication)" 2; then return; fi
   : >"$isolated_file"
   send_to_self 'CONFIG SET min-replicas-max-lag 10' "CONFIG SET min-replicas-to-write $FENCE" >/dev/null
@@ -172,8 +199,8 @@ guard() {
   log_message "takes no writes: $acked_count of $peer_count replicas and $reply_count of $SENTINEL_COUNT Sentinels are within reach"
 }
 
-# keep_writes: gives its append-only files second names. Within reach again it is told to copy its successor, sooner than a steward gets a hand
-# into this pod, and what clients on this side have written would be gone without a trace.
+# preserve_aof: hard-links the AOF files into `preserved_dir`. After the partition, the node may resync from the new
+# master before the supervisor can reach this pod, which would destroy the only copy of the unreplicated writes.
 preserve_aof() {
   [ -d "$DATA_DIR/$AOF_DIR" ] || return 0
   rm -rf "$preserved_dir"
@@ -181,7 +208,9 @@ preserve_aof() {
     log_message 'cannot set its files aside: if it is replaced, what it wrote last is lost'
 }
 
-# hand_in_writes: puts them where `vedette lost-writes` reads, under the config epoch before that of its successor (remains.ts).
+# publish_preserved_aof: moves the preserved AOF files to `held/lost-writes`, where `vedette lost-writes` reads them.
+# Prefixes their names with the new master's config epoch minus 1. On failure, leaves the remaining files for the next
+# check.
 publish_preserved_aof() {
   epoch=$(
     printf '%s\n' "$SENTINELS" | while read -r sentinel_host sentinel_port; do
@@ -196,12 +225,15 @@ publish_preserved_aof() {
   rm -rf "$preserved_dir"
 }
 
+# lift_fence: restores the configured min-replicas settings and removes the isolation marker.
 lift_fence() {
   send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" >/dev/null && rm -f "$isolated_file"
   log_message 'is within reach again'
 }
 
-# count_sentinels SECONDS: sets answers, and votes: how many name this node master. Side by side, for those out of reach say nothing.
+# poll_sentinels SECONDS: queries all Sentinels for the master, with a timeout of SECONDS. The queries run in parallel,
+# because each unreachable Sentinel takes the full timeout.
+# Sets `reply_count` and `votes` (the Sentinels that report this node as master), and resets `query_timeout` to 3.
 poll_sentinels() {
   query_timeout=$1
   replies=$(
@@ -217,18 +249,21 @@ SENTINELS
   query_timeout=3
 }
 
-# ------------------------------------------------------------------------------------------------------------- before the end
+# --- Switchover on shutdown ------------------------------------------------------------------------------------
 
-# How long clients are kept waiting after this has last said so: ms. Longer than any step that follows.
+# The duration of each CLIENT PAUSE (ms). It must be longer than any step before the pause is renewed or ended.
 PAUSE_MS=15000
 NEWLINE='
 '
 
-# tell_self COMMAND...: several through one redis-cli, for each process that is started costs clients a moment here.
+# send_to_self COMMAND...: sends each argument to this node as one command, and prints the replies. Uses a single
+# redis-cli, because every new process prolongs the write pause.
 send_to_self() { printf '%s\n' "$@" | query_self; }
 
-# note_replicas INFO: sets replicas, how many there are, and roll_call: has those say who they are and what, through one redis-cli. Without
-# the silent, each of which would cost all our patience, and without strangers, who would be told the password.
+# parse_replicas INFO: reads the replicas from the reply to INFO replication.
+# Sets `replica_count` (online replicas) and `role_queries`, a redis-cli script that prints the address and ROLE of
+# each. The script omits replicas with a lag above 2 s, which could use up the timeout, and unmanaged replicas, which
+# must not receive the password.
 parse_replicas() {
   replica_count=$(printf '%s\n' "$1" | grep -c '^slave[0-9]*:.*state=online')
   role_queries=$(printf '%s\n%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
@@ -236,8 +271,9 @@ parse_replicas() {
     /^slave[0-9]+:.*state=online/ && ($2 " " $4) in managed && $10 + 0 <= 2 { print "connect", $2, $4; print "ECHO node," $2 "," $4; print "ROLE" }')
 }
 
-# pause_writes: sets lacking, how many replicas have not all that was written. They are asked: by themselves they tell once a second, and a
-# master that is paused does not ask them (beforeSleep).
+# pause_writes: starts or renews the write pause, and sets `lagging_count` to the number of replicas behind the master's
+# offset. Queries the replicas directly, because they report their offset only once per second, and a paused master does
+# not request it (beforeSleep in the Redis source).
 pause_writes() {
   lagging_count=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" 'INFO replication' "$role_queries" | awk -F '[,=]' -v replicas="$replica_count" '
     sub(/^master_repl_offset:/, "") { offset = $0 }
@@ -247,8 +283,12 @@ pause_writes() {
     END { for (address in offsets) if (offsets[address] + 0 < offset + 0) lagging++; print offset == "" ? replicas : lagging + 0 }')
 }
 
-# note_sentinels: sets to_ask, those that answer, the last one first: clients ask in order, and the one that leads is the last to tell of the new
-# master. That one is leader, "host port", with leader_id. Little patience for the silent: a Sentinel on the same machine lingers for 3 s.
+# probe_sentinels: finds the reachable Sentinels and selects one to lead the failover.
+# Sets `reachable_sentinels` and `unreachable_sentinels` (one "HOST PORT" per line, in reverse order), `leader`
+# ("HOST PORT") and `leader_id`.
+# The leader is the last reachable Sentinel, because clients query the Sentinels in order and the leader is the last to
+# report the new master. The timeout is only 1 s, because a Sentinel on the same Kubernetes node keeps running for just
+# 3 s.
 probe_sentinels() {
   reachable_sentinels='' unreachable_sentinels='' leader=''
   while read -r sentinel_host sentinel_port; do
@@ -263,7 +303,8 @@ $SENTINELS
 SENTINELS
 }
 
-# fails_over: has one of the Sentinels begun a failover, or somebody asked for it before?
+# request_failover: sends SENTINEL FAILOVER to each Sentinel in turn, the reachable ones first. Succeeds as soon as one
+# starts a failover or reports one in progress.
 request_failover() {
   while read -r sentinel_host sentinel_port; do
     [ -n "$sentinel_host" ] || continue
@@ -274,28 +315,34 @@ SENTINELS
   return 1
 }
 
-# open_lines: to the leader, before clients wait: on a machine that is drained each process that is started then costs them 0.05 to 0.2 s. Its events
-# come on descriptor 3; a redis-cli takes commands on 4 and answers on 5. Both end by themselves, so that no `read` waits for good.
+# connect_to_leader: opens two connections to the leader. Descriptor 3 receives its events. Descriptor 4 sends commands
+# to a redis-cli, and descriptor 5 receives the replies. Both connections time out after 4 s, so no `read` blocks
+# forever.
+# Call it before pausing writes: on a Kubernetes node that is being drained, starting a process takes 0.05 to 0.2 s.
 connect_to_leader() {
   fifo_dir=$node_dir/lines
   rm -rf "$fifo_dir"
   [ -n "$leader" ] && mkdir "$fifo_dir" && mkfifo "$fifo_dir/events" "$fifo_dir/in" "$fifo_dir/out" || return 1
   (query_timeout=4 && query_server "${leader% *}" "${leader#* }" PSUBSCRIBE '*') >"$fifo_dir/events" 2>/dev/null </dev/null &
   (query_timeout=4 && query_server "${leader% *}" "${leader#* }") <"$fifo_dir/in" >"$fifo_dir/out" 2>/dev/null &
-  exec 3<"$fifo_dir/events" 4<>"$fifo_dir/in" 5<"$fifo_dir/out" # 4 both ways: to write when it has ended is no SIGPIPE
+  exec 3<"$fifo_dir/events" 4<>"$fifo_dir/in" 5<"$fifo_dir/out" # 4 is read-write, to avoid SIGPIPE after redis-cli exits
   rm -rf "$fifo_dir"
   read -r word <&3 && [ "$word" = psubscribe ]
 }
 
-# note_followers INFO: sets them, "host port" of each replica. Fails with one that `spread` cannot tell: a stranger, or one that is silent.
+# list_replica_addresses INFO: sets `replica_addresses` to the "HOST PORT" of each replica in the reply to INFO
+# replication. Fails if propagate_decision could not reconfigure one of them, because it is unmanaged or its lag is
+# above 2 s.
 list_replica_addresses() {
   replica_addresses=$(printf '%s\n' "$REDIS_NODES" "$1" | awk -F '[ ,=]' '
     NF == 3 { managed[$2 " " $3] }
     /^slave[0-9]+:/ { if (!(($2 " " $4) in managed) || $10 + 0 > 2) exit 1; print $2, $4 }')
 }
 
-# leader_promotes: follows it until it has told a replica to be master. Sets chosen, "host port", and epoch, which is in none of its replies before
-# the switch: sentinelStartFailover tells `+new-epoch` right before `+try-failover`.
+# await_promotion: reads the leader's events until it has sent the promotion command to a replica. Fails if the failover
+# is aborted or the connection closes.
+# Sets `candidate` ("HOST PORT") and `epoch`. No Sentinel reply contains the new epoch before the switch, but
+# sentinelStartFailover in the Redis source emits `+new-epoch` immediately before `+try-failover`.
 await_promotion() {
   channel='' new_epoch='' epoch=''
   while read -r word _ candidate_host candidate_port _ <&3; do
@@ -310,9 +357,10 @@ await_promotion() {
   return 1
 }
 
-# chosen_obeys: waits until it answers as master. One question is always ahead, for the promotion ends the connection and may swallow one.
+# await_master_role: waits until `candidate` reports the master role. Keeps one extra ROLE command queued, because the
+# promotion closes the connection and one command may be lost.
 await_master_role() {
-  case $NEWLINE$replica_addresses$NEWLINE in *"$NEWLINE$candidate$NEWLINE"*) ;; *) return 1 ;; esac # a stranger would be told the password
+  case $NEWLINE$replica_addresses$NEWLINE in *"$NEWLINE$candidate$NEWLINE"*) ;; *) return 1 ;; esac # never send the password to an unknown server
   printf '%s\n' "connect $candidate" ROLE ROLE >&4
   while read -r word <&5; do
     case $word in master) return 0 ;; slave) echo ROLE >&4 ;; esac
@@ -320,7 +368,8 @@ await_master_role() {
   return 1
 }
 
-# at_each PLACES BUT COMMAND: has redis-cli give it at each "host port" but one.
+# print_for_each ADDRESSES EXCLUDED COMMAND: prints a redis-cli script that runs COMMAND at each address except
+# EXCLUDED. ADDRESSES has one "HOST PORT" per line.
 print_for_each() {
   while read -r target; do
     [ -z "$target" ] || [ "$target" = "$2" ] || printf '%s\n' "connect $target" "$3"
@@ -329,8 +378,11 @@ $1
 PLACES
 }
 
-# spread: tells replicas and Sentinels what the leader has decided, as it will itself up to a second later (spread.ts). The steward would, but it may
-# be leaving the same machine. Replicas first: a leader that hears its own decision back does not point them any more.
+# propagate_decision: points this node, the replicas and the other Sentinels to `candidate`, up to a second before the
+# leader would. The supervisor normally does this, but it may be shutting down on the same Kubernetes node. Closes
+# descriptor 4.
+# The replicas come first, because a leader that receives its own decision from another Sentinel stops reconfiguring
+# them.
 propagate_decision() {
   hello="${leader% *},${leader#* },$leader_id,$epoch,$MASTER_NAME,${candidate% *},${candidate#* },$epoch"
   {
@@ -343,14 +395,17 @@ propagate_decision() {
   while read -r _ <&5; do :; done
 }
 
-# promoted: sets successor, "host port" of another node that is master by now.
+# find_successor: renews the write pause, and succeeds if one of the replicas has become master. Sets `successor` to its
+# "HOST PORT".
 find_successor() {
   successor=$(send_to_self "CLIENT PAUSE $PAUSE_MS WRITE" "$role_queries" | awk -F, '$1 == "node" { address = $2 " " $3; getline; if ($1 == "master") { print address; exit } }')
   [ -n "$successor" ]
 }
 
-# is_left_to_us: is this the master, once no switchover moves it? Sets info. Two failovers that are asked for at once may get one config
-# epoch. We write `leaving` and then look for a hold, a switchover does it the other way round: one of the two sees the other.
+# should_switch_over: succeeds if this node is still the master after any running switchover has finished. Waits up to
+# about 10 s for the restart hold of that switchover. Sets `info` to the reply to INFO replication.
+# Two concurrent failover requests could get the same config epoch. This function creates `leaving` and then checks for
+# a hold, and set_restart_hold does the reverse, so at least one of them detects the other.
 should_switch_over() {
   : >"$leaving_file"
   tries=0
@@ -358,7 +413,7 @@ should_switch_over() {
     case $info in *role:master*) ;; *) break ;; esac
     hold_until=0
     [ ! -s "$HOLD_FILE" ] || read -r hold_until _ <"$HOLD_FILE"
-    # One that was killed leaves its hold.
+    # Limit the wait, because a switchover that was killed leaves its hold behind.
     [ "$hold_until" -gt "$(date +%s)" ] && [ "$tries" -lt 50 ] || return 0
     tries=$((tries + 1))
     sleep 0.2
@@ -366,7 +421,7 @@ should_switch_over() {
   return 1
 }
 
-# await_successor: sets it, by asking the replicas.
+# await_successor: calls find_successor until it succeeds, which sets `successor`. Fails after 100 retries, 50 ms apart.
 await_successor() {
   tries=0
   until find_successor; do
@@ -376,16 +431,21 @@ await_successor() {
   done
 }
 
-# follow SUCCESSOR: clients that wait are sent away: they have written nothing, and find the new master at once. The pause ends only for a replica:
-# the steward or a Sentinel may end this connection, and redis-cli goes on without the command that it had sent.
+# demote_self "HOST PORT": makes this node a replica of that address and disconnects the paused clients. Their pending
+# writes have not run, and they reconnect to the new master immediately.
+# Ends the pause only if ROLE confirms the demotion: the supervisor or a Sentinel may kill this connection, and
+# redis-cli then skips the command that it was sending.
 demote_self() {
   case $(send_to_self "REPLICAOF $1" 'CLIENT KILL TYPE normal' 'CONFIG REWRITE' ROLE) in *slave*) query_self CLIENT UNPAUSE >/dev/null ;; esac
 }
 
+# switch_over: moves the master role to a replica before the pod stops. Pauses writes, waits up to about 2 s for the
+# replicas to catch up, requests a failover and demotes this node. Does nothing unless this node is a master with an
+# online replica. If the failover fails, logs that and returns.
 switch_over() {
   should_switch_over || return 0
   parse_replicas "$info"
-  [ "$replica_count" -gt 0 ] || return 0 # nobody to hand over to
+  [ "$replica_count" -gt 0 ] || return 0 # no replica to promote
   prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   probe_sentinels
   propagate='' reply=''
@@ -394,7 +454,7 @@ switch_over() {
   while pause_writes && [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
     sleep 0.05
-    parse_replicas "$(query_self INFO replication)" # one may have fallen silent
+    parse_replicas "$(query_self INFO replication)" # a replica may have become unreachable
   done
   if [ -n "$propagate" ]; then echo "SENTINEL FAILOVER $MASTER_NAME" >&4 && read -r reply <&5; fi
   case $reply in
@@ -409,16 +469,19 @@ switch_over() {
     log_message 'ends as master: the Sentinels have promoted no other node in time'
     return
   fi
-  # Whatever is set aside of this node's files from now on has nothing that its successor lacks: the next start of the pod throws it away.
+  # If all replicas caught up, AOF files preserved from now on contain no lost writes. Record the files that existed
+  # before, so that the pod's next start can delete the others.
   [ "$lagging_count" -gt 0 ] || printf '%s\n' "$prior_lost_writes" >"$node_dir/handed-over"
   [ -z "$propagate" ] || propagate_decision
   demote_self "$successor"
   log_message "has handed over to $successor"
 }
 
-# hold LINE: keeps it from starting as master, for whoever is about to move the master; refused while it hands over by itself.
+# set_restart_hold "UNTIL REASON": writes HOLD_FILE, which keeps this node from starting as master until UNTIL (Unix
+# seconds). A process takes the hold before it moves the master. Exits with 1 if the write fails or the pod has begun
+# its own switchover.
 set_restart_hold() {
-  # Atomically: the start script reads an empty file as no hold.
+  # Write atomically, because node-start.sh treats an empty file as no hold.
   { printf '%s\n' "$1" >"$HOLD_FILE.$$" && mv -f "$HOLD_FILE.$$" "$HOLD_FILE"; } || exit 1
   [ -e "$leaving_file" ] || return 0
   rm -f "$HOLD_FILE"

@@ -1,21 +1,22 @@
 #!/bin/sh
-# Ends a cluster that a program started for itself, once that program is gone.
+# Removes a temporary cluster after the process that created it has exited.
 #
-#   sh reaper.sh DIR RUN_DIR  < a pipe that the program holds open
+#   sh reaper.sh DIR RUN_DIR  < a pipe that the parent process keeps open
 #
-# The program says `done` when it has taken everything down itself. If its end of the pipe closes without that
-# word, it has exited, crashed or been killed with -9, which no handler inside it could notice: then every process
-# that RUN_DIR names is killed, and DIR is deleted.
+# The parent writes `done` after it has removed the cluster itself. If the pipe closes without that line, the parent has
+# exited, crashed or received SIGKILL, which it cannot handle. This script then kills every process recorded in RUN_DIR
+# and deletes DIR.
 set -u
 dir=$1 run_dir=$2
-# Ctrl-C and a closed terminal end the program; we still have to clean up after it.
+# Ctrl-C or a closed terminal stops the parent. This script must survive to clean up.
 trap '' HUP INT TERM
 
 while read -r word; do
   [ "$word" = "done" ] && exit 0
 done
 
-# What tells a process from a later one with the same pid, as in node-start.sh.
+# read_identity PID: prints the start time of the process, which distinguishes it from a later process with the same PID
+# (see node-start.sh). Prints nothing if the process has exited.
 read_identity() {
   if [ -r "/proc/$1/stat" ]; then
     sed 's/.*) //' "/proc/$1/stat" 2>/dev/null | awk '$1 != "Z" && $1 != "X" { print $20 }'
@@ -24,14 +25,16 @@ read_identity() {
   fi
 }
 
-# end PID IDENTITY: false if it was not there any more.
+# kill_process PID IDENTITY: sends SIGKILL if the process still has that identity. Fails if it has already exited.
 kill_process() {
   [ -n "$1" ] && [ -n "$2" ] && [ "$(read_identity "$1")" = "$2" ] && kill -9 "$1" 2>/dev/null
 }
 
+# read_json_field KEY FILE: prints the string or number that KEY has in a JSON file.
 read_json_field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$2"; }
 
-# end_all: false if nothing was left. The steward first: it would bring nodes back.
+# kill_all: kills every process recorded in RUN_DIR, and fails if none was running. Kills the supervisor first, because
+# it would restart the nodes.
 kill_all() {
   kill_status=1
   for lock_file in "$run_dir"/claims/steward/*.json; do
@@ -46,13 +49,13 @@ kill_all() {
   return $kill_status
 }
 
-# A start script may have been on its way and not have noted its pid yet.
+# Repeat until five consecutive rounds find nothing, because a start script may not have written its PID file yet.
 idle_rounds=0
 while [ $idle_rounds -lt 5 ]; do
   if kill_all; then idle_rounds=0; else idle_rounds=$((idle_rounds + 1)); fi
   sleep 0.1
 done
-# Small file systems that a drill has filled there.
+# Unmount the small file systems that a disk-full drill has mounted below DIR.
 [ -r /proc/mounts ] && awk -v d="$dir/" 'index($2, d) == 1 { print $2 }' /proc/mounts | while read -r mount; do
   umount "$mount"
 done

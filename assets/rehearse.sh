@@ -1,13 +1,21 @@
 #!/bin/sh
-# Starts servers with configurations that nobody has used yet, and shows what they make of them.
+# Runs a config dry run: starts temporary servers with new configurations and prints their logs and replies.
 #
 #   sh rehearse.sh REDIS_SERVER REDIS_CLI DIR
 #
-# Each directory DIR/N has `conf`, and in `first` and `again` the commands to send before and after a restart from the
-# configuration that the server has written back. `sentinel` makes it a Sentinel, `secret` holds its password, `user` who has it, `scripts`
-# lists files that must be there and may not run, `check` is a configuration that is only read. The configuration
-# names a socket `s` in its own directory and no port; a data node opens a loopback port only while a replica syncs from it. It needs no more than a POSIX shell, so that an image's own
-# server can be asked, too. It deletes DIR at its end, which comes within moments.
+# Each directory DIR/N describes one test, with these files:
+#   conf      the configuration
+#   first     the commands to send after the first start
+#   again     the commands to send after a restart from the configuration that the server has rewritten
+#   sentinel  optional: if it exists, the server runs as a Sentinel
+#   secret    optional: the password
+#   user      optional: the ACL user for that password
+#   scripts   optional: paths of scripts that must exist but must not run; each becomes a link to `true`
+#   check     optional: a second configuration that the server only parses
+#
+# The configuration specifies the Unix socket `s` in its own directory, and no port. A Redis node opens a loopback port
+# only while a test replica syncs from it. The script needs only a POSIX shell, so it can also test the server in a
+# container image. It deletes DIR when it finishes.
 set -u
 umask 077
 
@@ -16,12 +24,12 @@ if command -v timeout >/dev/null 2>&1; then timeout_prefix='timeout 10'; else ti
 noop_binary=/bin/true
 [ -x "$noop_binary" ] || noop_binary=/usr/bin/true
 
-# begin FILE: starts the server, and returns 0 once it answers, 1 if it has ended. Sets `stranger` to what it tells who
-# gives no password.
+# start_server LOG_FILE: starts the server in the current directory. Returns 0 once it replies, or 1 if it exits or
+# never replies. Sets `unauthenticated_reply` to its reply to a PING without a password.
 start_server() {
   rm -f s pid ended
-  # A shell of its own writes the pid that the server will have, and another one sees it end.
-  # shellcheck disable=SC2016 # they are the inner shell's
+  # The inner shell writes its PID and becomes the server. The outer subshell creates `ended` when the server exits.
+  # shellcheck disable=SC2016 # the inner shell expands these variables
   (
     sh -c 'echo $$ >pid; exec "$0" "$@"' "$server" conf $mode >"$1" 2>&1 </dev/null
     echo >ended
@@ -30,7 +38,7 @@ start_server() {
   while [ ! -e ended ]; do
     if [ -S s ]; then
       unauthenticated_reply=$($timeout_prefix "$cli" -s s PING 2>&1 </dev/null)
-      # A server that refuses its users ends when it listens already: `Error: Server closed the connection`.
+      # A server that rejects its ACL users exits after it has started listening: `Error: Server closed the connection`.
       case $unauthenticated_reply in *'Could not connect'* | 'Error: '*) ;; *) return 0 ;; esac
     fi
     tries=$((tries + 1))
@@ -43,7 +51,7 @@ start_server() {
   return 1
 }
 
-# finish SIGNAL: ends the server, and has the last word if it will not go.
+# stop_server SIGNAL: signals the server and waits for it to exit. Sends SIGKILL after about 5 s.
 stop_server() {
   read -r pid <./pid
   kill "-$1" "$pid" 2>/dev/null
@@ -55,7 +63,8 @@ stop_server() {
   done
 }
 
-# send: the replies to the commands on stdin, as its owner.
+# send_commands: sends the commands on stdin to the server and prints the replies. Authenticates with `user` and
+# `secret` if there is a password.
 send_commands() {
   if [ -n "$secret" ]; then
     REDISCLI_AUTH=$secret $timeout_prefix "$cli" -s s ${user:+--user "$user"} --no-raw 2>&1
@@ -64,7 +73,8 @@ send_commands() {
   fi
 }
 
-# query COMMAND...: sends one command. It goes through stdin because it may contain a password.
+# query_server COMMAND...: sends one command and prints the reply. Uses stdin, because the command may contain a
+# password.
 query_server() { printf '%s\n' "$*" | send_commands; }
 
 # open_port: makes the server listen on a free loopback port, and sets `port`. Replication cannot use a Unix socket.
@@ -86,7 +96,8 @@ await_sync() {
   done
 }
 
-# replicate: syncs a replica with the original configuration from the running server. Prints `synced`, or else the replica's log.
+# test_replication: syncs a replica with the original configuration from the running server. Prints `synced` on success,
+# and otherwise an error or the replica's log. Runs in a subshell.
 test_replication() (
   password=''
   if [ -z "$secret" ]; then
@@ -106,12 +117,15 @@ test_replication() (
   stop_server KILL
 )
 
+# test_config TEST_DIR: starts the server, sends `first`, restarts it, sends `again` and, for a Redis node, tests
+# replication. Writes the output of each step to a file in TEST_DIR.
+# Sets `mode`, `secret` and `user` for the functions above. Changes the directory, so call it in a subshell.
 test_config() {
   cd "$1" || return
   mode='' stop_signal=TERM secret='' user=''
   [ ! -s secret ] || read -r secret <./secret
   [ ! -s user ] || read -r user <./user
-  # What a Sentinel knows is on its disk already, and it would take its time to leave.
+  # Kill a Sentinel: its state is already on disk, and a clean shutdown is slow.
   if [ -e sentinel ]; then mode=--sentinel stop_signal=KILL; fi
   if [ -e scripts ]; then
     while IFS= read -r script; do
@@ -135,7 +149,7 @@ for test_dir in "$dir"/*/; do
 done
 wait
 
-# Every line of theirs is indented, so that none is taken for one of ours.
+# Print each output file under the header "N NAME". Indent its lines, so that they cannot be mistaken for a header.
 cd "$dir" || exit
 set --
 for output_file in */checked */started */stranger */replies */restarted */kept */replicated; do

@@ -1,6 +1,7 @@
-// Builds the benches and runs them: `npm run bench -- [NAME]... [--runs N] [--quick] [--markdown]`.
+// Builds and runs the benchmarks: `npm run bench -- [NAME]... [--runs N] [--quick] [--markdown]`.
 //
-// They are TypeScript and use the sources of Vedette itself to look at clusters; what they measure is dist/.
+// The benchmarks are written in TypeScript. They import Vedette's sources to observe clusters, but they measure the
+// build in dist/.
 import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";

@@ -1,27 +1,28 @@
 #!/bin/sh
-# Brings what Vedette needs and says what it does and why. Prints nothing when all of it is there.
+# Installs missing dependencies and builds Vedette, and reports each step with its reason. Prints nothing if everything
+# is up to date.
 #
-#   scripts/bootstrap.sh runtime   what `make up` needs: Redis and its tools, npm packages, the build
-#   scripts/bootstrap.sh docker    what `make up RUNTIME=docker` needs: Docker and Compose in the place of Redis
-#   scripts/bootstrap.sh test      what `make test` needs: all of it; Docker only where this is Debian and root
-#   scripts/bootstrap.sh monitoring   what stands beside: Prometheus and the exporter, unless vedette.yaml says
-#                                  `monitoring: off`; Alertmanager and HAProxy where it has one; does without what it
-#                                  cannot have
-#   scripts/bootstrap.sh lint      what `make lint` needs: ShellCheck, npm packages and the build
-#   scripts/bootstrap.sh build     what works without Redis needs: npm packages and the build
+#   scripts/bootstrap.sh runtime     for `make up`: Redis and its tools, npm packages and the build
+#   scripts/bootstrap.sh docker      for `make up RUNTIME=docker`: Docker and Compose instead of Redis
+#   scripts/bootstrap.sh test        for `make test`: everything; Docker only as root on Debian
+#   scripts/bootstrap.sh monitoring  Prometheus and the exporter, unless vedette.yaml has `monitoring: off`;
+#                                    Alertmanager and HAProxy if configured. A failed installation is not an error.
+#   scripts/bootstrap.sh lint        for `make lint`: ShellCheck, npm packages and the build
+#   scripts/bootstrap.sh build       for commands that do not need Redis: npm packages and the build
 #
-# (`install-redis MANAGER PACKAGES` and `install-docker PACKAGES` are the parts that need root; the script calls itself
-# with them.)
+# The script calls itself with `install-redis MANAGER PACKAGES` or `install-docker PACKAGES` for the steps that need
+# root. `install-redis` installs any packages without starting their services, not only Redis.
 #
-# Everything is said on stderr, so that `make status ARGS=--json | jq` works on the first day too.
-# POSIX sh on purpose, and as few processes as possible: this runs before every make target.
+# All messages go to stderr, so that `make status ARGS=--json | jq` also works on the first run. The script runs before
+# every make target, so it uses POSIX sh and starts as few processes as possible. All variables are global; "Sets" in a
+# function's comment lists the results that other functions read.
 set -eu
 
 node_minimum=20.19
 redis_minimum=6.2
 
-# Where Debian asks whether a package may start its service, where systemd keeps units, and whose packages of Python
-# Debian's are. Tests override all.
+# Debian's policy script for service starts, the systemd unit directories, and the interpreter that sees Debian's Python
+# packages. Tests override all three.
 policy_file=${VEDETTE_POLICY_RC_D:-/usr/sbin/policy-rc.d}
 unit_directories=${VEDETTE_UNIT_DIRS:-/etc/systemd/system /lib/systemd/system /usr/lib/systemd/system}
 python=${VEDETTE_PYTHON:-/usr/bin/python3}
@@ -29,24 +30,28 @@ policy_marker='Temporary, from the installation of Vedette'
 owns_policy=no
 log_file=
 
+# log_message TEXT...: prints a line to stderr.
 log_message() {
   printf '%s\n' "$*" >&2
 }
 
+# die TEXT...: prints a line to stderr and exits with 1.
 die() {
   log_message "$@"
   exit 1
 }
 
+# has_command NAME: succeeds if the command is available.
 has_command() {
   command -v "$1" >/dev/null 2>&1
 }
 
+# is_root_with_apt: succeeds if the script runs as root on a system with apt-get.
 is_root_with_apt() {
   has_command apt-get && [ "$(id -u)" -eq 0 ]
 }
 
-# at_least 20.20.2 20.19: compares major and minor.
+# is_version_at_least VERSION MINIMUM: compares the major and minor numbers, for example of 20.20.2 and 20.19.
 is_version_at_least() {
   major=${1%%.*} rest=${1#*.}
   minor=${rest%%.*}
@@ -57,6 +62,7 @@ is_version_at_least() {
 
 # --- Node.js -------------------------------------------------------------------------------------------------
 
+# check_node: exits with an error unless Node.js `node_minimum` or later is on the PATH.
 check_node() {
   download_hint='https://nodejs.org/en/download has it for every system.'
   has_command node || die "Vedette needs Node.js $node_minimum or newer, and there is no \`node\` on the PATH. $download_hint"
@@ -65,6 +71,7 @@ check_node() {
     die "Vedette needs Node.js $node_minimum or newer; \`node\` here is $node_version. $download_hint"
 }
 
+# install_npm_packages: runs `npm ci` if node_modules is missing or older than package-lock.json.
 # shellcheck disable=SC3013 # dash, bash and BusyBox all support -nt
 install_npm_packages() {
   lock=node_modules/.package-lock.json
@@ -77,12 +84,14 @@ install_npm_packages() {
   fi
   has_command npm || die "Vedette needs npm to install its packages ($reason), and there is no \`npm\` on the PATH."
   log_message "Running npm ci ($reason) ..."
-  # --include=dev: everything is a development dependency (it is bundled), and NODE_ENV=production would skip it.
+  # All packages are development dependencies, because they are bundled. Without --include=dev, NODE_ENV=production
+  # would skip them.
   npm ci --include=dev --no-audit --no-fund --loglevel=error >&2 ||
     die 'npm ci failed (see above). Is the package registry reachable? Then run the same make command again.'
   touch "$lock"
 }
 
+# build_if_stale: runs the build unless dist/.stamp is at least as new as all its inputs.
 build_if_stale() {
   newer=
   if [ -f dist/.stamp ]; then
@@ -95,17 +104,19 @@ build_if_stale() {
 
 # --- Redis ---------------------------------------------------------------------------------------------------
 
+# find_missing_redis: sets `missing` to the Redis binaries that are not on the PATH.
 find_missing_redis() {
   missing=
   for binary in redis-server redis-sentinel redis-cli redis-benchmark redis-check-rdb; do
     has_command "$binary" && continue
-    # Elsewhere than on Debian it is only another name for `redis-server --sentinel`.
+    # Only Debian packages redis-sentinel separately. Elsewhere it is an alias for `redis-server --sentinel`.
     [ "$binary" = redis-sentinel ] && has_command redis-server && ! has_command apt-get && continue
     missing="$missing $binary"
   done
   missing=${missing# }
 }
 
+# check_redis_version: exits with an error unless redis-server is version `redis_minimum` or later.
 check_redis_version() {
   redis_version=$(redis-server --version) || die 'redis-server is on the PATH but does not run.'
   redis_version=${redis_version#* v=}
@@ -115,7 +126,8 @@ check_redis_version() {
       'https://redis.io/docs/latest/operate/oss_and_stack/install/ has newer packages.'
 }
 
-# Sets manager, packages and command (what a person with root would type).
+# choose_redis_packages: selects the packages for the binaries in `missing`. Exits if no supported package manager
+# exists. Sets `manager`, `packages` and `install_command` (the command for a manual installation).
 choose_redis_packages() {
   if has_command apt-get; then
     manager=apt-get packages=
@@ -130,7 +142,7 @@ choose_redis_packages() {
     install_command="sudo apt-get update && sudo apt-get install -y --no-install-recommends $packages"
     services=$(list_new_services "$packages")
     if [ -n "$services" ] && has_command systemctl; then
-      # Debian starts what it installs, on the very ports that the cluster wants.
+      # Debian starts the services that it installs, and they would occupy the cluster's ports.
       install_command="$install_command && sudo systemctl disable --now $services"
     fi
   elif has_command dnf; then
@@ -143,6 +155,7 @@ choose_redis_packages() {
   fi
 }
 
+# has_unit SERVICE: succeeds if a systemd unit file exists for the service.
 has_unit() {
   for directory in $unit_directories; do
     [ -e "$directory/$1.service" ] && return 0
@@ -150,7 +163,7 @@ has_unit() {
   return 1
 }
 
-# Of these packages, the services that the installation will bring and that were not there before.
+# list_new_services "PACKAGE...": prints the services that these packages may add and that do not exist yet.
 list_new_services() {
   found=
   for package in $1; do
@@ -175,6 +188,8 @@ list_new_services() {
   printf '%s' "${found# }"
 }
 
+# install_redis: installs the missing Redis binaries with Homebrew, as root or with passwordless sudo. Otherwise prints
+# the command for a manual installation and exits with 1.
 install_redis() {
   find_missing_redis
   [ -n "$missing" ] || return 0
@@ -182,13 +197,13 @@ install_redis() {
   uid=$(id -u)
   explanation="Vedette runs real Redis processes and these are missing: $missing."
   if [ "$manager" = brew ]; then
-    # Homebrew refuses root, and starts no service on its own.
+    # Homebrew refuses to run as root, and does not start services.
     [ "$uid" -ne 0 ] || die "$explanation Run this as an ordinary user, then make again:" "$install_command"
     log_message "$explanation Running: $install_command"
     brew install redis >&2 || die "brew install redis failed (see above)."
   elif [ "$uid" -eq 0 ]; then
     log_message "$explanation Installing with $manager: $packages"
-    trap : INT # Ctrl-C is for the part that has to clean up; we wait until it has
+    trap : INT # on Ctrl-C, wait for the child process to clean up
     sh "$self" install-redis "$manager" "$packages" || exit 1
   elif has_command sudo && sudo -n true 2>/dev/null; then
     log_message "$explanation Installing with sudo $manager: $packages"
@@ -211,6 +226,8 @@ install_redis() {
 
 # --- Docker --------------------------------------------------------------------------------------------------
 
+# find_missing_docker BINARY...: sets `missing` to the binaries that are not on the PATH, plus docker-compose if Compose
+# is unavailable.
 find_missing_docker() {
   missing=
   for binary in "$@"; do
@@ -220,7 +237,7 @@ find_missing_docker() {
   missing=${missing# }
 }
 
-# Sets packages to what Debian has the missing programs in.
+# choose_docker_packages: sets `packages` to the Debian packages for the binaries in `missing`.
 choose_docker_packages() {
   packages=
   for binary in $missing; do
@@ -233,6 +250,8 @@ choose_docker_packages() {
   packages=${packages# }
 }
 
+# install_docker: installs Docker and Compose with apt-get if they are missing. Without apt-get or root access, prints
+# instructions and exits with 1.
 install_docker() {
   find_missing_docker docker
   [ -n "$missing" ] || return 0
@@ -257,23 +276,25 @@ install_docker() {
   hash -r
 }
 
-# --- What tests need ------------------------------------------------------------------------------------------
+# --- Test dependencies -----------------------------------------------------------------------------------------
 
-# Each lacking_… sets packages to those of Debian's that this machine has not.
+# Each find_packages_for_GROUP function sets `packages` to the Debian packages of that group that are missing. Some
+# callers build the function name from GROUP.
 
+# find_packages_for_redis: sets `packages` for Redis and its tools.
 find_packages_for_redis() {
   packages=
   find_missing_redis
   [ -z "$missing" ] || choose_redis_packages
 }
 
-# Tests start an engine of their own, which takes root.
+# find_packages_for_engine: sets `packages` for Docker. The tests start their own Docker engine, which requires root.
 find_packages_for_engine() {
   find_missing_docker docker dockerd iptables
   choose_docker_packages
 }
 
-# An S3 server, for the tests of backups in a bucket.
+# find_packages_for_swift: sets `packages` for OpenStack Swift, the S3 server for the backup tests.
 find_packages_for_swift() {
   packages=
   for part in proxy account container object; do
@@ -282,7 +303,8 @@ find_packages_for_swift() {
   packages=${packages# }
 }
 
-# redis-py (and Celery, with ALL=1) for the client guides, strace to slow down a disk, and Chromium for the console.
+# find_packages_for_test_tools: sets `packages` for redis-py and, with ALL=1, Celery (client guides), strace (slow disk
+# simulation) and Chromium (console).
 find_packages_for_test_tools() {
   packages=
   "$python" -c 'import redis' 2>/dev/null || packages=python3-redis
@@ -292,18 +314,21 @@ find_packages_for_test_tools() {
   packages=${packages# }
 }
 
+# find_packages_for_shellcheck: sets `packages` for ShellCheck.
 find_packages_for_shellcheck() {
   packages=
   has_command shellcheck || packages=shellcheck
 }
 
+# install_shellcheck: installs ShellCheck if it is missing. A failure is only reported.
 install_shellcheck() {
   find_packages_for_shellcheck
   install_optional 'The linter' "$packages" 'The shell script check will fail.'
 }
 
-# A run of apt-get takes five seconds before it installs anything, and a new machine lacks six things. Where one package
-# cannot be had apt-get installs none; what is still missing afterwards is tried part by part.
+# install_all_test_packages: installs the missing packages of all groups in one apt-get run, because each run has about
+# 5 s of overhead. Does nothing unless at least two groups are incomplete. Requires root.
+# If one package is unavailable, apt-get installs none. The caller then installs the groups one by one.
 install_all_test_packages() {
   all_packages='' group_count=0
   for group in redis monitoring proxy engine swift test_tools shellcheck; do
@@ -315,7 +340,8 @@ install_all_test_packages() {
   sh "$self" install-redis apt-get "${all_packages# }" || log_message 'Trying them part by part.'
 }
 
-# install_for_tests LACKING WHAT WITHOUT
+# install_for_tests GROUP SUBJECT FAILURE_MESSAGE: installs the missing packages of GROUP. SUBJECT names the tests that
+# need them. Prints FAILURE_MESSAGE if the installation fails. Requires root.
 install_for_tests() {
   "find_packages_for_$1"
   [ -n "$packages" ] || return 0
@@ -324,8 +350,10 @@ install_for_tests() {
   hash -r
 }
 
-# from_conda_forge PACKAGE=VERSION PROGRAM WHO: what Debian lacks. It goes below node_modules, which takes no root, and so
-# after `npm ci`.
+# install_from_conda_forge PACKAGE=VERSION BINARY SUBJECT: installs a package that Debian lacks. SUBJECT names the tests
+# that need it. A failure is only reported.
+# The package goes into node_modules/.cache, which needs no root. Call this function after `npm ci`, which deletes
+# node_modules.
 install_from_conda_forge() {
   [ ! -x "node_modules/.cache/$2/bin/$2" ] || return 0
   if ! has_command micromamba; then
@@ -337,7 +365,8 @@ install_from_conda_forge() {
     log_message 'They will be skipped.'
 }
 
-# All that lies in this directory, and takes no root.
+# prepare_checkout_for_tests: installs the test dependencies that live inside the checkout, and builds Vedette. Does not
+# require root.
 prepare_checkout_for_tests() {
   install_npm_packages
   has_command helm || install_from_conda_forge kubernetes-helm=4.2 helm 'The tests of the chart'
@@ -348,10 +377,11 @@ prepare_checkout_for_tests() {
   build_if_stale
 }
 
+# prepare_for_tests: installs everything that `make test` needs, and builds Vedette.
 prepare_for_tests() {
   if is_root_with_apt; then
-    # Side by side, and nothing goes through the pipe: Ctrl-C would not reach a job in the background.
-    # With a trap a shell waits for the part that has to clean up.
+    # The pipe carries no data. It runs both steps in parallel, and unlike a background job both receive Ctrl-C. The
+    # traps make each shell wait for its child process to clean up.
     trap 'exit 130' INT
     (trap 'exit 130' INT && install_all_test_packages) | prepare_checkout_for_tests
     trap - INT
@@ -373,9 +403,10 @@ prepare_for_tests() {
   install_optional 'The client, slow disk and console tests' "$packages" 'They will be skipped.'
 }
 
-# --- What stands beside the cluster ---------------------------------------------------------------------------
+# --- Auxiliary services ----------------------------------------------------------------------------------------
 
-# These take `all`, or `wanted` for what the topology has.
+# find_packages_for_monitoring all|wanted: sets `packages` for Prometheus, the exporter and Alertmanager. `wanted`
+# includes only the services that vedette.yaml enables.
 find_packages_for_monitoring() {
   packages=
   [ "$1" = all ] || ! grep -qs '^monitoring: *off' vedette.yaml || return 0
@@ -387,25 +418,31 @@ find_packages_for_monitoring() {
   packages=${packages# }
 }
 
+# find_packages_for_proxy all|wanted: sets `packages` for HAProxy. `wanted` includes it only if vedette.yaml enables the
+# proxy.
 find_packages_for_proxy() {
   packages=
   [ "$1" = all ] || { grep -qs '^proxy:' vedette.yaml && ! grep -qs '^proxy: *off' vedette.yaml; } || return 0
   has_command haproxy || packages=haproxy
 }
 
-# What watches the cluster is worth having and never a reason to fail.
+# install_monitoring all|wanted: installs the monitoring services. A failure is only reported, because the cluster runs
+# without them.
 install_monitoring() {
   find_packages_for_monitoring "$1"
   install_optional 'Metrics and alerts' "$packages" 'The cluster goes without them.'
 }
 
-# Neither is what leads clients to the master: `up` says that it is missing.
+# install_proxy all|wanted: installs HAProxy. A failure is only reported, and `vedette up` reports the missing proxy
+# too.
 install_proxy() {
   find_packages_for_proxy "$1"
   install_optional 'The proxy' "$packages" 'The cluster goes without it.'
 }
 
-# install_beside WHAT "PACKAGE..." WITHOUT
+# install_optional SUBJECT "PACKAGE..." FAILURE_MESSAGE: installs packages with apt-get, without starting their
+# services. SUBJECT names the feature that needs them. Prints FAILURE_MESSAGE if root is unavailable or the installation
+# fails. Does nothing without apt-get.
 install_optional() {
   [ -n "$2" ] && has_command apt-get || return 0
   case $1 in *s) verb=need ;; *) verb=needs ;; esac
@@ -423,23 +460,25 @@ install_optional() {
   hash -r
 }
 
-# Is the cluster of this directory one in containers? So it was started, or so its topology file says.
+# uses_docker: succeeds if the cluster in this directory was started in Docker, or vedette.yaml selects that runtime.
 uses_docker() {
   grep -qs '"runtime": "docker"' .vedette/*/cluster.json ||
     grep -qs '^runtime: *docker' vedette.yaml
 }
 
-# --- The part that runs as root ------------------------------------------------------------------------------
+# --- Steps that run as root ------------------------------------------------------------------------------------
 
+# clean_up: removes the temporary policy script and the log file.
 clean_up() {
   [ "$owns_policy" = no ] || rm -f "$policy_file"
   [ -z "$log_file" ] || rm -f "$log_file"
 }
 
-# While the packages are unpacked, Debian must not start redis on 6379 and 26379, nor an engine for mere tests.
+# forbid_service_start: installs a temporary policy-rc.d script, so that Debian does not start the new services, such as
+# Redis on ports 6379 and 26379 or a Docker engine that only the tests need. Sets `owns_policy`.
 forbid_service_start() {
   if [ -e "$policy_file" ]; then
-    # Somebody's own policy stays as it is; one of ours is what a `kill -9` of an earlier run left.
+    # Keep an administrator's policy. Replace one with the marker, which an earlier run left behind when it was killed.
     grep -q "$policy_marker" "$policy_file" || return 0
   fi
   owns_policy=yes
@@ -454,10 +493,13 @@ POLICY
   chmod 755 "$policy_file"
 }
 
+# run_apt ARG...: runs apt-get noninteractively and appends its output to `log_file`.
 run_apt() {
   DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 "$@" >>"$log_file" 2>&1
 }
 
+# apt_install "PACKAGE...": installs the packages. Runs `apt-get update` at most once, if the packages are unknown or
+# the first attempt fails.
 apt_install() {
   updated=no
   # shellcheck disable=SC2086 # a list of words
@@ -470,25 +512,26 @@ apt_install() {
   # shellcheck disable=SC2086
   run_apt -y install --no-install-recommends $1 && return 0
   [ "$updated" = no ] || return 1
-  # Lists that are some weeks old name versions that the mirrors no longer have.
+  # Outdated package lists can refer to versions that the mirrors no longer have.
   : >"$log_file"
   log_message 'Running apt-get update (the installation failed; its lists may be old) ...'
   # shellcheck disable=SC2086
   run_apt update && run_apt -y install --no-install-recommends $1
 }
 
-# A service of this very installation: not now, and not after the next reboot either.
+# disable_service SERVICE: stops a newly installed service and disables its start at boot. Ignores errors.
 disable_service() {
   if has_command systemctl; then
     systemctl disable --now "$1" >>"$log_file" 2>&1 || systemctl disable "$1" >>"$log_file" 2>&1 || true
   elif has_command update-rc.d; then
-    # Where somebody else's policy is in force, it may have allowed the start.
+    # An administrator's policy may have allowed the service to start.
     [ "$owns_policy" = yes ] || invoke-rc.d "$1" stop >>"$log_file" 2>&1 || true
     update-rc.d "$1" disable >>"$log_file" 2>&1 || true
   fi
 }
 
-# install_as_root MANAGER "PACKAGE..."
+# install_as_root MANAGER "PACKAGE...": installs the packages with apt-get or dnf, and disables the services that they
+# add. On failure, prints the end of the log and exits with 1. Sets `log_file`.
 install_as_root() {
   trap clean_up EXIT
   trap 'exit 129' HUP
@@ -507,7 +550,7 @@ install_as_root() {
       ;;
     *) die "scripts/bootstrap.sh: no such package manager: $1" ;;
   esac
-  # Also after a failure: half of the packages may be there.
+  # Disable the services after a failure too, because some of the packages may have been installed.
   for service in $services; do
     ! has_unit "$service" || disable_service "$service"
   done
@@ -516,6 +559,8 @@ install_as_root() {
   die "$1 could not install $2 (its last words are above). Is this machine online?"
 }
 
+# install_docker_as_root "PACKAGE...": installs the packages with apt-get, and lets Debian start the Docker engine. On
+# failure, prints the end of the log and exits with 1. Sets `log_file`.
 install_docker_as_root() {
   trap clean_up EXIT
   log_file=$(mktemp)
@@ -525,7 +570,7 @@ install_docker_as_root() {
   }
 }
 
-# --- main ----------------------------------------------------------------------------------------------------
+# --- Main ------------------------------------------------------------------------------------------------------
 
 case $0 in */*) script_dir=${0%/*} ;; *) script_dir=. ;; esac
 cd "$script_dir/.."
@@ -533,7 +578,7 @@ self=$PWD/scripts/bootstrap.sh
 
 case ${1:-} in
   runtime | docker)
-    # Root first: who has to type a command should not wait for npm before.
+    # Run the steps that need root first, so that a user who must install packages manually does not wait for npm.
     check_node
     if [ "$1" = docker ] || uses_docker; then
       install_docker

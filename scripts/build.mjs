@@ -1,8 +1,8 @@
 // Bundles Vedette into dist/. Usage: node scripts/build.mjs [--force] [--types] [--dev]
 //
-//   --force  build even if dist/ is up to date, and remove everything older from it
-//   --types  also write dist/types/*.d.ts (what `npm pack` ships)
-//   --dev    with source maps
+//   --force  rebuild even if dist/ is up to date
+//   --types  also write dist/types/*.d.ts, which `npm pack` includes
+//   --dev    also write source maps
 import { createHash } from "node:crypto";
 import { execFileSync } from "node:child_process";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
@@ -12,11 +12,12 @@ import { renderThirdPartyLicenses } from "./licenses.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const dist = join(root, "dist");
-// scripts/bootstrap.sh compares the time of this file with those of the sources before it starts Node at all.
+// scripts/bootstrap.sh compares this file's modification time with the sources, and skips this script if none is newer.
 const stampFile = join(dist, ".stamp");
 
-// All are in one script, which Node has read whole at their start: the steward outlives rebuilds and upgrades, and none can pull a part
-// from under it. Each sets up only the modules that it imports. One that ends by itself exports `ended`.
+// All programs share one bundle, which Node.js reads completely at startup. A rebuild or upgrade therefore cannot
+// remove code that a running supervisor needs. Each program initializes only the modules that it imports. A program
+// that runs to completion exports a promise, which its loader in `bundlePrograms` awaits.
 const programs = {
   vedette: "src/cli/bin.ts",
   "kubectl-vedette": "src/cli/kubectl-main.ts",
@@ -26,11 +27,12 @@ const programs = {
   guide: "src/cli/guide-main.ts",
 };
 
-// Some bundled packages are CommonJS: they call require() for Node's own modules and read __filename (to make
-// the names of temporary files unique), which ESM does not have.
+// Some bundled packages are CommonJS. They use require() for built-in modules and __filename for unique temporary file
+// names, and ES modules provide neither.
 const requireBanner =
   'import { createRequire as __createRequire } from "node:module"; const require = __createRequire(import.meta.url); const __filename = import.meta.filename;';
 
+/** Returns the sorted paths of the files that affect the build, relative to the repository. */
 async function listInputFiles() {
   const sources = await readdir(join(root, "src"), { recursive: true });
   const sourceFiles = sources.filter(
@@ -43,7 +45,7 @@ async function listInputFiles() {
   );
 }
 
-// By content, not by time: going to another branch and back must not rebuild.
+/** Hashes the build inputs by content, so that switching to another branch and back does not cause a rebuild. */
 async function hashInputs() {
   const hash = createHash("sha256");
   for (const file of await listInputFiles()) {
@@ -57,18 +59,18 @@ async function readStamp() {
   try {
     return JSON.parse(await readFile(stampFile, "utf8"));
   } catch {
-    return null; // never built, or a build that did not finish
+    return null; // no build yet, or the last build was interrupted
   }
 }
 
 async function writeStamp(stamp, startedAt) {
   await writeFile(stampFile, `${JSON.stringify(stamp)}\n`);
-  // Dated from the start of the build: a source that was saved meanwhile counts as newer.
+  // Use the build's start time, so that a source file saved during the build counts as newer.
   await utimes(stampFile, startedAt, startedAt);
 }
 
-// ioredis gives a class its 600 methods one by one, and V8 copies the list of all that are there for each: 35 ms at every start of
-// a command. After a deletion it keeps them in a table.
+// ioredis adds about 600 methods to a class one at a time, and V8 copies the property list for each, which costs 35 ms
+// at every CLI start. Deleting a property first switches the prototype to dictionary mode, which avoids the copies.
 const ioredisStartupPlugin = {
   name: "quick-methods",
   setup(build) {
@@ -84,10 +86,11 @@ const ioredisStartupPlugin = {
   },
 };
 
-// In code esbuild escapes them; in comments of packages it leaves them, and for a single one V8 keeps the whole file at two
-// bytes a character: 5 MB of the steward.
+// esbuild escapes non-ASCII characters in code, but not in the comments of packages. One such character makes V8 store
+// the whole source with two bytes per character, which costs the supervisor 5 MB.
 const NON_ASCII = /[\u0080-\uffff]/g;
 
+/** Runs esbuild with the shared options. Returns the output files, without writing them, and the input paths. */
 async function bundle(options, { dev, version }) {
   const { build } = await import("esbuild");
   const result = await build({
@@ -113,6 +116,7 @@ async function bundle(options, { dev, version }) {
   return { files, inputs: Object.keys(result.metafile.inputs) };
 }
 
+/** Builds the library as ES modules. */
 function bundleLibrary(settings) {
   const entryPoints = { index: "src/index.ts" };
   const banner = { js: requireBanner };
@@ -122,7 +126,10 @@ function bundleLibrary(settings) {
   );
 }
 
-// An `import` would make Node scan the whole bundle for named exports before it runs.
+/**
+ * Returns the source of a program's entry point. It uses `require`, because `import` would make Node.js scan the whole
+ * bundle for named exports first.
+ */
 function renderEntryPoint(name, script) {
   return `#!/usr/bin/env node
 import { createRequire } from "node:module";
@@ -139,7 +146,8 @@ async function bundlePrograms(settings) {
     {
       stdin: { contents: `module.exports = { ${loaders.join(", ")} };`, resolveDir: root },
       format: "cjs",
-      // Each process holds the text. Names stay, for stack traces, and Node prints the line at which it has crashed.
+      // Minify whitespace, because every process keeps the source in memory. Keep the names for stack traces, and limit
+      // the line length because Node.js prints the source line of a crash.
       minifyWhitespace: true,
       lineLimit: 200,
       supported: { "dynamic-import": false },
@@ -158,7 +166,10 @@ async function bundlePrograms(settings) {
   return { files: [{ path: join(dist, script), text }, ...maps, ...entryPoints], inputs };
 }
 
-// What is loaded first is written last, each by rename: a command that starts meanwhile sees the old program or the new.
+/**
+ * Writes each file atomically, and the entry points last. A command that starts during the build loads either the old
+ * or the new program.
+ */
 async function writeOutputs(files) {
   const getWriteOrder = ({ path }) => (/^(?:library|programs)-/.test(basename(path)) ? 0 : 1);
   for (const { path, text } of files.toSorted((a, b) => getWriteOrder(a) - getWriteOrder(b))) {
@@ -169,6 +180,7 @@ async function writeOutputs(files) {
   }
 }
 
+/** Deletes every entry of dist/ whose name is not in `keep`. */
 async function removeStaleOutputs(keep) {
   for (const name of await readdir(dist)) {
     if (!keep.has(name)) await rm(join(dist, name), { recursive: true, force: true });
@@ -223,7 +235,7 @@ async function main() {
 try {
   await main();
 } catch (error) {
-  // esbuild and tsc have printed their own complaints already.
+  // esbuild and tsc have already printed their own errors.
   if (!("errors" in error) && !("status" in error)) console.error(error);
   process.exitCode = 1;
 }

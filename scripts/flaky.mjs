@@ -1,8 +1,8 @@
-// Finds tests that fail now and then: runs them again and again while every processor is kept busy, and ranks what
-// failed, be it only at its first try.
+// Finds flaky tests. Runs the tests repeatedly with all CPUs under load, and ranks the failures, including those that
+// passed on retry.
 //
 // Usage: FLAKY_RUNS=5 node scripts/flaky.mjs [vitest arguments]
-// Without a --project the live tests run. The exit code is 1 when a run failed, and 0 when there were only retried timeouts.
+// Without --project it runs the live tests. Exits with 1 if a run failed. Timeouts that passed on retry do not count.
 import { fork, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { formatFailure } from "./test-report.mjs";
 const self = fileURLToPath(import.meta.url);
 const BUSY_FLAG = "--keep-busy";
 
-/** Takes all that it can get of a processor, in pieces, so that it hears when its parent has gone. */
+/** Keeps one CPU busy. Yields every 50 ms, so that the process can exit when its parent disconnects. */
 function generateCpuLoad() {
   process.once("disconnect", () => process.exit());
   const work = () => {
@@ -24,7 +24,7 @@ function generateCpuLoad() {
   work();
 }
 
-/** The run's own summary; null when it was ended before it could. */
+/** Runs the tests once and returns the summary, or null if the run was interrupted before it wrote one. */
 function runOnce(args, directory) {
   const file = join(directory, "summary");
   rmSync(`${file}.json`, { force: true });
@@ -35,7 +35,10 @@ function runOnce(args, directory) {
   return existsSync(`${file}.json`) ? JSON.parse(readFileSync(`${file}.json`, "utf8")) : null;
 }
 
-/** The tests that failed, the most frequent first: `{times, forGood, first}`. */
+/**
+ * Returns `{count, fatalCount, first}` for each test that failed: all its failures, those that failed a run, and the
+ * first failure. Sorts by `fatalCount` and then by `count`, highest first.
+ */
 function rankFailures(summaries) {
   const byTest = new Map();
   for (const { failures, timeouts } of summaries) {

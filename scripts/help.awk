@@ -1,4 +1,4 @@
-# Lists the targets of a Makefile by group, from lines such as `up: | ready ## Lifecycle: Start the cluster`.
+# Prints the targets of a Makefile by group. Reads lines such as `up: | ready ## Lifecycle: Start the cluster`.
 BEGIN {
   print "Vedette: highly available Redis with Sentinel. make TARGET [FILE=vedette.yaml] [ARGS=\"...\"]"
 }

@@ -1,4 +1,4 @@
-// The licence texts of the packages that are bundled into dist/: their licences ask for it.
+// Collects the license texts of the packages bundled into dist/, as their licenses require.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -19,8 +19,9 @@ async function readLicenseText(directory) {
 }
 
 /**
- * One text with name, version, licence and licence text of every package among `inputs` (paths as esbuild's
- * metafile gives them, relative to `root`).
+ * Returns one text with the name, version, license and license text of every package in `inputs`.
+ *
+ * @param inputs the paths from esbuild's metafile, relative to `root`
  */
 export async function renderThirdPartyLicenses(root, inputs) {
   const sections = [];

@@ -1,7 +1,8 @@
-// Types, lint, format, dead code and shell scripts, all at once: one after the other they leave a processor idle half of the time.
+// Checks types, lint rules, formatting, dead code and shell scripts. The checks run in parallel, because in sequence
+// they leave a CPU idle half of the time.
 //
 // Usage: node scripts/lint.mjs
-// Prints what each of them has to say in one piece, and fails when one does.
+// Prints each tool's output as one block, and exits with 1 if any tool fails.
 import { spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
@@ -18,15 +19,15 @@ const SHELL_SCRIPTS = ["assets", "scripts"].flatMap((dir) =>
 const PATH = [join(root, "node_modules", ".bin"), process.env.PATH].join(delimiter);
 
 const CHECKS = [
-  // Its type checker finds what tsc does, in a quarter of the time; `npm run types` asks tsc.
+  // oxlint finds the same type errors as tsc in a quarter of the time. `npm run types` runs tsc.
   ["oxlint", "--type-aware", "--type-check", "--deny-warnings"],
-  // Prettier's style, for which Prettier took 50 s of a processor.
+  // oxfmt applies Prettier's style. Prettier itself took 50 s of CPU time.
   ["oxfmt", "--check"],
   ["knip"],
   ["shellcheck", ".ci/run", ...SHELL_SCRIPTS],
 ];
 
-/** Resolves with whether it passed, once all that it said is printed. */
+/** Runs one tool, prints its output when it exits, and resolves to true if it passed. */
 function runCheck([tool, ...args]) {
   return new Promise((resolve) => {
     const child = spawn(tool, args, {

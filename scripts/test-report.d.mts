@@ -8,7 +8,7 @@ export interface Outcome {
 }
 
 export interface Run {
-  /** Null if Vitest exited before it wrote them. */
+  /** Null if Vitest exited before it wrote the outcomes. */
   outcomes: Outcome[] | null;
   exitCode: number;
 }

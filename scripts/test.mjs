@@ -15,7 +15,7 @@ import { formatSummary, selectRetries, summarize } from "./test-report.mjs";
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
-/** Exit code of the command; 1 when a signal ended it or it could not start. */
+/** Runs a command and resolves to its exit code, or to 1 if it was killed by a signal or could not start. */
 function runCommand(command, args, extraEnv = {}) {
   return new Promise((resolve) => {
     const child = spawn(command, args, { cwd: root, stdio: "inherit", env: { ...process.env, ...extraEnv } });
@@ -31,15 +31,21 @@ async function readOutcomes(file) {
   try {
     return JSON.parse(await readFile(file, "utf8"));
   } catch {
-    return null; // vitest died before it could write one
+    return null; // Vitest exited before it wrote the file
   }
 }
 
-/** On a disk a fifth of a cluster's start is syncing, of which no test sees anything. `ALL=1` and the soak stay there. */
+/**
+ * Test clusters use this tmpfs, because on a disk fsync takes a fifth of a cluster's start time and no test observes
+ * it. `ALL=1` and the soak tests still use the disk.
+ */
 const TMPFS_DIR = "/dev/shm";
 const MIN_FREE_BYTES = 4 * 1024 ** 3;
 
-/** In containers it is small, and no program may lie in it. */
+/**
+ * Returns true if `directory` is a writable tmpfs that allows executables and has enough free space. In containers,
+ * /dev/shm is usually small and mounted with noexec.
+ */
 function isUsableTmpfs(directory) {
   try {
     const mount = readFileSync("/proc/mounts", "utf8")
@@ -98,9 +104,11 @@ async function runTests(cliArgs) {
 async function main() {
   const args = process.argv.slice(2).filter((argument) => argument !== "--lint");
   const lint = process.argv.includes("--lint");
-  // The type checker, Helm, promtool and Docker are written in Go, and a fifth of their short lives is collecting garbage.
+  // The type checker, Helm, promtool and Docker are short-lived Go programs that spend a fifth of their time on garbage
+  // collection.
   process.env.GOGC ??= "300";
-  // Lint has no deadlines: it gets what the tests leave of the processors while they wait. Two checkers would both check what they share.
+  // Lint has no timeouts, so it runs at the lowest priority and uses the CPU time that the tests leave. It gets one
+  // thread, because parallel type checkers would each check the shared files.
   const [lintExitCode, summary] = await Promise.all([
     lint ? runCommand("nice", ["-n", "19", "npm", "run", "--silent", "lint"], { GOMAXPROCS: "1" }) : 0,
     runTests(args),
@@ -113,7 +121,7 @@ async function main() {
   const text = `${formatSummary(summary).join("\n")}\n`;
   const file = process.env["TEST_SUMMARY_FILE"];
   if (file) {
-    // make adds a line of its own after a failure; .ci/run prints ours again from here.
+    // make prints its own line after a failure, so .ci/run repeats the summary from this file.
     await writeFile(file, text);
     await writeFile(`${file}.json`, `${JSON.stringify(summary, null, 2)}\n`);
   }
