@@ -219,7 +219,7 @@ async function measureRestore(
     const startedAt = performance.now();
     const output = await cluster.runCommand("restore", "latest", "--yes", "--json");
     totalMs.push((performance.now() - startedAt) / gigabytes);
-    downtimeMs.push((JSON.parse(output) as { ms: number }).ms / gigabytes);
+    downtimeMs.push((JSON.parse(output) as { durationMs: number }).durationMs / gigabytes);
     await cluster.runCommand("restore", "--commit", "--yes");
   }
   return [

@@ -57,14 +57,22 @@ export class UnmanagedCluster {
     const processes = listAllNodes(topology).map((node): NodeProcess => {
       const pid = this.children.get(node.id)?.pid ?? null;
       const state = pid === null ? "stopped" : "running";
-      return { node: node.id, state, pid, startedAt: null, reason: null, wanted: true, gaveUp: false };
+      return {
+        node: node.id,
+        state,
+        pid,
+        startedAt: null,
+        reason: null,
+        shouldRun: true,
+        isInBackoff: false,
+      };
     });
     const facts = {
       processes,
-      steward: { running: false, pid: null, startedAt: null },
+      supervisor: { running: false, pid: null, startedAt: null },
       operation: null,
       pause: null,
-      companions: [],
+      auxServices: [],
     };
     return collectSnapshot(topology, facts, { access: NO_CREDENTIALS, timeoutMs: 1_000, clock: systemClock });
   }

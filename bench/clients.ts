@@ -23,7 +23,7 @@ interface ClientOutcome {
   lost: number;
   errors: number;
   /** True if the client never resumed writing. */
-  gone: boolean;
+  neverRecovered: boolean;
 }
 
 const CLIENT_NAMES = ["ours", "ioredis", "node-redis"] as const;
@@ -53,7 +53,7 @@ function summarizeRuns(fault: Fault, runs: Record<ClientName, ClientOutcome>[]):
   const getSamples = (name: ClientName, field: keyof ClientOutcome) =>
     runs.map((run) => Number(run[name][field]));
   const countNeverRecovered = (name: ClientName) => [
-    getSamples(name, "gone").reduce((sum, count) => sum + count, 0),
+    getSamples(name, "neverRecovered").reduce((sum, count) => sum + count, 0),
   ];
   return (["ioredis", "node-redis"] as const).flatMap((name) => {
     const compareClients = (label: string, unit: MeasurementUnit, samples: (name: ClientName) => number[]) =>
@@ -94,7 +94,7 @@ async function measureFault(bench: BenchContext, fault: Fault): Promise<Record<C
           gapMs: load.getLongestGapMs(),
           lost: await load.countLostWrites(await cluster.queryMasterPort()),
           errors: load.errors,
-          gone: neverRecovered,
+          neverRecovered,
         };
       }),
     );
@@ -155,6 +155,6 @@ async function openNodeRedis(cluster: ManagedCluster): Promise<OpenClient> {
   return { load, close: () => void client.destroy() };
 }
 
-function formatOutcome(name: ClientName, { gapMs, lost, errors, gone }: ClientOutcome): string {
-  return `${name} gap ${gone ? "for ever" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
+function formatOutcome(name: ClientName, { gapMs, lost, errors, neverRecovered }: ClientOutcome): string {
+  return `${name} gap ${neverRecovered ? "for ever" : `${Math.round(gapMs)} ms`}, lost ${lost}, errors ${errors}`;
 }

@@ -12,12 +12,12 @@ import type { BenchContext } from "./scratch.ts";
 interface KubernetesRun {
   firstWriteMs: number;
   crash: PodWriteReport;
-  alone: PodWriteReport;
+  sentinelOnly: PodWriteReport;
   deletion: PodWriteReport;
   /** Null if the benchmark is not allowed to drain or stop a Kubernetes node. */
   drain: PodWriteReport | null;
-  loss: PodWriteReport | null;
-  lossWithSteward: PodWriteReport | null;
+  nodeLoss: PodWriteReport | null;
+  nodeLossWithSupervisor: PodWriteReport | null;
 }
 
 /**
@@ -38,16 +38,14 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
   const getGaps = (fault: Exclude<keyof KubernetesRun, "firstWriteMs">) =>
     runs.flatMap((run) => run[fault]?.longestGapMs ?? []);
   const atMost = (value: number) => ({ targets: [{ field: "ours", bound: "most", value } as const] });
-  const baseline = { label: "Sentinel alone", samples: getGaps("alone") };
-  const lost = runs.flatMap(
-    ({ crash, deletion, drain, loss: nodeLoss, lossWithSteward: nodeLossWithSupervisor }) => [
-      crash.confirmedLost,
-      deletion.lost,
-      drain?.lost ?? 0,
-      nodeLoss?.confirmedLost ?? 0,
-      nodeLossWithSupervisor?.confirmedLost ?? 0,
-    ],
-  );
+  const baseline = { label: "Sentinel alone", samples: getGaps("sentinelOnly") };
+  const lost = runs.flatMap(({ crash, deletion, drain, nodeLoss, nodeLossWithSupervisor }) => [
+    crash.confirmedLost,
+    deletion.lost,
+    drain?.lost ?? 0,
+    nodeLoss?.confirmedLost ?? 0,
+    nodeLossWithSupervisor?.confirmedLost ?? 0,
+  ]);
   return [
     createMeasurement(
       "kubernetes",
@@ -71,7 +69,7 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
             baseline,
             ...atMost(500),
           }),
-          createMeasurement("kubernetes", "its machine is lost: gap", "ms", getGaps("loss"), {
+          createMeasurement("kubernetes", "its machine is lost: gap", "ms", getGaps("nodeLoss"), {
             baseline,
             ...atMost(6_000),
           }),
@@ -79,7 +77,7 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
             "kubernetes",
             "the same with the steward on it: gap",
             "ms",
-            getGaps("lossWithSteward"),
+            getGaps("nodeLossWithSupervisor"),
             {
               baseline,
               ...atMost(6_000),
@@ -128,20 +126,16 @@ async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
   ) =>
     NODE_CONTROL_COMMAND === undefined
       ? null
-      : await measureWritesInNodeOutage(cluster, (await cluster.placeMaster(placement)).machine, method);
+      : await measureWritesInNodeOutage(
+          cluster,
+          (await cluster.placeMaster(placement)).kubernetesNode,
+          method,
+        );
   const drain = await measureNodeLoss("apart", "drain");
   const [nodeLoss, nodeLossWithSupervisor] = [
     await measureNodeLoss("apart"),
     await measureNodeLoss("with the steward"),
   ];
   const firstWriteMs = (firstWriter.writes[0]?.at ?? NaN) - startedAt;
-  return {
-    firstWriteMs,
-    crash,
-    deletion,
-    alone: sentinelOnly,
-    drain,
-    loss: nodeLoss,
-    lossWithSteward: nodeLossWithSupervisor,
-  };
+  return { firstWriteMs, crash, deletion, sentinelOnly, drain, nodeLoss, nodeLossWithSupervisor };
 }

@@ -16,7 +16,7 @@ interface FailoverRun {
   crashMs: number;
   hangMs: number;
   /** The time from resuming the frozen master until it is a replica, in ms. */
-  followsMs: number;
+  demotionMs: number;
 }
 
 /**
@@ -48,7 +48,7 @@ export async function benchLostWrites(bench: BenchContext): Promise<Measurement[
       },
     );
   return [
-    summarize("beside 1 GB: a woken master follows after", "followsMs", 200),
+    summarize("beside 1 GB: a woken master follows after", "demotionMs", 200),
     summarize("beside 1 GB: another master is named after a crash within", "crashMs"),
     summarize("beside 1 GB: another master is named after a freeze within", "hangMs"),
   ];
@@ -72,7 +72,7 @@ async function measureRun(cluster: ManagedCluster): Promise<FailoverRun> {
     if (!(await pollUntil(isReplica, { timeoutMs: FAILOVER_TIMEOUT_MS, intervalMs: 2 })))
       throw new Error(`${frozen.id} follows nobody`);
   });
-  return { crashMs, hangMs, followsMs: demotionMs };
+  return { crashMs, hangMs, demotionMs };
 }
 
 /** Waits until the cluster is healthy and returns its master node. */

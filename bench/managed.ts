@@ -91,7 +91,7 @@ export class ManagedCluster {
   }
 
   inspectAuxServices(): Promise<AuxServiceStatus[]> {
-    return this.runtime.companions.inspect();
+    return this.runtime.auxServices.inspect();
   }
 
   createContext(): Context {

@@ -17,7 +17,7 @@ const CLIENT_COUNT = 4;
 const GIGABYTE = 2 ** 30;
 
 interface OperationRun {
-  tookMs: number;
+  durationMs: number;
   gapMs: number;
   lost: number;
 }
@@ -53,16 +53,16 @@ export async function benchRollingOperations(bench: BenchContext): Promise<Measu
       "rolling",
       "restart of all nodes",
       "ms",
-      getSamples("tookMs", rollingRuns["restart of all nodes"]),
+      getSamples("durationMs", rollingRuns["restart of all nodes"]),
       {
-        baseline: toBaseline(getSamples("tookMs", allAtOnceRuns)),
+        baseline: toBaseline(getSamples("durationMs", allAtOnceRuns)),
       },
     ),
     createMeasurement(
       "rolling",
       "restart of all nodes, which have no data yet",
       "ms",
-      getSamples("tookMs", emptyClusterRuns),
+      getSamples("durationMs", emptyClusterRuns),
       {
         targets: [{ field: "ours", bound: "most", value: 30_000 }],
       },
@@ -161,11 +161,7 @@ async function measureUnderLoad(
   const durationMs = await cluster.timeCommand(...command, "--yes");
   await waitForWrites(load.acknowledged.length + 500);
   await stopLoad();
-  const run = {
-    tookMs: durationMs,
-    gapMs: load.getLongestGapMs(startedAt),
-    lost: await load.countLostWrites(),
-  };
+  const run = { durationMs, gapMs: load.getLongestGapMs(startedAt), lost: await load.countLostWrites() };
   bench.log(
     `${command.join(" ")}: ${Math.round(durationMs)} ms, gap ${Math.round(run.gapMs)} ms, ${run.lost} lost`,
   );

@@ -734,8 +734,8 @@ describe("a second failure during a failover", () => {
       ),
       sentinels: snapshot.sentinels.map((each, index) => {
         const view = views[index] ?? null;
-        if (view === null) return { ...each, up: false, watches: null };
-        return { ...each, watches: findNodeIdByPort(view.monitoredPort ?? view.masterPort) };
+        if (view === null) return { ...each, up: false, monitoredNode: null };
+        return { ...each, monitoredNode: findNodeIdByPort(view.monitoredPort ?? view.masterPort) };
       }),
     };
   }

@@ -1,62 +1,72 @@
 #!/bin/sh
-# Starts one Redis or Sentinel process, and is the only way in which Vedette starts one.
+# Starts one Redis or Sentinel process. Vedette starts every node through this script.
 #
 #   sh node-start.sh NODE_DIR
 #
-# NODE_DIR holds `start.env` (what to start, written by the runtime; a container has the same in its environment), the
-# working copy of the configuration and, with authentication, `secret`. The script becomes the server (exec), so its
-# pid is the server's pid.
+# NODE_DIR contains the working copy of the configuration, `secret` (the password, if authentication is enabled) and
+# `start.env` (the uppercase variables used below; a Docker container has them in its environment instead). The script
+# replaces itself with the server (exec), so its PID is the server's PID. The exception is a Sentinel with REST_FILE
+# set: see start_sentinel.
 #
-# A Redis node goes through safe start. It asks the Sentinels who is master and then
-#   - follows the master they name, with replica-priority 0 until its first completed sync: replication offsets
-#     do not survive a restart, so Sentinel cannot tell a fresh replica from a wiped one;
-#   - or, when it is named itself, starts as master behind a fence (min-replicas-to-write above any possible
-#     number of replicas: every write is answered NOREPLICAS), and takes the fence down when, a second later and
-#     with the server up, the Sentinels still name it and none is failing over;
-#   - or waits, not running at all, and writes down why.
-# It never promotes: that is Sentinel's business. It needs nothing but a POSIX shell, awk and redis-cli, so that
-# it also runs in images without Node.
+# A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
+# does one of the following:
+#   - If another node is the master, it starts as a replica, with replica-priority 0 until its first sync completes.
+#     Replication offsets do not survive a restart, so Sentinel cannot distinguish an up-to-date replica from an empty
+#     one.
+#   - If this node is the master, it starts fenced: min-replicas-to-write exceeds any possible number of replicas, so
+#     every write fails with NOREPLICAS. The fence is lifted if, at least a second after the server is up, the Sentinels
+#     still report this node as master and no failover is in progress.
+#   - Otherwise it does not start the server. It writes the reason to WAIT_FILE and retries.
 #
-# Each program that it starts costs milliseconds of a processor, on a machine where all nodes may be starting at once. So the shell
-# itself reads and writes small files, and what it has to say to a server goes through one redis-cli.
+# The script never promotes a replica; only Sentinel does. It needs only a POSIX shell, awk and redis-cli, so it also
+# runs in images without Node.js.
+#
+# Each subprocess costs milliseconds of CPU time, and all nodes on a host may start at once. The script therefore uses
+# shell builtins for small files, and batches commands into one redis-cli call.
+#
+# POSIX sh has no local variables, so every variable is global. "Sets" in a function's comment lists the results that
+# other functions read. Temporary variables are not listed: search the file before you reuse a name.
 set -u
 
-# Redis and Sentinel rewrite their configuration, passwords included, with 0644 less the umask.
+# Redis and Sentinel rewrite their configuration, which contains passwords, with mode 0644 minus the umask.
 umask 077
 
 node_dir=$1
 # shellcheck source=/dev/null
 [ ! -e "$node_dir/start.env" ] || . "$node_dir/start.env"
-# Where the others are by now: they may have moved since this container was made.
+# Load the current addresses of the other nodes, which may have changed since this container was created.
 # shellcheck source=/dev/null
 [ ! -s "${PLACES_FILE:-}" ] || . "$PLACES_FILE"
 secret_file=${SECRET_FILE:-$node_dir/secret}
-clean_stop=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
+clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 
-# ---------------------------------------------------------------------------------------------- small tools
+# --- Helpers ---------------------------------------------------------------------------------------------------
 
-say() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
+# log_message TEXT...: prints a log line with a timestamp and the node name.
+log_message() { printf '%s vedette[%s]: %s\n' "$(LC_ALL=C date '+%d %b %Y %H:%M:%S')" "$NODE" "$*"; }
 
-# A Sentinel that hangs must not hold us back for longer than this many seconds.
-if limit=$(command -v timeout); then limit="$limit 2"; else limit=''; fi
+# Limit each redis-cli call to 2 s, so that an unresponsive Sentinel cannot block the start.
+if timeout_prefix=$(command -v timeout); then timeout_prefix="$timeout_prefix 2"; else timeout_prefix=''; fi
 
-# Any local user can listen on the port of a stopped node and would receive the password. At a local address, connect only if the listener
-# belongs to root, to this user or to the owner of the node directory. TLS does not replace this check: redis-cli accepts every
-# certificate that the CA has issued.
-kernel=${KERNEL_NET:-/proc/net}
-if [ -s "$secret_file" ] && [ -r "$kernel/tcp" ]; then
+# Any local user can listen on the port of a stopped node and would receive the password. For a local address, connect
+# only if the listener belongs to root, to this user or to the owner of the node directory. TLS does not replace this
+# check, because redis-cli accepts every certificate that the CA has issued. The check is disabled (`trusted_uids` is
+# empty) without a password or without /proc/net.
+proc_net=${KERNEL_NET:-/proc/net}
+if [ -s "$secret_file" ] && [ -r "$proc_net/tcp" ]; then
   # shellcheck disable=SC2012 # stat differs between platforms
-  owners=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
+  trusted_uids=" 0 $(id -u) $(ls -ldn "$node_dir" | awk '{ print $3 }') "
   # shellcheck disable=SC2046,SC2005 # echo joins the lines with spaces
-  here=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$kernel/fib_trie" 2>/dev/null)) "
+  local_addresses=" $(echo $(awk '$1 == "|--" { address = $2 } /host LOCAL/ { print address }' "$proc_net/fib_trie" 2>/dev/null)) "
 else
-  owners=''
+  trusted_uids=''
 fi
 
-# note_listeners: sets `listening`, "HOST:PORT" of each such server. Once a look, for it is a process. Processors differ in which byte of
-# a number comes first, so each address is there both ways.
-note_listeners() {
-  [ -z "$owners" ] || listening=" $(awk -v owners="$owners" '
+# scan_listeners: sets `trusted_listeners` to the "HOST:PORT" of each listening socket that a trusted user owns.
+# Runs once per poll, not per query, because it starts a subprocess. The kernel prints addresses in the CPU's byte
+# order, so each IPv4 address is listed in both orders.
+scan_listeners() {
+  [ -z "$trusted_uids" ] || trusted_listeners=" $(awk -v owners="$trusted_uids" '
     function number(hex, n, i) {
       for (i = 1; i <= length(hex); i++) n = n * 16 + index("0123456789ABCDEF", substr(hex, i, 1)) - 1
       return n
@@ -67,36 +77,38 @@ note_listeners() {
       port = number(end[2])
       if (length(end[1]) > 8) printf "%s:%d ", end[1] ~ /^0*$/ ? "::" : end[1] ~ /^0*10*$/ ? "::1" : "-", port
       else printf "%d.%d.%d.%d:%d %d.%d.%d.%d:%d ", byte(7), byte(5), byte(3), byte(1), port, byte(1), byte(3), byte(5), byte(7), port
-    }' "$kernel/tcp" "$kernel/tcp6" 2>/dev/null)"
+    }' "$proc_net/tcp" "$proc_net/tcp6" 2>/dev/null)"
 }
 
-# is_ours HOST PORT: may it be told the password?
-is_ours() {
-  [ -n "$owners" ] || return 0
-  any=0.0.0.0
+# is_trusted_listener HOST PORT: succeeds if the password may be sent to this address. Call scan_listeners first.
+is_trusted_listener() {
+  [ -n "$trusted_uids" ] || return 0
+  wildcard=0.0.0.0
   case $1 in
     localhost) set -- 127.0.0.1 "$2" ;;
-    ::1) any=:: ;; # which leaves IPv4 alone, as Redis listens
+    ::1) wildcard=:: ;; # Redis listens with IPV6_V6ONLY, so :: covers IPv6 addresses only
     127.*) ;;
     *)
-      case $here in
+      case $local_addresses in
         *" $1 "*) ;;
         *)
           # A host name, an IPv6 address or a remote address. If all nodes share this host, compare the port alone.
           [ -n "${SINGLE_HOST:-}" ] || return 0
-          case $listening in *":$2 "*) return 0 ;; *) return 1 ;; esac
+          case $trusted_listeners in *":$2 "*) return 0 ;; *) return 1 ;; esac
           ;;
       esac
       ;;
   esac
-  case $listening in *" $1:$2 "* | *" $any:$2 "*) ;; *) return 1 ;; esac
+  case $trusted_listeners in *" $1:$2 "* | *" $wildcard:$2 "*) ;; *) return 1 ;; esac
 }
 
-# ask HOST PORT [COMMAND...]: the reply's lines; nothing on any failure. Without a command there is one on each line of the input.
-# The password travels in the environment. Only in a subshell, which becomes redis-cli.
-ask() {
-  is_ours "$1" "$2" || return 1
-  ask_host=$1 ask_port=$2
+# query_server HOST PORT [COMMAND...]: runs a command with redis-cli and prints the reply. Prints nothing if the
+# listener is untrusted or unreachable. Without COMMAND, reads one command per line from stdin. The password is passed
+# in the environment.
+# Call this function only in a subshell: it replaces the shell with redis-cli.
+query_server() {
+  is_trusted_listener "$1" "$2" || return 1
+  query_host=$1 query_port=$2
   shift 2
   if [ -n "${TLS_CA:-}" ]; then set -- --tls --cacert "$TLS_CA" --cert "$TLS_CERT" --key "$TLS_KEY" "$@"; fi
   if [ -n "${CLI_USER:-}" ]; then set -- --user "$CLI_USER" "$@"; fi
@@ -105,16 +117,19 @@ ask() {
     export REDISCLI_AUTH
     set -- --no-auth-warning "$@"
   fi
-  exec $limit "$REDIS_CLI" -h "$ask_host" -p "$ask_port" "$@" 2>/dev/null
+  exec $timeout_prefix "$REDIS_CLI" -h "$query_host" -p "$query_port" "$@" 2>/dev/null
 }
 
-ask_self() { ask "$LOCAL_HOST" "$PORT" "$@"; }
+# query_self [COMMAND...]: runs query_server against this node. Call it only in a subshell.
+query_self() { query_server "$LOCAL_HOST" "$PORT" "$@"; }
 
-# tell_self COMMAND...: one setting a command, for CONFIG SET takes several only since Redis 7.
-tell_self() { printf '%s\n' "$@" | ask_self >/dev/null; }
+# send_to_self COMMAND...: sends each argument to this node as one command, and discards the replies. Use one CONFIG SET
+# per setting: multiple settings require Redis 7.
+send_to_self() { printf '%s\n' "$@" | query_self >/dev/null; }
 
-# commit FILE...: renames FILE.tmp.PID to FILE. Syncs first, or a power cut could leave an empty file under the new name.
-commit() {
+# commit_files FILE...: renames each FILE.tmp.PID to FILE. Syncs the files first, because a power failure could
+# otherwise leave an empty file under the new name.
+commit_files() {
   (
     for staged; do
       shift
@@ -125,37 +140,44 @@ commit() {
   for staged; do mv -f "$staged.tmp.$$" "$staged" || return 1; done
 }
 
-replace() { # replace FILE < content: readers see the old file or the new one, also after a power cut
-  cat >"$1.tmp.$$" && commit "$1"
+# replace_file FILE: replaces FILE with stdin, atomically. Even after a power failure, FILE has either the old or the
+# new content.
+replace_file() {
+  cat >"$1.tmp.$$" && commit_files "$1"
 }
 
-# stage FILE LINE...: writes FILE.tmp.PID. Some shells do not report a full disk; the file is empty then.
-stage() {
+# stage_file FILE LINE...: writes the lines to FILE.tmp.PID. Fails if the result is empty, because some shells do not
+# report a full disk.
+stage_file() {
   staged=$1
   shift
   printf '%s\n' "$@" >"$staged.tmp.$$" && [ -s "$staged.tmp.$$" ]
 }
 
-# write FILE LINE...: replaces a file atomically without syncing it. Only for files that may be lost in a power cut.
-write() { stage "$@" && mv -f "$1.tmp.$$" "$1"; }
+# write_file FILE LINE...: replaces FILE atomically without syncing it. Use it only for files that may be lost in a
+# power failure.
+write_file() { stage_file "$@" && mv -f "$1.tmp.$$" "$1"; }
 
-remove() { # remove FILE...: those that are there
-  for old; do [ ! -e "$old" ] || rm -f "$old"; done
+# remove_files FILE...: deletes the files. Starts rm only for files that exist.
+remove_files() {
+  for old_file; do [ ! -e "$old_file" ] || rm -f "$old_file"; done
 }
 
-holds_files() { # holds_files DIR
-  for held_file in "$1"/*; do [ ! -e "$held_file" ] || return 0; done
+# has_files DIR: succeeds if DIR contains an entry that is not hidden.
+has_files() {
+  for dir_entry in "$1"/*; do [ ! -e "$dir_entry" ] || return 0; done
   return 1
 }
 
-# identify PID: sets `identity`, what tells this process from a later one with the same pid; empty for a dead one. A
-# zombie is dead, though kill -0 finds it: only its parent can reap it. Without processes, for the reason given below.
-identify() {
+# read_identity PID: sets `identity` to the start time of the process, which distinguishes it from a later process with
+# the same PID. `identity` is empty if the process has exited. A zombie counts as exited, although `kill -0` still finds
+# it. Starts no subprocess on Linux.
+read_identity() {
   identity=''
   if [ -r "/proc/$1/stat" ]; then
     stat=''
     read -r stat 2>/dev/null <"/proc/$1/stat"
-    # shellcheck disable=SC2086 # its words, from the third on: before them is a name that may hold anything
+    # shellcheck disable=SC2086 # split the fields after the command name, which may contain any character
     set -- ${stat##*') '}
     case ${1:-X} in
       Z | X) ;;
@@ -166,93 +188,105 @@ identify() {
   fi
 }
 
-read -r boot 2>/dev/null </proc/sys/kernel/random/boot_id || boot=none
+read -r boot_id 2>/dev/null </proc/sys/kernel/random/boot_id || boot_id=none
 
-# ------------------------------------------------------------------------------------------------- one at a time
+# --- PID file lock ---------------------------------------------------------------------------------------------
 
-# lives FILE: is the process that FILE names (`other`) alive, and still the same one? No kill -0: it says no to a
-# process of another user.
-lives() {
-  other='' other_identity='' other_boot=''
-  read -r other other_identity other_boot 2>/dev/null <"$1"
-  [ -n "$other_identity" ] && [ "$other_boot" = "$boot" ] && identify "$other" && [ "$identity" = "$other_identity" ]
+# is_owner_alive FILE: succeeds if the process recorded in the PID file FILE is still running. Does not use `kill -0`,
+# which fails for another user's process.
+# Sets `owner_pid`, `owner_identity` and `owner_boot_id`, and overwrites `identity`.
+is_owner_alive() {
+  owner_pid='' owner_identity='' owner_boot_id=''
+  read -r owner_pid owner_identity owner_boot_id 2>/dev/null <"$1"
+  [ -n "$owner_identity" ] && [ "$owner_boot_id" = "$boot_id" ] && read_identity "$owner_pid" && [ "$identity" = "$owner_identity" ]
 }
 
-# dead FILE: does it name a process that is gone, or none at all (it was written on a full disk)? Not where there is
-# no file: somebody may have just made his.
-dead() {
-  ! lives "$1" && { [ -n "$other" ] || { [ -e "$1" ] && ! grep -q '[^[:space:]]' "$1" 2>/dev/null; }; }
+# is_stale_pid_file FILE: succeeds if the recorded process has exited, or if FILE is blank (written on a full disk). A
+# missing file is not stale, because another process may be creating it right now.
+# Sets the same variables as is_owner_alive.
+is_stale_pid_file() {
+  ! is_owner_alive "$1" && { [ -n "$owner_pid" ] || { [ -e "$1" ] && ! grep -q '[^[:space:]]' "$1" 2>/dev/null; }; }
 }
 
-# The pid file is made with link(2), which fails if it exists: of two starters one wins. Nor may two of them clear a
-# dead one away, for the slower would take away what the faster has made meanwhile.
-claim_pid_file() {
-  identify $$
-  printf '%s %s %s\n' "$$" "$identity" "$boot" >"$PID_FILE.$$" || {
-    say "cannot write $PID_FILE.$$"
+# acquire_pid_file: creates PID_FILE ("PID IDENTITY BOOT_ID"), so that only one instance of the node runs. Exits with 0
+# if the node is already running, and with 1 if the file cannot be written.
+# The file is created with link(2), which fails if it exists, so only one of two concurrent starts wins. A second lock,
+# PID_FILE.clear, protects the removal of a stale file. Without it, the slower process could delete the file that the
+# faster one has just created.
+acquire_pid_file() {
+  read_identity $$
+  printf '%s %s %s\n' "$$" "$identity" "$boot_id" >"$PID_FILE.$$" || {
+    log_message "cannot write $PID_FILE.$$"
     exit 1
   }
   until ln "$PID_FILE.$$" "$PID_FILE" 2>/dev/null; do
-    if lives "$PID_FILE"; then
+    if is_owner_alive "$PID_FILE"; then
       rm -f "$PID_FILE.$$"
-      say "is running already as pid $other"
+      log_message "is running already as pid $owner_pid"
       exit 0
     elif ln "$PID_FILE.$$" "$PID_FILE.clear" 2>/dev/null; then
-      if dead "$PID_FILE"; then rm -f "$PID_FILE"; fi
+      if is_stale_pid_file "$PID_FILE"; then rm -f "$PID_FILE"; fi
       rm -f "$PID_FILE.clear"
-    elif dead "$PID_FILE.clear"; then
+    elif is_stale_pid_file "$PID_FILE.clear"; then
       rm -f "$PID_FILE.clear"
     fi
   done
   rm -f "$PID_FILE.$$"
 }
 
-# Waits are written down for `vedette status`; the log gets a line only when the reason changes.
-last_reason='' waits=0
-wait_because() {
+# State of wait_with_reason.
+last_reason='' wait_count=0
+# wait_with_reason REASON: sleeps before the next start attempt, for 0.2 s at first and 0.5 s after 100 attempts. When
+# REASON changes, logs it and writes it to WAIT_FILE for `vedette status`.
+# Sets `last_reason` and `wait_count`.
+wait_with_reason() {
   if [ "$1" != "$last_reason" ]; then
     last_reason=$1
-    say "waits: $1"
-    # Outside its container the cluster's owner reads it, who is another user there.
-    write "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
+    log_message "waits: $1"
+    # Make the file world-readable: outside the container, the cluster's owner reads it as a different user.
+    write_file "$WAIT_FILE" "$1" && chmod 644 "$WAIT_FILE"
   fi
-  waits=$((waits + 1))
-  if [ "$waits" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
+  wait_count=$((wait_count + 1))
+  if [ "$wait_count" -lt 100 ]; then sleep 0.2; else sleep 0.5; fi
 }
 
-# ----------------------------------------------------------------------------------------------- the Sentinels
+# --- Sentinel queries ------------------------------------------------------------------------------------------
 
-# What each Sentinel is asked. In this order: one that does not know the master answers with an error, after which a new answer begins.
-questions="SENTINEL MYID
+# The commands sent to each Sentinel. The order matters: poll_sentinels finds the reply to SENTINEL MASTER and reads the
+# ID and address from the lines before it. A Sentinel that does not know the master ends with an error instead, and is
+# not counted.
+sentinel_queries="SENTINEL MYID
 SENTINEL GET-MASTER-ADDR-BY-NAME $MASTER_NAME
 SENTINEL MASTER $MASTER_NAME"
 
-# one_by_one: the answers of all Sentinels, through one redis-cli, which goes from one to the next: a process costs more than all that it
-# asks, and while a cluster starts its nodes ask five times a second. Ends with 124 when one hangs, or its machine is gone.
-one_by_one() {
-  first='' all=''
-  while read -r s_host s_port; do
-    [ -n "$s_host" ] && is_ours "$s_host" "$s_port" || continue
-    if [ -z "$first" ]; then first="$s_host $s_port"; else all="$all${nl}connect $s_host $s_port$nl"; fi
-    all="$all$questions"
+# query_sentinels_serially: prints the replies of all Sentinels, using one redis-cli that connects to each in turn.
+# Starting a process costs more than the queries, and starting nodes poll five times per second.
+# Returns the exit code of `timeout` (124) if a Sentinel hangs or its host is down. Call it only in a subshell.
+query_sentinels_serially() {
+  first_sentinel='' batch=''
+  while read -r sentinel_host sentinel_port; do
+    [ -n "$sentinel_host" ] && is_trusted_listener "$sentinel_host" "$sentinel_port" || continue
+    if [ -z "$first_sentinel" ]; then first_sentinel="$sentinel_host $sentinel_port"; else batch="$batch${nl}connect $sentinel_host $sentinel_port$nl"; fi
+    batch="$batch$sentinel_queries"
   done <<SENTINELS
 $SENTINELS
 SENTINELS
   # shellcheck disable=SC2086 # a host and a port
-  [ -z "$first" ] || ask $first <<QUESTIONS
-$all
+  [ -z "$first_sentinel" ] || query_server $first_sentinel <<QUESTIONS
+$batch
 QUESTIONS
 }
 
-# side_by_side: the same, each by a redis-cli of its own: nobody waits for one that hangs.
-side_by_side() {
-  while read -r s_host s_port; do
-    [ -z "$s_host" ] || {
-      answer=$(ask "$s_host" "$s_port" <<QUESTIONS
-$questions
+# query_sentinels_in_parallel: prints the replies of all Sentinels, using one redis-cli for each, so that an
+# unresponsive Sentinel does not block the others.
+query_sentinels_in_parallel() {
+  while read -r sentinel_host sentinel_port; do
+    [ -z "$sentinel_host" ] || {
+      reply=$(query_server "$sentinel_host" "$sentinel_port" <<QUESTIONS
+$sentinel_queries
 QUESTIONS
       )
-      [ -z "$answer" ] || printf '%s\n' "$answer"
+      [ -z "$reply" ] || printf '%s\n' "$reply"
     } &
   done <<SENTINELS
 $SENTINELS
@@ -262,187 +296,209 @@ SENTINELS
 
 nl='
 '
-hangs=no # one of them does, as far as we know
+sentinel_hangs=no # yes while a Sentinel is known to be unresponsive
 
-# field NAME: sets `value`, what stands in `table` below a name. The shell's own means, for it reads lines byte by byte.
-field() {
-  value=${table#*"$nl$1$nl"}
+# read_field NAME: sets `value` to the line that follows NAME in `master_fields`. Uses parameter expansion, because
+# `read` consumes its input one byte at a time.
+read_field() {
+  value=${master_fields#*"$nl$1$nl"}
   value=${value%%"$nl"*}
 }
 
-named='' # by the look before the first
+reported_master='' # tally_votes reads the previous result, also in the first poll
 
-# ask_sentinels: sets answers, epoch, named ("host port" at the highest epoch), votes (Sentinels that name it at
-# that epoch), latest (Sentinels at that epoch), busy (one is failing over and nobody is promoted yet), ending (one is
-# failing over and waits until the promoted node and its replicas are up), troubled (one takes the master for down), followed (one knows
-# of replicas, so that there has been a master), ids (of those that answered).
-ask_sentinels() {
-  answers=0 epoch=-1 said='' latest=0 busy=no ending=no down=0 troubled=no followed=no ids=''
-  note_listeners
-  if [ "$hangs" = no ]; then
-    left=$(one_by_one)
-    [ $? -lt 124 ] || hangs=yes # 124, or 143 where timeout is BusyBox'
+# poll_sentinels: queries all Sentinels for the master. Sets:
+#   reply_count         the number of Sentinels that replied
+#   sentinel_ids        their IDs
+#   epoch               the highest config epoch, or -1 without a reply
+#   latest_epoch_count  the number of Sentinels at that epoch
+#   candidates          the master that each of them reports, as "HOST PORT;HOST PORT;..."
+#   reported_master     the most frequent candidate, as "HOST PORT"
+#   votes               the number of Sentinels that report it at that epoch
+#   failover_pending    yes if a failover is in progress and no replica has been promoted yet
+#   ending              yes if a failover has promoted a replica and is waiting for it and its replicas
+#   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
+#   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
+#   sentinel_hangs      yes from a timeout until all Sentinels reply again
+poll_sentinels() {
+  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no ending=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
+  scan_listeners
+  if [ "$sentinel_hangs" = no ]; then
+    remaining=$(query_sentinels_serially)
+    [ $? -lt 124 ] || sentinel_hangs=yes # timeout exits with 124, or 143 on BusyBox
   fi
-  [ "$hangs" = no ] || left=$(side_by_side)
-  # The master's table, names and values in turn, is behind an id and the address that the Sentinel tells to clients.
-  begins="${nl}name$nl$MASTER_NAME${nl}ip$nl"
-  left=$nl$left$nl
+  [ "$sentinel_hangs" = no ] || remaining=$(query_sentinels_in_parallel)
+  # Each Sentinel's output has its ID, the host and port that it gives to clients, and then the reply to SENTINEL
+  # MASTER, with field names and values on alternate lines.
+  reply_marker="${nl}name$nl$MASTER_NAME${nl}ip$nl"
+  remaining=$nl$remaining$nl
   while :; do
-    case $left in *"$begins"*) ;; *) break ;; esac
-    before=${left%%"$begins"*} left=${left#*"$begins"}
-    table="${nl}ip$nl$left"
-    r_port=${before##*"$nl"} before=${before%"$nl"*}
-    r_host=${before##*"$nl"} before=${before%"$nl"*}
-    r_id=${before##*"$nl"}
-    answers=$((answers + 1)) ids="$ids $r_id"
-    # In a failover the table still holds the old address: when the two differ the new master was promoted already.
-    moved=no
-    field ip
-    [ "$value" = "$r_host" ] || moved=yes
-    field port
-    [ "$value" = "$r_port" ] || moved=yes
-    field flags
-    case ",$value,$moved" in
+    case $remaining in *"$reply_marker"*) ;; *) break ;; esac
+    before=${remaining%%"$reply_marker"*} remaining=${remaining#*"$reply_marker"}
+    master_fields="${nl}ip$nl$remaining"
+    reply_port=${before##*"$nl"} before=${before%"$nl"*}
+    reply_host=${before##*"$nl"} before=${before%"$nl"*}
+    reply_id=${before##*"$nl"}
+    reply_count=$((reply_count + 1)) sentinel_ids="$sentinel_ids $reply_id"
+    # During a failover, SENTINEL MASTER still shows the old address. If clients get a different address, the new master
+    # has already been promoted.
+    promoted=no
+    read_field ip
+    [ "$value" = "$reply_host" ] || promoted=yes
+    read_field port
+    [ "$value" = "$reply_port" ] || promoted=yes
+    read_field flags
+    case ",$value,$promoted" in
       *,failover_in_progress,*yes) ending=yes ;;
-      *,failover_in_progress,*) busy=yes ;;
+      *,failover_in_progress,*) failover_pending=yes ;;
     esac
-    case ",$value," in *,s_down,*) down=$((down + 1)) ;; esac
-    case ",$value," in *,o_down,*) troubled=yes ;; esac
-    field num-slaves
-    [ "$value" = 0 ] || followed=yes
-    field config-epoch
-    if [ "$value" -gt "$epoch" ]; then epoch=$value said='' latest=0; fi
-    if [ "$value" -eq "$epoch" ]; then said="$said$r_host $r_port;" latest=$((latest + 1)); fi
+    case ",$value," in *,s_down,*) sdown_count=$((sdown_count + 1)) ;; esac
+    case ",$value," in *,o_down,*) master_down=yes ;; esac
+    read_field num-slaves
+    [ "$value" = 0 ] || has_replicas=yes
+    read_field config-epoch
+    if [ "$value" -gt "$epoch" ]; then epoch=$value candidates='' latest_epoch_count=0; fi
+    if [ "$value" -eq "$epoch" ]; then candidates="$candidates$reply_host $reply_port;" latest_epoch_count=$((latest_epoch_count + 1)); fi
   done
-  [ "$answers" -lt "$SENTINEL_COUNT" ] || hangs=no # it was busy
-  # One Sentinel that cannot reach the master can do nothing alone; as many as the quorum can begin a failover.
-  if [ "$down" -ge "$QUORUM" ]; then troubled=yes; fi
-  most_said
+  [ "$reply_count" -lt "$SENTINEL_COUNT" ] || sentinel_hangs=no # all replied, so the delay was temporary
+  # One Sentinel that cannot reach the master cannot start a failover, but a quorum can.
+  if [ "$sdown_count" -ge "$QUORUM" ]; then master_down=yes; fi
+  tally_votes
 }
 
-# Which of those that were said at the highest epoch most often; of two as often the one of the last time, so that what
-# is said of it does not change with who answers first.
-most_said() {
-  votes=0 before=$named named='' left=$said
-  while [ -n "$left" ]; do
-    one=${left%%;*} left=${left#*;} times=0 others=$said
-    while [ -n "$others" ]; do
-      [ "${others%%;*}" != "$one" ] || times=$((times + 1))
-      others=${others#*;}
+# tally_votes: sets `reported_master` to the most frequent address in `candidates`, and `votes` to its count. In a tie
+# the previous result wins, so the result does not depend on the order of the replies.
+tally_votes() {
+  votes=0 before=$reported_master reported_master='' remaining=$candidates
+  while [ -n "$remaining" ]; do
+    candidate=${remaining%%;*} remaining=${remaining#*;} count=0 uncounted=$candidates
+    while [ -n "$uncounted" ]; do
+      [ "${uncounted%%;*}" != "$candidate" ] || count=$((count + 1))
+      uncounted=${uncounted#*;}
     done
-    if [ "$times" -gt "$votes" ] || { [ "$times" -eq "$votes" ] && [ "$one" = "$before" ]; }; then
-      votes=$times named=$one
+    if [ "$count" -gt "$votes" ] || { [ "$count" -eq "$votes" ] && [ "$candidate" = "$before" ]; }; then
+      votes=$count reported_master=$candidate
     fi
   done
 }
 
-# trusted "HOST PORT": may this node follow that master? It would say its password there. Whoever copies a master is a replica to the
-# Sentinels, and may have been promoted.
-trusted() {
+# is_trusted_master "HOST PORT": succeeds if this node may replicate from that address, which involves sending it the
+# password. The Sentinels' report is not enough: they treat any server that replicates from the master as a replica, and
+# may have promoted it.
+is_trusted_master() {
   [ -s "$secret_file" ] || return 0
   case "$REDIS_NODES
 " in *" $1
 "*) return 0 ;; esac
-  # One that is adopted (`vedette adopt`) has our users. Nobody tells a container of it: that goes on with the one that it has copied.
-  [ "$1" = "${GUEST:-}" ] || { [ -n "${COPIES_ON:-}" ] && [ "$1" = "$(recorded_master)" ]; }
+  # The external master of `vedette adopt` (GUEST) also has the cluster's users. A container does not receive GUEST.
+  # With COPIES_ON, it trusts the master that it already replicated from.
+  [ "$1" = "${GUEST:-}" ] || { [ -n "${COPIES_ON:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
 }
 
-# --------------------------------------------------------------------------------------------- our own records
+# --- Start records and safety checks ---------------------------------------------------------------------------
 
-# The master that our configuration file follows, "host port", or nothing if it says that we are one.
-recorded_master() {
+# read_configured_master: prints the "HOST PORT" of the last `replicaof` line in CONF. The output is empty if the node
+# is configured as a master.
+read_configured_master() {
   # shellcheck disable=SC2016 # $ addresses sed's last line
   sed -n -e 's/"//g' -e '/^replicaof /{s///;h;}' -e '/^slaveof /{s///;h;}' -e '${x;p;}' "$CONF"
 }
 
-# record ROLE "HOST PORT" EPOCH: what we are started as, to be compared at the next start. Fails when the disk does
-# not take it: with the old configuration the server would start in another role.
-record() {
+# record_start ROLE "HOST PORT" EPOCH: writes the role (master, replica or forced) to CONF, and saves what the next
+# start compares against: "EPOCH ROLE HOST PORT" in `started`, and the Sentinel IDs in `sentinels`.
+# Fails if a write fails. The server must not start then, because the old configuration may have a different role.
+record_start() {
   if [ "$1" = replica ]; then line="replicaof $2"; else line=''; fi
   # cat reports a failed write. The status of the group would hide it, and a truncated configuration would replace the complete one.
-  # shellcheck disable=SC2086 # ids is a list of words
+  # shellcheck disable=SC2086 # sentinel_ids is a list of words
   [ -r "$CONF" ] &&
     { grep -v -e '^replicaof ' -e '^slaveof ' "$CONF"; [ -z "$line" ] || printf '%s\n' "$line"; } | cat >"$CONF.tmp.$$" &&
-    stage "$node_dir/started" "$3 $1 $2" &&
-    stage "$node_dir/sentinels" $ids &&
-    commit "$CONF" "$node_dir/started" "$node_dir/sentinels"
+    stage_file "$node_dir/started" "$3 $1 $2" &&
+    stage_file "$node_dir/sentinels" $sentinel_ids &&
+    commit_files "$CONF" "$node_dir/started" "$node_dir/sentinels"
 }
 
-# sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that reappeared after a power
-# cut would apply to the next start. Errors are ignored, because some file systems cannot sync a directory.
-sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop%/*}" 2>/dev/null; }
+# sync_directories: makes renames and deletions durable before the server starts. A force or clean-stop file that
+# reappeared after a power failure would apply to the next start. Errors are ignored, because some file systems cannot
+# sync a directory.
+sync_directories() { sync "$node_dir" "$DATA_DIR" "${FORCE_FILE%/*}" "${clean_stop_file%/*}" 2>/dev/null; }
 
-unrecorded() { wait_because "cannot write its records into $node_dir: is the disk full, or not ours to write?"; }
+# wait_after_record_failure: reports that record_start failed, and sleeps before the next attempt.
+wait_after_record_failure() { wait_with_reason "cannot write its records into $node_dir: is the disk full, or not ours to write?"; }
 
-# acquainted: are a majority of the Sentinels the same that this node met at its last start? A Sentinel that lost its
-# state comes back with another id.
-acquainted() {
+# has_known_sentinels: succeeds if a majority of the Sentinels have replied with an ID that this node recorded at its
+# last start. A Sentinel that has lost its state restarts with a new ID.
+has_known_sentinels() {
   [ -s "$node_dir/sentinels" ] || return 1
-  same=0 met=' '
-  while read -r id; do met="$met$id "; done <"$node_dir/sentinels"
-  for id in $ids; do
-    case $met in *" $id "*) same=$((same + 1)) ;; esac
+  known_count=0 known_ids=' '
+  while read -r id; do known_ids="$known_ids$id "; done <"$node_dir/sentinels"
+  for id in $sentinel_ids; do
+    case $known_ids in *" $id "*) known_count=$((known_count + 1)) ;; esac
   done
-  [ "$same" -ge "$MAJORITY" ]
+  [ "$known_count" -ge "$MAJORITY" ]
 }
 
-# The lowest config epoch that the Sentinels must have if they know at least what this node has lived through. A
-# configuration that says something else than we were started with was rewritten by a failover in between.
-# Prints nothing if the record is empty or damaged: the epoch is unknown then.
+# lived_epoch: prints the lowest config epoch that the Sentinels can have unless they have lost their state. This is the
+# epoch of the node's last start, plus 1 if the role or master in CONF has changed since, which indicates a failover.
+# Prints 0 if the node has never started, and nothing if the start record is empty or corrupt.
 lived_epoch() {
   [ -e "$node_dir/started" ] || { echo 0; return; }
-  read -r at role rest <"$node_dir/started" || return # fails without the final newline
-  case $at in '' | *[!0-9]* | 0?*) return ;; esac
-  now=$(recorded_master)
+  read -r start_epoch role start_master <"$node_dir/started" || return # fails without the final newline
+  case $start_epoch in '' | *[!0-9]* | 0?*) return ;; esac
+  now=$(read_configured_master)
   case $role in
-    master) [ -z "$now" ] && echo "$at" || echo $((at + 1)) ;;
-    # No Sentinel decided that: if they turned us back into a replica, it shows no later epoch than theirs.
-    forced) echo "$at" ;;
-    replica) [ "$now" = "$rest" ] && echo "$at" || echo $((at + 1)) ;;
+    master) [ -z "$now" ] && echo "$start_epoch" || echo $((start_epoch + 1)) ;;
+    # The Sentinels did not elect a forced master, so its demotion does not imply a later epoch.
+    forced) echo "$start_epoch" ;;
+    replica) [ "$now" = "$start_master" ] && echo "$start_epoch" || echo $((start_epoch + 1)) ;;
   esac
 }
 
+# has_data: succeeds if DATA_DIR contains data that Redis will load at startup.
 has_data() {
   if [ "$APPEND_ONLY" = yes ]; then
-    # With appendonly on Redis reads the append-only directory alone: a dump.rdb beside it is not data.
-    # (Redis before 7 kept a single file.)
-    [ -s "$DATA_DIR/$AOF_FILE" ] || holds_files "$DATA_DIR/$AOF_DIR"
+    # With `appendonly yes`, Redis loads only the AOF and ignores the RDB file. The AOF is a single file before Redis 7,
+    # and a directory since then.
+    [ -s "$DATA_DIR/$AOF_FILE" ] || has_files "$DATA_DIR/$AOF_DIR"
   else
     [ -s "$DATA_DIR/$RDB_FILE" ]
   fi
 }
 
-# A data set has a name, so that records of what this node held are not taken for what it holds after a wipe.
-name_data() {
+# assign_data_id: writes a new ID to `vedette-data-id` if the node has no data or no ID. The ID keeps records about an
+# earlier data set from being applied to the node after a wipe.
+assign_data_id() {
   if ! has_data || [ ! -s "$DATA_DIR/vedette-data-id" ]; then
     read -r name 2>/dev/null </proc/sys/kernel/random/uuid || name=$(date +%s)-$$
-    stage "$DATA_DIR/vedette-data-id" "$name" && commit "$DATA_DIR/vedette-data-id"
+    stage_file "$DATA_DIR/vedette-data-id" "$name" && commit_files "$DATA_DIR/vedette-data-id"
   fi
 }
 
-# keep_writes: sets the append-only files of a master aside that comes back as a replica: it empties them for the data of the new
-# master, who may never have got the last writes. A second name costs nothing; `vedette lost-writes` reads them from there. The epoch
-# before it tells them from what the node left when it was master before.
-keep_writes() {
-  [ -z "$(recorded_master)" ] || return 0
-  kept=$DATA_DIR/held/lost-writes
+# preserve_aof: hard-links the AOF files of a former master into `held/lost-writes` before it starts as a replica. The
+# full resync replaces these files, and the new master may lack their last writes. `vedette lost-writes` reads the
+# links. Their names start with the config epoch, to separate them from the files of earlier failovers.
+preserve_aof() {
+  [ -z "$(read_configured_master)" ] || return 0
+  lost_writes_dir=$DATA_DIR/held/lost-writes
   for file in "$DATA_DIR/$AOF_DIR"/*; do
     name=$epoch.${file##*/}
     # The supervisor may create the same link concurrently, so a separate rm and ln could fail.
-    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$kept") && ln -f "$file" "$kept/$name"; } ||
-      say "cannot set $file aside: what it wrote last and $named never got is lost"
+    [ ! -f "$file" ] || { (umask 077 && mkdir -p "$lost_writes_dir") && ln -f "$file" "$lost_writes_dir/$name"; } ||
+      log_message "cannot set $file aside: what it wrote last and $reported_master never got is lost"
   done
 }
 
-# only_unread_data: is there nothing but an RDB that Redis will not read? Sets `unread` to say so.
-only_unread_data() {
-  unread="its data is in $RDB_FILE alone, which Redis does not read with an append-only file switched on: it would start empty; switch that off, start, and switch it on while the cluster runs"
+# has_only_ignored_rdb: succeeds if the node's only data is an RDB file that Redis will ignore because the AOF is
+# enabled. Sets `ignored_rdb_reason` to a message that explains this.
+has_only_ignored_rdb() {
+  ignored_rdb_reason="its data is in $RDB_FILE alone, which Redis does not read with an append-only file switched on: it would start empty; switch that off, start, and switch it on while the cluster runs"
   [ "$APPEND_ONLY" = yes ] && ! has_data && [ -s "$DATA_DIR/$RDB_FILE" ]
 }
 
-# peer_says NAME HOST PORT: "NAME keys role priority"; nothing if it does not answer or still loads.
-peer_says() {
-  ask "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
+# query_peer NAME HOST PORT: prints "NAME KEY_COUNT ROLE REPLICA_PRIORITY" for another Redis node. Prints nothing if
+# that node is unreachable or still loading.
+query_peer() {
+  query_server "$2" "$3" INFO </dev/null | awk -F: -v name="$1" '
     { sub(/\r$/, "") }
     $1 == "loading" { loading = $2 }
     $1 == "role" { role = $2 }
@@ -451,116 +507,135 @@ peer_says() {
     END { if (loading == "0") print name, keys + 0, role, priority + 0 }'
 }
 
-all_peers() {
-  note_listeners
-  while read -r p_name p_host p_port; do
-    [ -z "$p_name" ] || [ "$p_name" = "$NODE" ] || peer_says "$p_name" "$p_host" "$p_port" &
+# query_all_peers: runs query_peer for all other Redis nodes in parallel.
+query_all_peers() {
+  scan_listeners
+  while read -r peer_name peer_host peer_port; do
+    [ -z "$peer_name" ] || [ "$peer_name" = "$NODE" ] || query_peer "$peer_name" "$peer_host" "$peer_port" &
   done <<NODES
 $REDIS_NODES
 NODES
   wait
 }
 
-# ask_peers: sets peers, heard (finished loading and answered), with_data (one that holds keys, and how many),
-# promotable (one that was synced with us in this life and may be promoted).
-ask_peers() {
-  peers=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
-  heard=0 with_data='' promotable=''
-  while read -r p_name p_keys p_role p_priority; do
-    [ -n "$p_name" ] || continue
-    heard=$((heard + 1))
-    [ "$p_keys" -eq 0 ] || with_data="$p_name holds $p_keys keys"
-    [ "$p_keys" -eq 0 ] || [ "$p_role" != slave ] || [ "$p_priority" -eq 0 ] || promotable=$p_name
+# poll_peers: queries the other Redis nodes. Sets:
+#   peer_count       the number of other nodes
+#   peer_replies     the number that replied and have finished loading
+#   peer_with_data   "NAME holds N keys" for a node that has keys, or empty
+#   promotable_peer  a replica with keys and a nonzero priority (it has synced since it started), or empty
+poll_peers() {
+  peer_count=$(printf '%s\n' "$REDIS_NODES" | awk -v own="$NODE" '$1 != "" && $1 != own { n++ } END { print n + 0 }')
+  peer_replies=0 peer_with_data='' promotable_peer=''
+  while read -r peer_name peer_keys peer_role peer_priority; do
+    [ -n "$peer_name" ] || continue
+    peer_replies=$((peer_replies + 1))
+    [ "$peer_keys" -eq 0 ] || peer_with_data="$peer_name holds $peer_keys keys"
+    [ "$peer_keys" -eq 0 ] || [ "$peer_role" != slave ] || [ "$peer_priority" -eq 0 ] || promotable_peer=$peer_name
   done <<REPLIES
-$(all_peers)
+$(query_all_peers)
 REPLIES
 }
 
-# knows_better: did ask_peers find a node that has data which this one lacks? Sets better, its "host port".
-knows_better() {
-  better_name=${with_data%% *}
-  better_name=${better_name:-$promotable}
-  better=$(printf '%s\n' "$REDIS_NODES" | awk -v name="$better_name" 'name != "" && $1 == name { print $2, $3 }')
-  [ -n "$better" ]
+# find_peer_with_data: succeeds if poll_peers found a node with data that this node may lack. Sets `data_peer_address`
+# to its "HOST PORT".
+find_peer_with_data() {
+  data_peer_name=${peer_with_data%% *}
+  data_peer_name=${data_peer_name:-$promotable_peer}
+  data_peer_address=$(printf '%s\n' "$REDIS_NODES" | awk -v name="$data_peer_name" 'name != "" && $1 == name { print $2, $3 }')
+  [ -n "$data_peer_address" ]
 }
 
-# held: has somebody asked the Sentinels for a failover of this node, and not said yet that it is over?
+# held: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
+# cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
+# Sets `hold_reason`.
 held() {
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0
   read -r hold_until hold_reason <"$HOLD_FILE"
-  # For an hour or more nobody asks: the clock has been set back since.
-  hold_left=$((${hold_until:-0} - $(date +%s)))
-  [ "$hold_left" -gt 0 ] && [ "$hold_left" -lt 3600 ]
+  # No hold is taken for an hour or more. Such an expiry means that the clock has been set back, so ignore it.
+  hold_remaining=$((${hold_until:-0} - $(date +%s)))
+  [ "$hold_remaining" -gt 0 ] && [ "$hold_remaining" -lt 3600 ]
 }
 
-# May it have lost what it had acknowledged?
-lacks_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop" ]; }
+# may_have_lost_writes: succeeds if the node may have lost acknowledged writes, because it has no AOF and did not stop
+# cleanly.
+may_have_lost_writes() { [ "$APPEND_ONLY" != yes ] && [ ! -e "$clean_stop_file" ]; }
 
-# last_resort: is this the node that was promoted last, by the word of every Sentinel that has heard of it, with all others
-# down? Sentinels speak with one another through the nodes: without one that is up they would never agree.
-last_resort() {
-  [ "$named" = "$ADDRESS" ] && [ "$votes" -eq "$latest" ] && ask_peers && [ "$heard" -eq 0 ]
+# is_last_resort_master: succeeds if all Sentinels at the highest epoch report this node as master, and no other Redis
+# node replies. The node may then start without a majority: Sentinels exchange their configuration through the Redis
+# nodes, so they cannot converge until one is up.
+# May call poll_peers, which sets its variables.
+is_last_resort_master() {
+  [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -eq "$latest_epoch_count" ] && poll_peers && [ "$peer_replies" -eq 0 ]
 }
 
-# newborn: has `vedette up` seen just now that no node of this cluster holds any data? Then nobody has to be up to say so.
+# newborn: succeeds if the cluster is bootstrapping, that is, `vedette up` has just found that no node has data. The
+# first master then need not wait for the other nodes to confirm that they are empty. The file `newborn` contains the
+# time at which this expires, in Unix seconds.
 newborn() {
-  [ "$epoch" -eq 0 ] && [ "$followed" = no ] && [ -s "$node_dir/newborn" ] || return 1
-  read -r newborn_until <"$node_dir/newborn"
-  [ "${newborn_until:-0}" -gt "$(date +%s)" ] && ! has_data && ! only_unread_data
+  [ "$epoch" -eq 0 ] && [ "$has_replicas" = no ] && [ -s "$node_dir/newborn" ] || return 1
+  read -r bootstrap_until <"$node_dir/newborn"
+  [ "${bootstrap_until:-0}" -gt "$(date +%s)" ] && ! has_data && ! has_only_ignored_rdb
 }
 
-unknown_sentinels() { [ "$epoch" -eq 0 ] && ! acquainted; }
+# has_suspect_sentinels: succeeds if the Sentinels may have lost their state: they are at config epoch 0, and this node
+# does not recognize a majority of them.
+has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
 
-# may_be_master: named by the Sentinels, may we? Sets `reason` when not.
-may_be_master() {
+# can_start_as_master: succeeds if it is safe for this node, which the Sentinels report as master, to start in that
+# role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
+can_start_as_master() {
   reason=''
   if held; then
     reason="it is held back from starting as master: $hold_reason"
     return 1
   fi
-  follows=$(recorded_master)
-  # A Sentinel that ends its failover has seen this node as master, whatever was written down of it.
-  if [ -n "$follows" ] && [ "$ending" = no ]; then
-    reason="the Sentinels name it master, but by its own record it followed $follows: the Sentinels may have lost their state"
+  configured_master=$(read_configured_master)
+  # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
+  # count.
+  if [ -n "$configured_master" ] && [ "$ending" = no ]; then
+    reason="the Sentinels name it master, but by its own record it followed $configured_master: the Sentinels may have lost their state"
     return 1
   fi
   if newborn; then return 0; fi
-  peers=0 heard=0 with_data='' promotable=''
-  # Only if something below depends on what they say: peers in containers, or on machines, that are not there yet do not
-  # refuse, and the master would wait.
-  if ! has_data || lacks_writes || unknown_sentinels; then ask_peers; fi
+  peer_count=0 peer_replies=0 peer_with_data='' promotable_peer=''
+  # Query the peers only if a check below needs them. Connecting to a container or host that does not exist yet times
+  # out instead of being refused, which would delay the master.
+  if ! has_data || may_have_lost_writes || has_suspect_sentinels; then poll_peers; fi
   if ! has_data; then
-    if [ -n "$with_data" ]; then
-      reason="its data directory is empty while $with_data: as master it would empty every replica; the Sentinels must promote a node that has the data"
-    elif only_unread_data; then
-      reason=$unread
+    if [ -n "$peer_with_data" ]; then
+      reason="its data directory is empty while $peer_with_data: as master it would empty every replica; the Sentinels must promote a node that has the data"
+    elif has_only_ignored_rdb; then
+      reason=$ignored_rdb_reason
     elif [ "$epoch" -gt 0 ]; then
       reason="its data directory is empty although config epoch $epoch shows that there was data"
-    elif [ "$heard" -lt "$peers" ]; then
-      reason="its data directory is empty, and $((peers - heard)) of $peers other nodes have not said yet that they are empty too"
+    elif [ "$peer_replies" -lt "$peer_count" ]; then
+      reason="its data directory is empty, and $((peer_count - peer_replies)) of $peer_count other nodes have not said yet that they are empty too"
     fi
-  elif lacks_writes && [ -n "$promotable" ]; then
-    reason="it keeps no append-only file and did not stop cleanly, so $promotable may hold newer writes: the Sentinels must decide"
-  elif unknown_sentinels && [ $(((heard + 1) * 2)) -le $((peers + 1)) ]; then
-    # Sentinels that we have never met and that know of no failover may have lost their state. Nodes that lived
-    # through a failover refuse such Sentinels and stay silent, so a majority that answers shows that there was none.
-    reason="the Sentinels know of no failover (config epoch 0) and are not the ones this node knew, and only $heard of $peers other nodes are up to confirm that there was none"
+  elif may_have_lost_writes && [ -n "$promotable_peer" ]; then
+    reason="it keeps no append-only file and did not stop cleanly, so $promotable_peer may hold newer writes: the Sentinels must decide"
+  elif has_suspect_sentinels && [ $(((peer_replies + 1) * 2)) -le $((peer_count + 1)) ]; then
+    # Unknown Sentinels at epoch 0 may have lost their state. Nodes that have been through a failover refuse to start
+    # under such Sentinels, so a running majority of the nodes shows that there was no failover.
+    reason="the Sentinels know of no failover (config epoch 0) and are not the ones this node knew, and only $peer_replies of $peer_count other nodes are up to confirm that there was none"
   fi
   [ -z "$reason" ]
 }
 
-# --------------------------------------------------------------------------------------------------- after start
+# --- Server start and fence ------------------------------------------------------------------------------------
 
-alive() { kill -0 "$server" 2>/dev/null && identify "$server" && [ "$identity" = "$server_identity" ]; }
+# is_server_alive: succeeds if the process with `server_pid` and `server_identity` is still running. Overwrites
+# `identity`.
+is_server_alive() { kill -0 "$server_pid" 2>/dev/null && read_identity "$server_pid" && [ "$identity" = "$server_identity" ]; }
 
-# own_state: sets `state`, our role and link as Redis tells them: master, "slave up", slave; empty while it loads.
-own_state() {
+# read_own_state: sets `state` from this node's INFO: "master", "slave up" (a replica in sync) or "slave". `state` is
+# empty while the server is loading or unreachable.
+read_own_state() {
   state=''
-  note_listeners
-  # Each line with an end before it: there are names that end with another (async_loading).
+  scan_listeners
+  # Match each field with its leading newline, because one name can be the suffix of another (async_loading).
   info="
-$(ask_self INFO)"
+$(query_self INFO)"
   case $info in
     *"
 loading:0"*) ;;
@@ -580,156 +655,169 @@ master_link_status:up"*) state="$state up" ;;
   esac
 }
 
-# lift_fence [COMMAND...]: and what else the server is to be told.
+# lift_fence [COMMAND...]: restores the configured min-replicas settings, and then sends the additional commands.
 lift_fence() {
-  tell_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
+  send_to_self "CONFIG SET min-replicas-max-lag $MIN_REPLICAS_MAX_LAG" "CONFIG SET min-replicas-to-write $MIN_REPLICAS" "$@"
 }
 
-# note_time: sets `now`, in centiseconds since the machine's start; where that is not told, of the wall clock and in whole seconds.
-note_time() {
+# read_clock: sets `now` to the uptime in centiseconds. Without /proc/uptime it uses the wall clock, in the same unit
+# but with a resolution of one second.
+read_clock() {
   if read -r now _ 2>/dev/null </proc/uptime; then now=${now%.*}${now#*.}; else now=$(date +%s)00; fi
-  # In its first second, which a container may have as well, that begins with a 0 and would be an octal number.
+  # In the first second of uptime, which a container can also see, the leading 0 would make the number octal.
   case $now in 0*) now=$((1$now - 1000)) ;; esac
 }
 
-# settle: runs beside the server until the node may take writes (as master) or be promoted (as replica).
-# The steward does the same from outside, so nothing stays behind if this process dies.
+# settle: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
+# or restores replica-priority once the node has synced as a replica. If the Sentinels have moved the master, it makes
+# the node a replica of the new one.
+# The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
 settle() {
   trap '' HUP
-  hangs=no
-  confirmed=0 since=0 looks=0
-  sleep 0.1 # the server has only just been started
-  while alive; do
-    own_state
+  sentinel_hangs=no
+  confirmations=0 confirmed_since=0 poll_count=0
+  sleep 0.1 # give the server time to start
+  while is_server_alive; do
+    read_own_state
     case $state in
       'slave up')
-        # Demoted behind the fence or started as a replica: both settings are its own again now.
+        # The node started as a replica, or was demoted while fenced. Restore both min-replicas and the priority.
         lift_fence "CONFIG SET replica-priority $PRIORITY"
-        say "is in sync with its master; replica-priority $PRIORITY"
+        log_message "is in sync with its master; replica-priority $PRIORITY"
         return
         ;;
       master)
-        note_time
-        asked=$now
-        ask_sentinels
-        if [ "$named" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$busy$ending$troubled" = nonono ] && ! held; then
-          if [ "$confirmed" -eq 0 ]; then note_time; since=$now; fi
-          confirmed=$((confirmed + 1))
-          # More than the second that a forced failover needs to show itself. By the clock: looks take longer on a machine
-          # where everything starts at once, and clients wait. Who neither answers nor refuses may be cut off from us alone, and be
-          # replacing us: the others hear of that when he next says hello, every two seconds, and once he has seen the new master.
-          if [ "$hangs" = no ]; then calm=120; else calm=500; fi
-          if [ "$confirmed" -ge 3 ] && [ $((asked - since)) -ge "$calm" ]; then
+        read_clock
+        polled_at=$now
+        poll_sentinels
+        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$ending$master_down" = nonono ] && ! held; then
+          if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
+          confirmations=$((confirmations + 1))
+          # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
+          # time, because polls are slow on a busy host and clients are waiting.
+          # Require 5 s if a Sentinel times out. It may be partitioned from this node only, and be running a failover.
+          # The other Sentinels learn of that from its next hello message (every 2 s) after it has seen the new master.
+          if [ "$sentinel_hangs" = no ]; then stable_period=120; else stable_period=500; fi
+          if [ "$confirmations" -ge 3 ] && [ $((polled_at - confirmed_since)) -ge "$stable_period" ]; then
             lift_fence
-            say "is confirmed as master at config epoch $epoch; takes writes"
+            log_message "is confirmed as master at config epoch $epoch; takes writes"
             return
           fi
         else
-          confirmed=0
-          if [ -n "$named" ] && [ "$named" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$busy" = no ] && trusted "$named"; then
-            say "the Sentinels moved the master to $named while this node started; follows it"
-            tell_self "REPLICAOF $named" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
+          confirmations=0
+          if [ -n "$reported_master" ] && [ "$reported_master" != "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending" = no ] && is_trusted_master "$reported_master"; then
+            log_message "the Sentinels moved the master to $reported_master while this node started; follows it"
+            send_to_self "REPLICAOF $reported_master" 'CONFIG SET replica-priority 0' 'CONFIG REWRITE'
           fi
         fi
         ;;
     esac
-    # A master that is away for long need not be asked for so often. Three looks at this distance are as long as a confirmation takes.
-    looks=$((looks + 1))
-    if [ "$confirmed" -gt 0 ]; then sleep 0.6; elif [ "$looks" -lt 50 ]; then sleep 0.4; else sleep 1; fi
+    # Poll less often after 50 attempts, for example while the master is down. Three polls 0.6 s apart span the
+    # confirmation period.
+    poll_count=$((poll_count + 1))
+    if [ "$confirmations" -gt 0 ]; then sleep 0.6; elif [ "$poll_count" -lt 50 ]; then sleep 0.4; else sleep 1; fi
   done
 }
 
-become() { # become ROLE "HOST PORT" EPOCH ARGS...: replaces this shell by the server
-  role=$1 of=$2 at=$3
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs settle in the background, and replaces this shell
+# with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
+# Sets `server_pid` and `server_identity` for settle.
+exec_redis() {
+  role=$1 master_address=$2 start_epoch=$3
   shift 3
-  record "$role" "$of" "$at" || { unrecorded; return; }
-  name_data
-  remove "$WAIT_FILE" "$FORCE_FILE" "$clean_stop" "$node_dir/newborn"
+  record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
+  assign_data_id
+  remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/newborn"
   sync_directories
-  identify $$
-  server=$$ server_identity=$identity
-  # Not a child of the server, which would leave it a zombie.
+  read_identity $$
+  server_pid=$$ server_identity=$identity
+  # Fork twice. The server would never reap a direct child, which would remain a zombie.
   (settle &)
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
+# start_redis: polls the Sentinels until the node can start safely, and then starts it as a replica or as a fenced
+# master. If FORCE_FILE exists (--force-master), starts it as an unfenced master regardless of the Sentinels. Never
+# returns.
 start_redis() {
-  remove "$WAIT_FILE"
-  patience=${RESTART_GRACE:-}
+  remove_files "$WAIT_FILE"
+  restart_grace=${RESTART_GRACE:-}
   # shellcheck disable=SC2153 # FENCE comes from the environment
-  fence="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
+  fence_options="--min-replicas-to-write $FENCE --min-replicas-max-lag 10"
   while :; do
-    if [ -e "$FORCE_FILE" ] && only_unread_data; then
-      wait_because "$unread"
+    if [ -e "$FORCE_FILE" ] && has_only_ignored_rdb; then
+      wait_with_reason "$ignored_rdb_reason"
       continue
     elif [ -e "$FORCE_FILE" ]; then
-      ask_sentinels
+      poll_sentinels
       if [ "$epoch" -lt 0 ]; then epoch=$(lived_epoch); fi
-      record forced '' "${epoch:-0}" || { unrecorded; continue; }
-      say 'starts as master because it was told to (--force-master), whatever the Sentinels say'
-      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop"
-      name_data
+      record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
+      log_message 'starts as master because it was told to (--force-master), whatever the Sentinels say'
+      rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
+      assign_data_id
       sync_directories
       exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     fi
-    ask_sentinels
-    lived=$(lived_epoch)
-    if [ "$answers" -lt "$MAJORITY" ]; then
-      wait_because "only $answers of $SENTINEL_COUNT Sentinels answer, and $MAJORITY must name the master"
-    elif [ "$votes" -lt "$MAJORITY" ] && ! last_resort; then
-      wait_because "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT name $named)"
-    elif [ -z "$lived" ] && [ "$named" != "$(recorded_master)" ]; then
-      wait_because "its start record $node_dir/started is empty or damaged, so it cannot check whether the Sentinels have lost their state; if $named has the newest data, delete that file or run vedette up --force-master with that node"
-    elif [ -n "$lived" ] && [ "$epoch" -lt "$lived" ] && [ "$named" != "$(recorded_master)" ]; then
-      wait_because "the Sentinels are at config epoch $epoch, but this node has lived through epoch $lived: they lost their state, and what they say is older than this node's data"
-    elif ! trusted "$named"; then
-      wait_because "the Sentinels name $named as master, which is no node of this cluster: it would be told the password"
-    elif [ "$named" != "$ADDRESS" ]; then
-      say "starts as a replica of $named (config epoch $epoch), not to be promoted before it is in sync"
-      keep_writes
+    poll_sentinels
+    min_epoch=$(lived_epoch)
+    if [ "$reply_count" -lt "$MAJORITY" ]; then
+      wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels answer, and $MAJORITY must name the master"
+    elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
+      wait_with_reason "the Sentinels do not agree on the master yet (config epoch $epoch: $votes of $SENTINEL_COUNT name $reported_master)"
+    elif [ -z "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
+      wait_with_reason "its start record $node_dir/started is empty or damaged, so it cannot check whether the Sentinels have lost their state; if $reported_master has the newest data, delete that file or run vedette up --force-master with that node"
+    elif [ -n "$min_epoch" ] && [ "$epoch" -lt "$min_epoch" ] && [ "$reported_master" != "$(read_configured_master)" ]; then
+      wait_with_reason "the Sentinels are at config epoch $epoch, but this node has lived through epoch $min_epoch: they lost their state, and what they say is older than this node's data"
+    elif ! is_trusted_master "$reported_master"; then
+      wait_with_reason "the Sentinels name $reported_master as master, which is no node of this cluster: it would be told the password"
+    elif [ "$reported_master" != "$ADDRESS" ]; then
+      log_message "starts as a replica of $reported_master (config epoch $epoch), not to be promoted before it is in sync"
+      preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
-      become replica "$named" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
-    elif [ "$busy" = yes ]; then
-      wait_because 'a failover is in progress; the Sentinels will name the new master'
-    elif may_be_master && [ -n "$patience" ]; then
-      # Whoever restarts us (Docker's engine does, within half a second) asks nobody. A steward that asks for a failover of a
-      # master that has died must be able to hold us back first.
-      sleep "$patience"
-      patience=''
+      exec_redis replica "$reported_master" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+    elif [ "$failover_pending" = yes ]; then
+      wait_with_reason 'a failover is in progress; the Sentinels will name the new master'
+    elif can_start_as_master && [ -n "$restart_grace" ]; then
+      # Docker restarts a dead master within 0.5 s. Wait once for RESTART_GRACE seconds and check again, so that the
+      # supervisor has time to take a restart hold and request a failover.
+      sleep "$restart_grace"
+      restart_grace=''
     elif [ -z "$reason" ]; then
-      say "starts as master (config epoch $epoch), refusing writes until the Sentinels confirm it"
+      log_message "starts as master (config epoch $epoch), refusing writes until the Sentinels confirm it"
       # shellcheck disable=SC2086 # two options with a value each
-      become master '' "$epoch" --replica-priority "$PRIORITY" $fence
-    elif [ "$ending" = yes ] && knows_better; then
-      # The Sentinel that ends its failover can be asked for nothing before this node is up. As a replica it does no harm,
-      # and the Sentinels, who find no master in it, choose one that has the data.
-      say "$reason; starts as a replica of $better, so that they can"
-      keep_writes
+      exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
+    elif [ "$ending" = yes ] && find_peer_with_data; then
+      # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
+      # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
+      log_message "$reason; starts as a replica of $data_peer_address, so that they can"
+      preserve_aof
       # shellcheck disable=SC2086 # three options with a value each
-      become replica "$better" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
+      exec_redis replica "$data_peer_address" "$epoch" --replica-priority 0 --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     else
-      wait_because "$reason"
+      wait_with_reason "$reason"
     fi
   done
 }
 
-# --------------------------------------------------------------------------------------------- the first start
+# --- First start -----------------------------------------------------------------------------------------------
 
-# A container that nobody has prepared makes its working copy itself: the template and the passwords. Later it is left
-# as Redis and Sentinel have rewritten it; `vedette up` carries over what a new template changes.
-make_working_copy() {
+# create_working_config: creates CONF and CONF.rendered from TEMPLATE if CONF is missing or empty, as in a container
+# started with Compose alone. Exits with 1 on failure.
+# An existing CONF is left as Redis or Sentinel rewrote it. `vedette up` applies later template changes.
+create_working_config() {
   if [ -s "$CONF" ] || [ -z "${TEMPLATE:-}" ]; then return 0; fi
   if ! [ -r "$TEMPLATE" ]; then
-    say "cannot read $TEMPLATE: user $(id -u) needs to read it, and to enter its directory"
+    log_message "cannot read $TEMPLATE: user $(id -u) needs to read it, and to enter its directory"
     exit 1
   fi
-  mkdir -p "$node_dir" && fill_template | replace "$CONF.rendered" && replace "$CONF" <"$CONF.rendered" || {
-    say "cannot write $CONF: is the disk full, or the volume not ours to write?"
+  mkdir -p "$node_dir" && render_template | replace_file "$CONF.rendered" && replace_file "$CONF" <"$CONF.rendered" || {
+    log_message "cannot write $CONF: is the disk full, or the volume not ours to write?"
     exit 1
   }
 }
 
-fill_template() {
+# render_template: prints TEMPLATE, followed by USERS_FILE if it is set, or else by the password directives.
+render_template() {
   cat "$TEMPLATE"
   if [ -n "${USERS_FILE:-}" ]; then
     cat "$USERS_FILE"
@@ -746,14 +834,15 @@ fill_template() {
   esac
 }
 
-# ------------------------------------------------------------------------------------------------------- Sentinel
+# --- Sentinel start --------------------------------------------------------------------------------------------
 
-# A running Sentinel may have been given a down-after that is safe only with shorter periods than it starts with, and
-# SENTINEL SET has written it down (SENTINEL DEBUG, which sets the periods, writes nothing). At the stock ping period of
-# 1 s it would take a healthy new master for down, and fail over a second time.
-slow_down() {
-  least=${START_DOWN_AFTER:-1500}
-  awk -v least="$least" -v name="$MASTER_NAME" '
+# raise_down_after: raises down-after-milliseconds in CONF to at least START_DOWN_AFTER (ms). Exits with 1 on failure.
+# A running Sentinel may have a lower value that is safe only with shortened ping periods. SENTINEL SET persists that
+# value, but SENTINEL DEBUG does not persist the periods. With the default ping period of 1 s, the restarted Sentinel
+# would mark a healthy new master as down and fail over again.
+raise_down_after() {
+  min_down_after=${START_DOWN_AFTER:-1500}
+  awk -v least="$min_down_after" -v name="$MASTER_NAME" '
     { for (i = 1; i <= 3; i++) { word[i] = $i; gsub(/"/, "", word[i]) } }
     tolower(word[1]) == "sentinel" && tolower(word[2]) == "down-after-milliseconds" && word[3] == name && $4 + 0 < least {
       $4 = least
@@ -762,44 +851,49 @@ slow_down() {
     { print }
     END { exit !short }' "$CONF" >"$CONF.tmp.$$"
   case $? in
-    0) commit "$CONF" ;;
+    0) commit_files "$CONF" ;;
     1) rm -f "$CONF.tmp.$$" ;;
     *) false ;;
   esac || {
     rm -f "$CONF.tmp.$$"
-    say "cannot read or write $CONF: is the disk full, or is it not ours to write?"
+    log_message "cannot read or write $CONF: is the disk full, or is it not ours to write?"
     exit 1
   }
 }
 
-# A container costs half a second to end and to start, and until its Sentinel is back nobody replaces a master that dies. So this shell stays
-# beside it there: told SIGHUP it ends the Sentinel alone, and starts another one when it may.
+# start_sentinel: starts the Sentinel. Never returns.
+# With REST_FILE set (in Docker), this shell stays as the parent, so that the Sentinel can restart without its
+# container. A container restart takes about 0.5 s, during which the Sentinel cannot take part in a failover. SIGHUP
+# stops the Sentinel until `rest` returns. SIGTERM and SIGINT stop it and exit.
+# Sets `server_pid`. The traps set `suspending` (SIGHUP) and `ending` (here: a shutdown was requested).
 start_sentinel() {
-  slow_down
+  raise_down_after
   [ -n "${REST_FILE:-}" ] || exec "$REDIS_SERVER" "$CONF" --sentinel
-  remove "$REST_FILE" "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
-  server='' ending='' resting=''
-  trap 'ending=yes; [ -z "$server" ] || kill -TERM "$server"' TERM INT
-  trap 'resting=yes; [ -z "$server" ] || kill -TERM "$server"' HUP
+  remove_files "$REST_FILE" "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
+  server_pid='' ending='' suspending=''
+  trap 'ending=yes; [ -z "$server_pid" ] || kill -TERM "$server_pid"' TERM INT
+  trap 'suspending=yes; [ -z "$server_pid" ] || kill -TERM "$server_pid"' HUP
   while :; do
     "$REDIS_SERVER" "$CONF" --sentinel &
-    server=$!
-    identify "$server"
-    write "$PID_FILE" "$server $identity $boot"
-    # Told in between, when there was none to tell.
-    [ -z "$ending$resting" ] || kill -TERM "$server"
-    # A signal ends the wait, not the server.
-    while wait "$server"; code=$?; kill -0 "$server" 2>/dev/null; do :; done
-    server=''
-    [ -n "$resting" ] && [ -z "$ending" ] || exit "$code"
+    server_pid=$!
+    read_identity "$server_pid"
+    write_file "$PID_FILE" "$server_pid $identity $boot_id"
+    # Handle a signal that arrived while `server_pid` was empty.
+    [ -z "$ending$suspending" ] || kill -TERM "$server_pid"
+    # A signal interrupts `wait`, so repeat it until the server has exited.
+    while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
+    server_pid=''
+    [ -n "$suspending" ] && [ -z "$ending" ] || exit "$exit_code"
     rest
-    resting=''
-    slow_down
+    suspending=''
+    raise_down_after
   done
 }
 
-# rest: hands out what the Sentinel has written down, which its owner reads as another user; waits until that file is gone, and takes what was
-# put beside it.
+# rest: waits while the Sentinel is temporarily stopped, and lets Vedette update its configuration.
+# Copies CONF to REST_FILE, world-readable because the cluster's owner is a different user. When Vedette deletes
+# REST_FILE, installs REST_FILE.next as CONF if it exists. CONF.rendered is exchanged in the same way. Exits if a
+# shutdown is requested or CONF cannot be written.
 rest() {
   (umask 022 && cat "$CONF.rendered" >"$REST_FILE.rendered" && cat "$CONF" >"$REST_FILE.now" && mv -f "$REST_FILE.now" "$REST_FILE")
   while [ -e "$REST_FILE" ] && [ -z "$ending" ]; do
@@ -807,20 +901,20 @@ rest() {
     wait $!
   done
   [ -z "$ending" ] || exit 0
-  for taken in '' .rendered; do
-    [ ! -s "$REST_FILE.next$taken" ] || replace "$CONF$taken" <"$REST_FILE.next$taken" || {
-      say "cannot write $CONF: is the disk full, or the volume not ours to write?"
+  for suffix in '' .rendered; do
+    [ ! -s "$REST_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$REST_FILE.next$suffix" || {
+      log_message "cannot write $CONF: is the disk full, or the volume not ours to write?"
       exit 1
     }
   done
-  remove "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
+  remove_files "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
 }
 
-claim_pid_file
-make_working_copy
+acquire_pid_file
+create_working_config
 # With an empty configuration the server would start as a master on the default port, without a password.
 if [ -e "$CONF" ] && [ ! -s "$CONF" ]; then
-  say "$CONF is empty; run vedette up to regenerate it"
+  log_message "$CONF is empty; run vedette up to regenerate it"
   exit 1
 fi
 case $KIND in

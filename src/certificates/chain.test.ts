@@ -9,7 +9,7 @@ import { createCertificateAuthority } from "./authority.ts";
 import { findTrustAnchor, findChainProblem } from "./chain.ts";
 import { parseCertificateInfo } from "./pem.ts";
 
-const { root, issuing, own: leaf } = await issueCertificateChain();
+const { root, intermediate, leaf } = await issueCertificateChain();
 const otherChain = await issueCertificateChain();
 const now = Date.now();
 const otherCa = await createCertificateAuthority({
@@ -17,28 +17,28 @@ const otherCa = await createCertificateAuthority({
   notBefore: now,
   notAfter: now + 86_400_000,
 });
-const fullChain = { ...leaf, cert: leaf.cert + issuing };
+const fullChain = { ...leaf, cert: leaf.cert + intermediate };
 
 /** Valid and invalid chains: label, CA file, certificate file, and the expected problem (null if valid). */
 const CASES = [
   ["intermediate CA after the leaf", root, fullChain.cert, null],
-  ["intermediate CA in the CA file", issuing + root, leaf.cert, null],
+  ["intermediate CA in the CA file", intermediate + root, leaf.cert, null],
   ["unrelated CA in the CA file", otherCa.cert + root, fullChain.cert, null],
   ["root CA in both files", root, fullChain.cert + root, null],
-  ["missing root CA", issuing, leaf.cert, /Issuing was signed by Example Root.*neither.*must be there/],
+  ["missing root CA", intermediate, leaf.cert, /Issuing was signed by Example Root.*neither.*must be there/],
   [
     "missing root CA, intermediate CA in both files",
-    issuing,
+    intermediate,
     fullChain.cert,
     /no node would believe another/,
   ],
   ["missing intermediate CA", root, leaf.cert, /signed by Example Issuing.*behind the nodes' own/],
-  ["root CA presented but not trusted", issuing, fullChain.cert + root, /lacks Example Root/],
+  ["root CA presented but not trusted", intermediate, fullChain.cert + root, /lacks Example Root/],
   ["different root CA with the same name", otherChain.root, fullChain.cert, /signed by Example Root/],
   [
     "intermediate CA before the leaf",
     root,
-    issuing + leaf.cert,
+    intermediate + leaf.cert,
     /begins with .* Example Issuing.*own certificate first/,
   ],
 ] as const;
@@ -70,30 +70,30 @@ it("reports an expired intermediate CA, a mismatched key and invalid PEM", async
   const expiredChain = await issueCertificateChain({ intermediateExpiresAt: now - 1_000 });
   const problem = await findChainProblem(
     expiredChain.root,
-    { ...expiredChain.own, cert: expiredChain.own.cert + expiredChain.issuing },
+    { ...expiredChain.leaf, cert: expiredChain.leaf.cert + expiredChain.intermediate },
     now,
     true,
   );
   expect(problem?.reason).toMatch(/Example Issuing has signed.*has run out/);
-  const keyProblem = await findChainProblem(root, { ...fullChain, key: otherChain.own.key }, now, true);
+  const keyProblem = await findChainProblem(root, { ...fullChain, key: otherChain.leaf.key }, now, true);
   expect(keyProblem?.reason).toMatch(/not the key/);
   await expect(findChainProblem("no certificate", fullChain, now, true)).rejects.toThrow();
 });
 
 it("accepts a serverAuth-only certificate only if client certificates are not requested", async () => {
   const server = await issueCertificateChain({ usages: ["server"] });
-  const pair = { ...server.own, cert: server.own.cert + server.issuing };
+  const pair = { ...server.leaf, cert: server.leaf.cert + server.intermediate };
   expect(await findChainProblem(server.root, pair, now, false)).toBeNull();
   const problem = await findChainProblem(server.root, pair, now, true);
   expect(`${problem?.reason}; ${problem?.next}`).toMatch(
     /not be used for clientAuth.*clientCertificates: off/,
   );
   const client = await issueCertificateChain({ usages: ["client"] });
-  expect((await findChainProblem(client.root, client.own, now, false))?.reason).toMatch(/serverAuth/);
+  expect((await findChainProblem(client.root, client.leaf, now, false))?.reason).toMatch(/serverAuth/);
 });
 
 it("finds the trust anchor in a file with several CAs", () => {
   const getName = (pem: string) => parseCertificateInfo(pem).name;
-  expect(getName(findTrustAnchor(otherCa.cert + issuing + root, leaf.cert))).toBe("Example Root");
+  expect(getName(findTrustAnchor(otherCa.cert + intermediate + root, leaf.cert))).toBe("Example Root");
   expect(getName(findTrustAnchor(otherCa.cert, leaf.cert))).toBe("Another Root");
 });

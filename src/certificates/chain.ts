@@ -54,10 +54,10 @@ export async function findChainProblem(
   if (validityProblem !== null) return { part: "cert", reason: validityProblem, next: REISSUE_HINT };
   const usageProblem = findKeyUsageProblem(leaf, ["serverAuth"]);
   if (usageProblem !== null) return { part: "cert", reason: usageProblem, next: REISSUE_HINT };
-  const { ofServer, ofClient } = await runTestHandshake({ ca, ...pair }, requestClientCert);
-  if (ofServer !== null)
-    return findBrokenChainLink(leaf, presented, trusted, now) ?? createRejectedProblem(ofServer);
-  return ofClient === null ? null : createClientAuthProblem(leaf, ofClient);
+  const { serverCertError, clientCertError } = await runTestHandshake({ ca, ...pair }, requestClientCert);
+  if (serverCertError !== null)
+    return findBrokenChainLink(leaf, presented, trusted, now) ?? createRejectedProblem(serverCertError);
+  return clientCertError === null ? null : createClientAuthProblem(leaf, clientCertError);
 }
 
 /**
@@ -162,9 +162,9 @@ function parseCertificates(text: string): X509Certificate[] {
  * OpenSSL error code, such as `CERT_HAS_EXPIRED`.
  */
 interface HandshakeResult {
-  ofServer: string | null;
+  serverCertError: string | null;
   /** Also null if no client certificate was requested. */
-  ofClient: string | null;
+  clientCertError: string | null;
 }
 
 /**
@@ -192,8 +192,8 @@ async function runTestHandshake(files: SecureContextOptions, requestCert: boolea
       once(client, "secureConnect"),
     ]);
     return {
-      ofServer: getVerificationError(client),
-      ofClient: requestCert ? getVerificationError(serverSocket) : null,
+      serverCertError: getVerificationError(client),
+      clientCertError: requestCert ? getVerificationError(serverSocket) : null,
     };
   } finally {
     client.destroy();

@@ -54,7 +54,7 @@ export async function runOperationInCli<
     const renderPlan = (colors: Colors) =>
       presenter.plan?.(plan, colors) || question?.text || "nothing to do";
     if (options.json === true)
-      printJson(io, { schema: 1, cluster, ...plan, question, words: renderPlan(NO_COLORS) });
+      printJson(io, { schema: 1, cluster, ...plan, question, output: renderPlan(NO_COLORS) });
     else io.out(renderPlan(io.colors));
     return 0;
   }

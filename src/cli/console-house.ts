@@ -63,7 +63,7 @@ function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: 
 }
 
 const dryRunOutputSchema = z.object({
-  words: z.string(),
+  output: z.string(),
   question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
 });
 
@@ -87,6 +87,6 @@ export class CliJobRunner extends JobFiles implements JobRunner {
     const command = buildCliArgs(this.topology, [...args, ...(isConfirmed ? ["--yes"] : [])]);
     const hasReasonOption = args.some((word) => word.startsWith("--reason="));
     const env = { VEDETTE_FOR: by, ...(!hasReasonOption && reason !== "" && { VEDETTE_REASON: reason }) };
-    return this.spawn({ words: args, by, reason }, command, env);
+    return this.spawn({ argv: args, by, reason }, command, env);
   }
 }

@@ -26,5 +26,5 @@ export async function openLowPriorityBackupContext(
 ): ReturnType<typeof openBackupContext> {
   io.lowerPriority();
   const opened = await openBackupContext(io, options);
-  return { ...opened, ctx: { ...opened.ctx, givesWay: true } };
+  return { ...opened, ctx: { ...opened.ctx, isLowPriority: true } };
 }

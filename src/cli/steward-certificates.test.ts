@@ -5,8 +5,8 @@ import { CertificateRenewalTask } from "./steward-certificates.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 const DAY_MS = 86_400_000;
-const managedTls = { clients: "optional", own: null, dir: "/tls" } as const;
-const externalTls = { ...managedTls, own: { ca: "ca", cert: "cert", key: "key" } };
+const managedTls = { clients: "optional", providedFiles: null, dir: "/tls" } as const;
+const externalTls = { ...managedTls, providedFiles: { ca: "ca", cert: "cert", key: "key" } };
 
 /**
  * Returns the commands that the task runs, given the days until the certificate files expire and the days
@@ -19,10 +19,10 @@ function getCommandsRun(
   tls: typeof managedTls | typeof externalTls = managedTls,
 ) {
   const { observedAt } = snapshot;
-  const facts = { file: "", name: "", hosts: [], from: 0, issuer: "" };
+  const facts = { file: "", name: "", hosts: [], notBefore: 0, issuer: "" };
   const readCertificates = () => [
-    { who: "authority", until: observedAt, ...facts },
-    { who: "client", until: observedAt + fileDays * DAY_MS, ...facts },
+    { owner: "authority", notAfter: observedAt, ...facts },
+    { owner: "client", notAfter: observedAt + fileDays * DAY_MS, ...facts },
   ];
   const commands: string[] = [];
   const run = async (_topology: unknown, _log: string, ...command: string[]) => {
@@ -34,7 +34,7 @@ function getCommandsRun(
   const task = new CertificateRenewalTask(secured, runtime, () => {}, run);
   const nodes = snapshot.nodes.map((node) => ({
     ...node,
-    certificateUntil: observedAt + servedDays * DAY_MS,
+    certificateExpiresAt: observedAt + servedDays * DAY_MS,
   }));
   task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });
   task.onObservation({ ...snapshot, nodes, operation: null, pause: null, ...overrides });

@@ -46,11 +46,15 @@ export class CertificateRenewalTask {
     const [fileExpiry, servedExpiry] = [this.getFileExpiry(snapshot), getServedExpiry(snapshot)];
     const hasNewerFile = fileExpiry !== Infinity && fileExpiry > servedExpiry;
     const shouldRenew =
-      tls.own === null ? isRenewalDue(Math.min(fileExpiry, servedExpiry), snapshot.observedAt) : hasNewerFile;
+      tls.providedFiles === null
+        ? isRenewalDue(Math.min(fileExpiry, servedExpiry), snapshot.observedAt)
+        : hasNewerFile;
     if (!shouldRenew || !canRenewSafely(snapshot)) return;
     this.nextAttemptAt = snapshot.observedAt + CHECK_INTERVAL_MS;
     const message =
-      tls.own === null ? "certificates end soon: makes new ones" : "has the nodes read the new certificate";
+      tls.providedFiles === null
+        ? "certificates end soon: makes new ones"
+        : "has the nodes read the new certificate";
     void this.renewal.run(() => this.renew(message));
   }
 
@@ -63,7 +67,9 @@ export class CertificateRenewalTask {
     if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
     this.filesReadAt = observedAt;
     try {
-      const certificates = (this.runtime.readCertificates() ?? []).filter(({ who }) => who !== "authority");
+      const certificates = (this.runtime.readCertificates() ?? []).filter(
+        ({ owner }) => owner !== "authority",
+      );
       this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
       this.failureLog.reportOnce(describeError(error));
@@ -85,7 +91,7 @@ export class CertificateRenewalTask {
 }
 
 function getServedExpiry({ nodes, sentinels }: Snapshot): number {
-  return Math.min(...[...nodes, ...sentinels].map((server) => server.certificateUntil ?? Infinity));
+  return Math.min(...[...nodes, ...sentinels].map((server) => server.certificateExpiresAt ?? Infinity));
 }
 
 /**

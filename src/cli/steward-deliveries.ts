@@ -46,7 +46,7 @@ export class AlertDeliveryTask {
     this.receivers = settings === null ? [] : listAlertChannels(settings);
   }
 
-  onObservation({ companions: auxServices, observedAt }: Snapshot): void {
+  onObservation({ auxServices, observedAt }: Snapshot): void {
     const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.pace ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
     const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
@@ -63,7 +63,7 @@ export class AlertDeliveryTask {
       url,
       getAlertmanagerPassword(this.topology.stateDir),
     ).fetchCounters();
-    const recorded = (await store.read(FAILED_DELIVERIES_RECORD))?.ways ?? [];
+    const recorded = (await store.read(FAILED_DELIVERIES_RECORD))?.receivers ?? [];
     const knownFailing = this.receivers.filter((receiver) =>
       recorded.some((entry) => entry.id === receiver.id),
     );
@@ -77,10 +77,12 @@ export class AlertDeliveryTask {
     const failing =
       this.failingKinds.size === 0 ? [] : await this.findFailingReceivers(id, this.failingKinds);
     if (JSON.stringify(failing) !== JSON.stringify(recorded))
-      await store.write(FAILED_DELIVERIES_RECORD, failing.length === 0 ? null : { ways: failing });
+      await store.write(FAILED_DELIVERIES_RECORD, failing.length === 0 ? null : { receivers: failing });
     if (failing.length === 0) this.failureLog.reset();
     else
-      this.failureLog.reportOnce(failing.map((entry) => `${entry.id}: ${entry.why ?? "unknown"}`).join("; "));
+      this.failureLog.reportOnce(
+        failing.map((entry) => `${entry.id}: ${entry.reason ?? "unknown"}`).join("; "),
+      );
   }
 
   /**
@@ -90,7 +92,7 @@ export class AlertDeliveryTask {
   private async findFailingReceivers(
     id: string,
     failingKinds: ReadonlySet<AlertChannelKind>,
-  ): Promise<AlertDeliveryFailures["ways"]> {
+  ): Promise<AlertDeliveryFailures["receivers"]> {
     const lines = await new LogReader(id, () => this.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
     const failures = findNotificationFailures(lines);
     return this.receivers
@@ -100,6 +102,6 @@ export class AlertDeliveryTask {
           failures.has(receiver.id) ||
           !all.some((entry) => entry.kind === receiver.kind && failures.has(entry.id)),
       )
-      .map((receiver) => ({ id: receiver.id, why: failures.get(receiver.id)?.reason ?? null }));
+      .map((receiver) => ({ id: receiver.id, reason: failures.get(receiver.id)?.reason ?? null }));
   }
 }

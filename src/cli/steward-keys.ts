@@ -22,20 +22,20 @@ export class KeyCountTask {
   ) {}
 
   onObservation(snapshot: Snapshot): void {
-    const { keysKept, operation, master, observedAt } = snapshot;
+    const { keyBaseline, operation, master, observedAt } = snapshot;
     const drop = operation === null ? detectMasterKeyCountDrop(snapshot) : null;
-    if (!keysKept || keysKept.fell !== null || drop === null) {
+    if (!keyBaseline || keyBaseline.drop !== null || drop === null) {
       this.suspectedDrop = null;
       return;
     }
-    const isConfirmed = this.suspectedDrop === keysKept.time;
-    this.suspectedDrop = keysKept.time;
+    const isConfirmed = this.suspectedDrop === keyBaseline.time;
+    this.suspectedDrop = keyBaseline.time;
     if (!isConfirmed) return;
-    const cause = `${drop.actual} keys are left of the ${drop.expected} that were to be expected after ${keysKept.id}`;
+    const cause = `${drop.actual} keys are left of the ${drop.expected} that were to be expected after ${keyBaseline.id}`;
     const { store } = this.runtime;
     const nodeField = master?.node == null ? {} : { node: master.node };
     store
-      .write(KEY_COUNTS_RECORD, { ...keysKept, fell: { time: observedAt, keys: drop.actual } })
+      .write(KEY_COUNTS_RECORD, { ...keyBaseline, drop: { time: observedAt, keys: drop.actual } })
       .then(() => store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "steward" }))
       .then(() => this.log(cause))
       .catch((error: unknown) => this.log(`could not note that ${cause}: ${describeError(error)}`));

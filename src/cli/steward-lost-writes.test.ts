@@ -14,13 +14,13 @@ it("retries until an old master's files are processed, even if they appear late 
   const from = "redis-slave-1";
   const divergence = {
     offset: 1,
-    place: null,
-    around: null,
-    ending: ["x"],
+    aofPosition: null,
+    checkpoints: null,
+    lastSharedCommands: ["x"],
     db: null,
-    gone: 0,
+    minLostChanges: 0,
     replId: "a",
-    copied: true,
+    didFullResync: true,
   };
   await updateDivergencePoints(store, () => [{ epoch: 1, from, to: master, at: 1, ...divergence }]);
 

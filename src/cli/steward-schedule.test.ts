@@ -12,8 +12,8 @@ const { topology, snapshot } = buildDefaultCluster();
  * Runs an overdue scheduled backup in which the given command fails. Returns the jobs' state records and the
  * commands that ran.
  */
-async function runDueBackup(failing: string): Promise<{ notes: Map<string, unknown>; ran: string[] }> {
-  const missed = { handled: 0, at: 0, running: false, tries: 0, failed: null };
+async function runDueBackup(failing: string): Promise<{ records: Map<string, unknown>; commands: string[] }> {
+  const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
   const records = new Map<string, unknown>([["run/backup", missed]]);
   const runtime = {
     paths: { logs: "/nowhere" },
@@ -28,7 +28,7 @@ async function runDueBackup(failing: string): Promise<{ notes: Map<string, unkno
   const lines: string[] = [];
   const schedule = new ScheduleTask({ ...topology, backup }, runtime, (line) => lines.push(line), run);
   // A job must not start during another operation, where it would be refused and reported as failed.
-  const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, waits: false } as const;
+  const up = { name: "up", kind: "change", pid: 1, since: 0, token: 1, isWaiting: false } as const;
   schedule.onObservation({ ...snapshot, operation: up });
   await immediate();
   expect(commands).toEqual([]);
@@ -37,19 +37,19 @@ async function runDueBackup(failing: string): Promise<{ notes: Map<string, unkno
   expect(
     await pollUntil(async () => lines.length >= expectedLines, { timeoutMs: 5_000, intervalMs: 1 }),
   ).toBe(true);
-  return { notes: records, ran: commands };
+  return { records, commands };
 }
 
 it("records a backup as successful even if pruning fails", async () => {
-  const { notes: records, ran: commands } = await runDueBackup("prune");
+  const { records, commands } = await runDueBackup("prune");
   expect(commands).toEqual(["backup", "backup prune --apply --yes"]);
-  expect(records.get("run/backup")).toMatchObject({ running: false, failed: null });
-  expect(records.get("run/prune")).toMatchObject({ running: false, failed: "it is locked" });
+  expect(records.get("run/backup")).toMatchObject({ running: false, error: null });
+  expect(records.get("run/prune")).toMatchObject({ running: false, error: "it is locked" });
 });
 
 it("does not prune after a failed backup", async () => {
-  const { notes: records, ran: commands } = await runDueBackup("backup");
+  const { records, commands } = await runDueBackup("backup");
   expect(commands).toEqual(["backup"]);
-  expect(records.get("run/backup")).toMatchObject({ failed: "it is locked" });
+  expect(records.get("run/backup")).toMatchObject({ error: "it is locked" });
   expect(records.has("run/prune")).toBe(false);
 });

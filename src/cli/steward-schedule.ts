@@ -69,7 +69,7 @@ export class ScheduleTask {
     const started = planScheduledRun(schedule, previous, now);
     if (started === null) return;
     await runtime.store.write(getScheduledRunRecord(kind), started);
-    this.log(`the ${kind} of ${new Date(started.handled).toISOString()} begins`);
+    this.log(`the ${kind} of ${new Date(started.lastDueAt).toISOString()} begins`);
     const failure = await this.run(kind, started);
     // Pruning has its own result; a failure does not count against the backup.
     if (failure === null && kind === "backup") await this.run("prune", started);
@@ -83,7 +83,7 @@ export class ScheduleTask {
       `${runtime.paths.logs}/${kind}.log`,
       ...JOB_COMMANDS[kind],
     );
-    await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, failed: failure });
+    await runtime.store.write(getScheduledRunRecord(kind), { ...started, running: false, error: failure });
     this.log(failure === null ? `the ${kind} is done` : `the ${kind} failed: ${failure}`);
     return failure;
   }

@@ -15,7 +15,7 @@ it("resets an unpooled connection after the query, to avoid TIME_WAIT", async ()
   onTestFinished(() => void server.close());
   await once(server, "listening");
   const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  const node = { id: "node", ...address, reach: address };
+  const node = { id: "node", ...address, connectAddress: address };
 
   const reply = await queryNodeBatch(node, [["PING"]], {
     access: NO_CREDENTIALS,

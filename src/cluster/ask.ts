@@ -68,7 +68,7 @@ async function sendBatch(
     const [info] = replies;
     if (info instanceof RedisError) pool?.drop(connection);
     if (info instanceof RedisError) return { error: info };
-    return { replies, certificateUntil: connection.certificateUntil };
+    return { replies, certificateUntil: connection.certificateExpiresAt };
   } catch (error) {
     if (error instanceof RedisError && error.kind === "timeout") pool?.markUnresponsive(connection);
     else pool?.drop(connection);

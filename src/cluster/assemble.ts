@@ -23,8 +23,8 @@ export function assembleSnapshot(
     quorum: computeQuorum(topology, sentinels),
     nodes: withReplicaLag(nodes, master),
     sentinels,
-    machines: new Map(
-      processes.flatMap(({ node, machine: host }) => (host === undefined ? [] : [[node, host]])),
+    hostByNode: new Map(
+      processes.flatMap(({ node, hostName: host }) => (host === undefined ? [] : [[node, host]])),
     ),
   };
 }

@@ -44,20 +44,20 @@ describe("switchover preconditions", () => {
   it("refuses while an adoption or its rollback is incomplete", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const server = { host: "10.0.0.5", port: 6379 };
-    const getReason = (externalMaster: Pick<ExternalMasterStatus, "copied" | "leaving">) => {
+    const getReason = (externalMaster: Pick<ExternalMasterStatus, "isSynced" | "isRollingBack">) => {
       const adopting = {
         ...snapshot,
         master: { ...server, node: null },
-        guest: { ...server, ...externalMaster },
+        externalMaster: { ...server, ...externalMaster },
       };
       return (
         checkPreconditions(topology, adopting, { operation: "switchover", to: null, lastMoveAt: null })
           ?.reason ?? ""
       );
     };
-    expect(getReason({ copied: false })).toBe("the adoption of 10.0.0.5:6379 was cut short");
-    expect(getReason({ copied: true, leaving: true })).toBe("leaving 10.0.0.5:6379 was cut short");
-    expect(getReason({ copied: true, leaving: false })).not.toContain("cut short");
+    expect(getReason({ isSynced: false })).toBe("the adoption of 10.0.0.5:6379 was cut short");
+    expect(getReason({ isSynced: true, isRollingBack: true })).toBe("leaving 10.0.0.5:6379 was cut short");
+    expect(getReason({ isSynced: true, isRollingBack: false })).not.toContain("cut short");
   });
 
   it("distinguishes a promotable adopted server from an unmanaged replica", () => {
@@ -70,11 +70,11 @@ describe("switchover preconditions", () => {
     const getRefusal = (externalMaster: ExternalMasterStatus | null) =>
       checkPreconditions(
         topology,
-        { ...snapshot, sentinels, guest: externalMaster },
+        { ...snapshot, sentinels, externalMaster },
         { operation: "switchover", to: null, lastMoveAt: null },
       );
     expect(getRefusal(null)?.reason).toContain("10.0.0.5:6379 is not yours");
-    expect(getRefusal({ ...server, copied: true })).toMatchObject({
+    expect(getRefusal({ ...server, isSynced: true })).toMatchObject({
       reason: expect.stringContaining("the adopted server"),
       next: expect.stringContaining("try again"),
     });
@@ -117,7 +117,7 @@ describe("switchover preconditions", () => {
     ["the target's replication link is down", withReplica({ link: "down" }), "redis-slave-1", /no link/],
     [
       "the target replicates from another node",
-      withReplica({ follows: { host: "127.0.0.1", port: 6399 } }),
+      withReplica({ replicaOf: { host: "127.0.0.1", port: 6399 } }),
       "redis-slave-1",
       /still follows 127\.0\.0\.1:6399/,
     ],

@@ -67,7 +67,7 @@ function checkMasterDemotable(view: ClusterView): OperationRefusal | null {
  * the cluster's users, and the adoption record would describe a rollback that no longer works.
  */
 function checkAdoptionComplete({ snapshot }: ClusterView): OperationRefusal | null {
-  const { guest: externalMaster, master } = snapshot;
+  const { externalMaster, master } = snapshot;
   return externalMaster && master !== null && isExternalMaster(snapshot, master)
     ? checkInterruptedAdoption(externalMaster)
     : null;

@@ -80,11 +80,11 @@ function checkReplicaState(status: RedisStatus): OperationRefusal | null {
  */
 function checkReplicationSource(
   { topology, snapshot: { master } }: ClusterView,
-  { node, follows }: RedisStatus,
+  { node, replicaOf }: RedisStatus,
 ): OperationRefusal | null {
-  if (master === null || follows === null || isSameNode(topology, follows, master)) return null;
+  if (master === null || replicaOf === null || isSameNode(topology, replicaOf, master)) return null;
   return {
-    reason: `${node} still follows ${formatNodeOrAddress(topology, follows)}`,
+    reason: `${node} still follows ${formatNodeOrAddress(topology, replicaOf)}`,
     next: "wait a little: vedette status --watch",
   };
 }

@@ -36,7 +36,8 @@ export function checkAddressesUnchanged(view: ClusterView): OperationRefusal | n
  */
 export function checkClusterIsManaged(view: ClusterView): OperationRefusal | null {
   const isRunning =
-    checkReportedMasterUp(view) === null && view.snapshot.sentinels.every(({ foreign }) => foreign === null);
+    checkReportedMasterUp(view) === null &&
+    view.snapshot.sentinels.every(({ foreignListener }) => foreignListener === null);
   return isRunning ? null : checkNoForeignListeners(view);
 }
 
@@ -49,7 +50,7 @@ export function checkNoForeignListeners({ topology, snapshot }: ClusterView): Op
   if (displaced.length === 0) return null;
   return {
     reason: `${describeForeignListeners(displaced)}, not by ${topology.name} as it is kept in ${topology.stateDir}`,
-    next: getForeignListenerHint(displaced[0]?.foreign),
+    next: getForeignListenerHint(displaced[0]?.foreignListener),
   };
 }
 

@@ -94,7 +94,7 @@ describe("master findings", () => {
   it("reports a master that is down once, without findings for the replication links", () => {
     const builder = createClusterBuilder()
       .down("redis-master")
-      .replica("redis-slave-1", { link: "down", lagSeconds: 3, follows: { host: "127.0.0.1", port: 6379 } })
+      .replica("redis-slave-1", { link: "down", lagSeconds: 3, replicaOf: { host: "127.0.0.1", port: 6379 } })
       .sentinels(3, {
         master: { host: "127.0.0.1", port: 6379 },
         masterNode: "redis-master",
@@ -114,7 +114,7 @@ describe("master findings", () => {
       .replica("redis-slave-1", {
         lagSeconds: 30,
         lagBytes: null,
-        follows: { host: "127.0.0.1", port: 6379 },
+        replicaOf: { host: "127.0.0.1", port: 6379 },
       })
       .sentinels(3, { master: { host: "127.0.0.1", port: 6379 }, masterNode: "redis-master" });
     expect(listProblems(builder)).toEqual(["MASTER_DOWN redis-master"]);
@@ -231,7 +231,7 @@ describe("master findings", () => {
   it("reports a master that is not a managed node", () => {
     const unmanaged = { host: "10.0.0.9", port: 6379 };
     const builder = createClusterBuilder()
-      .replica("redis-master", { follows: unmanaged })
+      .replica("redis-master", { replicaOf: unmanaged })
       .sentinels(3, {
         master: unmanaged,
         masterNode: null,
@@ -275,21 +275,21 @@ const HEALTHY_PERSISTENCE = {
 describe("node findings", () => {
   const cases: [string, Parameters<ClusterBuilder["replica"]>[1], string[]][] = [
     ["is down", createUnreachableStatus("down"), ["NODE_DOWN"]],
-    ["is crash-looping", { ...createUnreachableStatus("down"), gaveUp: true }, ["NODE_GAVE_UP"]],
+    ["is crash-looping", { ...createUnreachableStatus("down"), isInBackoff: true }, ["NODE_GAVE_UP"]],
     ["hangs", createUnreachableStatus("unreachable"), ["NODE_UNREACHABLE"]],
     ["waits for safe start", createUnreachableStatus("waiting", "no Sentinel answers"), ["NODE_WAITING"]],
     ["rejects the password", { ...createUnreachableStatus("unreachable"), authError: true }, ["NODE_AUTH"]],
     ["is loading", { state: "loading", link: "down" }, ["NODE_LOADING"]],
     ["has lost its replication link", { link: "down", lagSeconds: 12 }, ["REPLICA_LINK_DOWN"]],
     ["is syncing", { link: "sync", priority: 0 }, ["REPLICA_SYNCING"]],
-    ["fails to sync", { link: "sync", complaints: { link: "NOAUTH" } }, ["REPLICA_LINK_DOWN"]],
+    ["fails to sync", { link: "sync", logErrors: { link: "NOAUTH" } }, ["REPLICA_LINK_DOWN"]],
     ["lags by 10 MB", { lagBytes: 10_000_000 }, []],
     ["lags by more than 10 MB", { lagBytes: 10_000_001 }, ["REPLICA_LAGS"]],
     ["has received nothing for 10 s", { lagSeconds: 10 }, []],
     ["has received nothing for 11 s", { lagSeconds: 11 }, ["REPLICA_LAGS"]],
     [
       "replicates from the wrong master",
-      { follows: { host: "127.0.0.1", port: 6381 }, link: "down" },
+      { replicaOf: { host: "127.0.0.1", port: 6381 }, link: "down" },
       ["REPLICA_WRONG_MASTER"],
     ],
     ["is in sync but has priority 0", { priority: 0 }, ["REPLICA_NOT_PROMOTABLE"]],
@@ -328,7 +328,7 @@ describe("node findings", () => {
     expect(requireFinding(withReplica(down).supervisor({ running: false }), "NODE_DOWN").action).toBe(
       "vedette up",
     );
-    const stopped = requireFinding(withReplica({ ...down, wanted: false }), "NODE_DOWN");
+    const stopped = requireFinding(withReplica({ ...down, shouldRun: false }), "NODE_DOWN");
     expect(stopped).toMatchObject({ action: "vedette start redis-slave-1" });
     expect(stopped.message).toContain("on request");
   });
@@ -397,13 +397,13 @@ describe("Sentinel findings", () => {
       ["SENTINELS_DISAGREE"],
     ],
     ["is in TILT mode", { tilt: true }, ["SENTINEL_TILT redis-sentinel-3"]],
-    ["had its clock set back by 2 h", { silentMs: -7_196_683 }, ["SENTINEL_CLOCK redis-sentinel-3"]],
-    ["had its clock set back by a few seconds", { silentMs: -9_000 }, []],
+    ["had its clock set back by 2 h", { lastPingReplyMs: -7_196_683 }, ["SENTINEL_CLOCK redis-sentinel-3"]],
+    ["had its clock set back by a few seconds", { lastPingReplyMs: -9_000 }, []],
     ["considers the master down", { flags: ["master", "s_down"] }, ["SENTINEL_SEES_DOWN redis-sentinel-3"]],
     ["knows no replica", { replicas: [] }, ["SENTINEL_MISSES_REPLICA redis-sentinel-3"]],
     [
       "has no link to a peer",
-      { peers: [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }] },
+      { peers: [{ host: "127.0.0.1", port: 26379, up: false, lastPingReplyMs: 60_000 }] },
       ["SENTINEL_MISSES_PEER redis-sentinel-3"],
     ],
     ["knows too few peers", { otherSentinels: 1 }, ["SENTINEL_MISSES_PEER redis-sentinel-3"]],
@@ -425,7 +425,7 @@ describe("Sentinel findings", () => {
     ],
     [
       "is crash-looping",
-      { up: false, gaveUp: true, master: null, epoch: null, pid: null },
+      { up: false, isInBackoff: true, master: null, epoch: null, pid: null },
       ["NODE_GAVE_UP redis-sentinel-3"],
     ],
   ];
@@ -434,7 +434,7 @@ describe("Sentinel findings", () => {
   });
 
   it("tolerates a missing link to a Sentinel for 10 s after that Sentinel starts", () => {
-    const peers = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 60_000 }];
+    const peers = [{ host: "127.0.0.1", port: 26379, up: false, lastPingReplyMs: 60_000 }];
     const listProblemsAtUptime = (uptimeSeconds: number) =>
       listProblems(
         createClusterBuilder()
@@ -482,8 +482,8 @@ describe("Sentinel findings", () => {
 });
 
 describe("cluster-wide findings", () => {
-  const stoppedNode = { wanted: false };
-  const stoppedSentinel = { wanted: false, pid: null };
+  const stoppedNode = { shouldRun: false };
+  const stoppedSentinel = { shouldRun: false, pid: null };
 
   it("reports a single NOT_STARTED finding for a cluster that was never started", () => {
     const builder = createClusterBuilder()
@@ -561,7 +561,7 @@ describe("cluster-wide findings", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const getMessageForHosts = (...hosts: string[]) => {
       const ids = topology.sentinel.nodes.map(({ id }, index) => [id, hosts[index] ?? ""] as const);
-      return evaluateFindings(topology, { ...snapshot, machines: new Map(ids) }).find(
+      return evaluateFindings(topology, { ...snapshot, hostByNode: new Map(ids) }).find(
         ({ code }) => code === "SENTINELS_TOGETHER",
       )?.message;
     };
@@ -574,7 +574,7 @@ describe("cluster-wide findings", () => {
     const getMessageForHosts = (durability: string, ...hosts: string[]) => {
       const { topology } = parseTopology(`durability: ${durability}`, "/srv/vedette.yaml", "vedette.yaml");
       const ids = topology.redis.nodes.map(({ id }, index) => [id, hosts[index] ?? ""] as const);
-      return evaluateFindings(topology, { ...snapshot, machines: new Map(ids) }).find(
+      return evaluateFindings(topology, { ...snapshot, hostByNode: new Map(ids) }).find(
         ({ code }) => code === "NODES_TOGETHER",
       )?.message;
     };

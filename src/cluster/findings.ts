@@ -127,12 +127,12 @@ function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
  */
 function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Finding | null {
   const isAllDown =
-    nodes.every((node) => node.state === "down" && !node.gaveUp) &&
+    nodes.every((node) => node.state === "down" && !node.isInBackoff) &&
     sentinels.every(
-      (sentinel) => !sentinel.up && !sentinel.authError && sentinel.pid === null && !sentinel.gaveUp,
+      (sentinel) => !sentinel.up && !sentinel.authError && sentinel.pid === null && !sentinel.isInBackoff,
     );
   if (!isAllDown) return null;
-  const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.wanted);
+  const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.shouldRun);
   return {
     code: shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED",
     severity: "error",

@@ -18,9 +18,9 @@ const createProcess = (serverPid?: number | null): NodeProcess => ({
   pid: 7,
   startedAt: null,
   reason: null,
-  wanted: true,
-  gaveUp: false,
-  ...(serverPid !== undefined && { serves: serverPid }),
+  shouldRun: true,
+  isInBackoff: false,
+  ...(serverPid !== undefined && { serverPid }),
 });
 
 const createInfoReply = (pid: number | null) => ({
@@ -82,12 +82,12 @@ describe("detecting a foreign listener on a node's address", () => {
 });
 
 const foreignProcess = "redis-server (pid 9) of cluster mymaster in /srv/one";
-const displaced = { ...createUnreachableStatus("down"), foreign: foreignProcess };
+const displaced = { ...createUnreachableStatus("down"), foreignListener: foreignProcess };
 
 describe("a cluster whose addresses are used by another cluster", () => {
   const builder = createClusterBuilder()
     .master("redis-master", displaced)
-    .sentinelDown("redis-sentinel-1", { foreign: foreignProcess, pid: null });
+    .sentinelDown("redis-sentinel-1", { foreignListener: foreignProcess, pid: null });
 
   it("reports one finding that includes the other cluster's directory", () => {
     const [first] = evaluateFindings(builder.topology, builder.snapshot);
@@ -96,7 +96,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
   });
 
   it("suggests the Docker runtime when docker-proxy holds the ports", () => {
-    const proxy = { ...createUnreachableStatus("down"), foreign: "/usr/sbin/docker-proxy (pid 9)" };
+    const proxy = { ...createUnreachableStatus("down"), foreignListener: "/usr/sbin/docker-proxy (pid 9)" };
     const { topology, snapshot } = createClusterBuilder().master("redis-master", proxy).sentinels(1);
     expect(evaluateFindings(topology, snapshot)[0]?.action).toContain("add --runtime docker");
   });
@@ -104,7 +104,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
   it("advises rotating passwords when another OS user's process may have received them", () => {
     const otherUsersProcess = {
       ...createUnreachableStatus("down"),
-      foreign: "nc (pid 9) of another user (uid 1001)",
+      foreignListener: "nc (pid 9) of another user (uid 1001)",
     };
     const { topology, snapshot } = createClusterBuilder()
       .master("redis-master")
@@ -156,7 +156,7 @@ it("refuses a pause when a Sentinel address belongs to another cluster, even if 
     .master("redis-master")
     .replica("redis-slave-1")
     .sentinels(2)
-    .sentinelDown("redis-sentinel-3", { foreign: foreignProcess, pid: null });
+    .sentinelDown("redis-sentinel-3", { foreignListener: foreignProcess, pid: null });
   expect(checkPreconditions(topology, snapshot, { operation: "pause" })?.reason).toContain("in /srv/one");
 });
 
@@ -175,7 +175,7 @@ it("attributes a single address conflict to the affected node", () => {
 it("describes one or several address conflicts with the correct plural", () => {
   const [one, two, three] = buildDefaultCluster().snapshot.nodes.map((status) => ({
     ...status,
-    foreign: "X",
+    foreignListener: "X",
   }));
   if (!one || !two || !three) throw new Error("too few nodes");
   expect(describeForeignListeners([one])).toBe("127.0.0.1:6379 is answered by X");

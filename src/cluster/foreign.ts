@@ -27,14 +27,14 @@ export function canHaveLeakedPasswords(
   { security }: Topology,
   displaced: readonly (RedisStatus | SentinelStatus)[],
 ): boolean {
-  const isOwnedByAnotherUser = ({ foreign }: RedisStatus | SentinelStatus) =>
-    foreign?.includes("another user") === true;
+  const isOwnedByAnotherUser = ({ foreignListener }: RedisStatus | SentinelStatus) =>
+    foreignListener?.includes("another user") === true;
   return security.auth !== "off" && security.tls === null && displaced.some(isOwnedByAnotherUser);
 }
 
 /** Returns the data nodes and Sentinels whose address is in use by a foreign process. */
 export function listDisplacedNodes({ nodes, sentinels }: Snapshot): (RedisStatus | SentinelStatus)[] {
-  return [...nodes, ...sentinels].filter(({ foreign }) => foreign !== null);
+  return [...nodes, ...sentinels].filter(({ foreignListener }) => foreignListener !== null);
 }
 
 /**
@@ -46,5 +46,5 @@ export function describeForeignListeners(displaced: readonly (RedisStatus | Sent
   if (first === undefined) return "";
   const more = displaced.length - 1;
   const others = more === 0 ? " is" : ` and ${more} more address${more === 1 ? "" : "es"} are`;
-  return `${first.host}:${first.port}${others} answered by ${first.foreign}`;
+  return `${first.host}:${first.port}${others} answered by ${first.foreignListener}`;
 }

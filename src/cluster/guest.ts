@@ -7,7 +7,7 @@ import type { ExternalMasterStatus } from "./upkeep-seen.ts";
  * cluster's users, so it may be sent passwords.
  */
 export function isExternalMaster(
-  { guest: externalMaster }: { guest?: Address | null },
+  { externalMaster }: { externalMaster?: Address | null },
   { host, port }: Address,
 ): boolean {
   return externalMaster?.host === host && externalMaster.port === port;
@@ -20,13 +20,13 @@ export function isExternalMaster(
 export function checkInterruptedAdoption({
   host,
   port,
-  copied,
-  leaving,
+  isSynced,
+  isRollingBack,
 }: ExternalMasterStatus): OperationRefusal | null {
   const server = `${host}:${port}`;
-  if (leaving === true)
+  if (isRollingBack === true)
     return { reason: `leaving ${server} was cut short`, next: "vedette adopt --back goes on with it" };
-  if (copied) return null;
+  if (isSynced) return null;
   return {
     reason: `the adoption of ${server} was cut short`,
     next: `vedette adopt ${server} goes on with it; vedette adopt --back leaves that server as it was`,

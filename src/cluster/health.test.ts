@@ -69,8 +69,8 @@ describe("health checks", () => {
 
   it("returns a single check for a cluster that was not started", () => {
     const builder = createClusterBuilder()
-      .down("redis-master", { wanted: false })
-      .sentinelDown("redis-sentinel-1", { wanted: false });
+      .down("redis-master", { shouldRun: false })
+      .sentinelDown("redis-sentinel-1", { shouldRun: false });
     expect(getChecks(builder)).toEqual([
       { check: "cluster", ok: false, detail: expect.stringContaining("NOT_STARTED") },
     ]);
@@ -100,12 +100,12 @@ describe("health checks", () => {
       role: fc.constantFrom("master", "replica"),
       link: fc.constantFrom("up", "sync", "down"),
       fenced: fc.boolean(),
-      gaveUp: fc.boolean(),
-      wanted: fc.boolean(),
+      isInBackoff: fc.boolean(),
+      shouldRun: fc.boolean(),
       authError: fc.boolean(),
       priority: fc.constantFrom(0, 100),
       lagBytes: fc.constantFrom(null, 0, 20e6),
-      follows: fc.constantFrom(null, { host: "127.0.0.1", port: 6379 }, { host: "127.0.0.1", port: 6380 }),
+      replicaOf: fc.constantFrom(null, { host: "127.0.0.1", port: 6379 }, { host: "127.0.0.1", port: 6380 }),
       version: fc.constantFrom("7.0.15", "7.2.4"),
     });
     const sentinel = fc.record({

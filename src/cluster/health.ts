@@ -157,12 +157,12 @@ function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
 }
 
 function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
-  const { running, pid } = snapshot.steward;
+  const { running, pid } = snapshot.supervisor;
   return { kind: "steward", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
 }
 
-function summarizeProxy({ snapshot: { companions } }: ClusterView): ComponentHealth[] {
-  const proxies = companions.filter(({ kind }) => kind === "proxy");
+function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHealth[] {
+  const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return proxies.map(({ url, state }) => ({
     kind: "proxy",
     summary: `runs at ${url}`,
@@ -172,9 +172,9 @@ function summarizeProxy({ snapshot: { companions } }: ClusterView): ComponentHea
 
 /** Summarizes the monitoring services. Returns no line if none is configured. */
 function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
-  const services = snapshot.companions.filter(({ kind }) => kind !== "proxy");
+  const services = snapshot.auxServices.filter(({ kind }) => kind !== "proxy");
   if (services.length === 0) return [];
-  const installed = services.filter(({ missing }) => missing === null);
+  const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
   const running = installed.filter(({ state }) => state === "running").length;
   const summary = `${running} of ${services.length} run`;
   return [{ kind: "monitoring", summary, isOk: running === installed.length }];
@@ -182,18 +182,18 @@ function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
 
 function summarizeBackups({
   topology,
-  snapshot: { backup, archive, keysKept },
+  snapshot: { backup, archive, keyBaseline },
 }: ClusterView): ComponentHealth[] {
   const { schedule, drill, pointInTime } = topology.backup;
-  const backupId = keysKept?.id ?? null;
+  const backupId = keyBaseline?.id ?? null;
   if (schedule === null && drill === null && !pointInTime)
     return backupId === null ? [] : [{ kind: "backups", summary: backupId, isOk: true }];
   const formatTime = (at: number) => new Date(at).toISOString();
-  const lastBackupText = backup?.tries
+  const lastBackupText = backup?.attempts
     ? `the last one by schedule: ${formatTime(backup.at)}`
     : "none was due yet";
-  const archiveText = archive?.until
-    ? `the archive reaches to ${formatTime(archive.until)}`
+  const archiveText = archive?.restorableUntil
+    ? `the archive reaches to ${formatTime(archive.restorableUntil)}`
     : "the archive has not begun yet";
   const summary = [
     ...(schedule === null ? [] : [lastBackupText]),

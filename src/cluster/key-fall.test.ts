@@ -7,12 +7,12 @@ const createBaseline = (
   overrides: Partial<KeyCountBaseline> = {},
 ): KeyCountBaseline => ({
   id: "dump-1",
-  place: "",
+  location: "",
   time: 0,
   keys,
   expires: {},
-  ends: [],
-  fell: null,
+  sampledExpiryTimes: [],
+  drop: null,
   ...overrides,
 });
 
@@ -31,7 +31,7 @@ it("ignores the loss of a small database and an empty baseline", () => {
 });
 
 it("discounts keys that have expired according to the sampled TTLs", () => {
-  const sessions = { expires: { db0: 1000 }, ends: [100, 200, 300, 400] };
+  const sessions = { expires: { db0: 1000 }, sampledExpiryTimes: [100, 200, 300, 400] };
   expect(detectKeyCountDrop(createBaseline({ db0: 1000 }, sessions), {}, 250)).toEqual({
     expected: 500,
     actual: 0,

@@ -42,10 +42,16 @@ export function detectKeyCountDrop(
  * Estimates how many of a database's keys should still exist. Keys with a TTL are assumed to survive at the
  * same rate as the sampled ones, or not at all if there is no sample.
  */
-function estimateRemainingKeys({ keys, expires, ends }: KeyCountBaseline, db: string, now: number): number {
+function estimateRemainingKeys(
+  { keys, expires, sampledExpiryTimes }: KeyCountBaseline,
+  db: string,
+  now: number,
+): number {
   const keysWithTtl = expires[db] ?? 0;
   const survivalRate =
-    ends.length === 0 ? 0 : ends.filter((expiresAt) => expiresAt > now).length / ends.length;
+    sampledExpiryTimes.length === 0
+      ? 0
+      : sampledExpiryTimes.filter((expiresAt) => expiresAt > now).length / sampledExpiryTimes.length;
   return Math.floor((keys[db] ?? 0) - keysWithTtl + keysWithTtl * survivalRate);
 }
 
@@ -64,14 +70,14 @@ function sumCounts(counts: readonly KeyCountDrop[]): KeyCountDrop {
  * too small to report, or the master is not up.
  */
 export function detectMasterKeyCountDrop({
-  keysKept,
+  keyBaseline,
   master,
   nodes,
   observedAt,
 }: Snapshot): KeyCountDrop | null {
   const status = nodes.find(({ node }) => node === master?.node);
-  if (!keysKept || status?.state !== "up" || status.keys === null) return null;
-  const drop = detectKeyCountDrop(keysKept, status.keys, observedAt);
+  if (!keyBaseline || status?.state !== "up" || status.keys === null) return null;
+  const drop = detectKeyCountDrop(keyBaseline, status.keys, observedAt);
   return drop !== null && drop.expected >= KEY_DROP_MIN_KEYS ? drop : null;
 }
 
@@ -80,5 +86,5 @@ export function detectMasterKeyCountDrop({
  * before the next backup.
  */
 export function createEmptyKeyBaseline(time: number): KeyCountBaseline {
-  return { id: null, place: "", time, keys: {}, expires: {}, ends: [], fell: null };
+  return { id: null, location: "", time, keys: {}, expires: {}, sampledExpiryTimes: [], drop: null };
 }

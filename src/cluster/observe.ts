@@ -20,7 +20,7 @@ export async function collectSnapshot(
   options: ObserveOptions,
 ): Promise<Snapshot> {
   const processes = new Map(facts.processes.map((process) => [process.node, process]));
-  const managedPids = new Set(facts.processes.flatMap(({ serves }) => serves ?? []));
+  const managedPids = new Set(facts.processes.flatMap(({ serverPid }) => serverPid ?? []));
   const collectStatus = async <T>(
     node: ClusterNode,
     commands: BatchCommand[],
@@ -31,7 +31,7 @@ export async function collectSnapshot(
     if (!isForeignListener(process, reply, managedPids)) return buildStatus(process, reply);
     return {
       ...buildStatus(process, createDisplacedReply(`${node.host}:${node.port}`)),
-      foreign: "another process",
+      foreignListener: "another process",
     };
   };
   // A cluster without a password is meant to be open, so there is no need to check the default user.
@@ -88,8 +88,8 @@ function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode):
       pid: null,
       startedAt: null,
       reason: null,
-      wanted: false,
-      gaveUp: false,
+      shouldRun: false,
+      isInBackoff: false,
     }
   );
 }
@@ -107,8 +107,8 @@ export function isForeignListener(
   managedPids: ReadonlySet<number>,
 ): boolean {
   if ("error" in reply && reply.error.kind === "stranger") return true;
-  if (process.serves === undefined) return false;
-  if ("error" in reply) return process.serves === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
+  if (process.serverPid === undefined) return false;
+  if ("error" in reply) return process.serverPid === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
   const [info] = reply.replies;
   // Parse only the first section here. The full reply is parsed later.
   const [server = ""] = typeof info === "string" ? info.split("\r\n\r\n", 1) : [];

@@ -44,13 +44,13 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     host: node.host,
     port: node.port,
     ...(loading ? LOADING_STATE : { state: "up", reason: null }),
-    complaints: {},
+    logErrors: {},
     authError: false,
-    open: isPasswordlessDefaultUser(defaultUser),
-    foreign: null,
+    allowsAnonymous: isPasswordlessDefaultUser(defaultUser),
+    foreignListener: null,
     role: replication.role,
     link: getLinkState(replication),
-    follows: getReplicationSource(replication),
+    replicaOf: getReplicationSource(replication),
     offset: isMaster ? replication.masterOffset : replication.replicaOffset,
     replId: replication.replId,
     replId2: replication.replId2,
@@ -66,13 +66,13 @@ export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: N
     evictionPolicy: memory.policy,
     clients: clients.connected,
     maxClients: clients.max,
-    lastSlowId: parseSlowlog(slowLog)[0]?.id ?? null,
+    lastSlowLogId: parseSlowlog(slowLog)[0]?.id ?? null,
     opsPerSecond: stats.opsPerSecond,
     evictedKeys: stats.evictedKeys,
     trackedKeys: stats.trackedKeys,
     keys: getKeyspaceInfo(info),
     progress: getProgress(getPersistenceInfo(info), replication),
-    certificateUntil: reply.certificateUntil ?? null,
+    certificateExpiresAt: reply.certificateUntil ?? null,
     persistence: getPersistenceStatus(info),
     ...buildProcessStatus(process, getServerInfo(info)),
   };
@@ -87,14 +87,14 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     state,
     reason:
       state === "waiting" || state === "down" ? process.reason : describeUnreachableReason(process, error),
-    complaints: {},
+    logErrors: {},
     ...(error.reply === "BUSY" && { isInScript: true }),
     authError: error.kind === "auth",
-    open: false,
-    foreign: null,
+    allowsAnonymous: false,
+    foreignListener: null,
     role: null,
     link: null,
-    follows: null,
+    replicaOf: null,
     offset: null,
     replId: null,
     lagBytes: null,
@@ -108,12 +108,12 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
     evictionPolicy: null,
     clients: null,
     maxClients: null,
-    lastSlowId: null,
+    lastSlowLogId: null,
     opsPerSecond: null,
     evictedKeys: null,
     keys: null,
     progress: null,
-    certificateUntil: null,
+    certificateExpiresAt: null,
     persistence: null,
     ...buildProcessStatus(process, null),
   };
@@ -123,7 +123,10 @@ function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: Re
  * Builds the process-related status fields of a data node or Sentinel. `server` is the parsed `INFO server`
  * section, or null if the node did not reply.
  */
-export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess, server: ServerInfo | null) {
+export function buildProcessStatus(
+  { pid, isInBackoff, crashLoop, shouldRun }: NodeProcess,
+  server: ServerInfo | null,
+) {
   return {
     runId: server?.runId ?? null,
     product: server?.product ?? null,
@@ -133,9 +136,9 @@ export function buildProcessStatus({ pid, gaveUp, failing, wanted }: NodeProcess
     // Prefer the PID of the server that replies on the node's port, even if the runtime started another
     // process.
     pid: server?.pid ?? pid,
-    gaveUp,
-    ...(failing && { failing }),
-    wanted,
+    isInBackoff,
+    ...(crashLoop && { crashLoop }),
+    shouldRun,
   };
 }
 
@@ -176,7 +179,7 @@ function getLinkState({ role, linkUp, syncing }: ReplicationInfo): RedisStatus["
   return linkUp === true ? "up" : "down";
 }
 
-function getReplicationSource({ role, masterHost, masterPort }: ReplicationInfo): RedisStatus["follows"] {
+function getReplicationSource({ role, masterHost, masterPort }: ReplicationInfo): RedisStatus["replicaOf"] {
   if (role !== "replica" || masterHost === null || masterPort === null) return null;
   return { host: masterHost, port: masterPort };
 }
@@ -213,8 +216,8 @@ function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
     lastSaveOk: persistence.lastSaveOk ?? true,
     lastAofWriteOk: persistence.lastAofWriteOk ?? true,
     lastAofRewriteOk: persistence.lastAofRewriteOk ?? true,
-    appended: bytes === null || rewritten === null ? null : { bytes, rewritten },
-    changed: changes === null || savedAt === null ? null : { changes, savedAt },
+    aofSize: bytes === null || rewritten === null ? null : { bytes, baseBytes: rewritten },
+    sinceLastSave: changes === null || savedAt === null ? null : { changes, savedAt },
   };
 }
 

@@ -48,7 +48,7 @@ export function findFailoverBlocker(
   id: NodeId,
 ): string | null {
   const needed = getRequiredFailoverVotes(topology, sentinels);
-  const voters = sentinels.filter(({ up, tilt, watches }) => up && !tilt && watches === id);
+  const voters = sentinels.filter(({ up, tilt, monitoredNode }) => up && !tilt && monitoredNode === id);
   if (voters.length < needed)
     return `${voters.length} of ${sentinels.length} Sentinels can vote, and ${needed} must agree`;
   const hasCandidate = nodes.some(

@@ -17,8 +17,8 @@ const createProcess = (state: NodeProcess["state"], reason: string | null = null
   pid: state === "stopped" ? null : 42,
   startedAt: null,
   reason,
-  wanted: true,
-  gaveUp: false,
+  shouldRun: true,
+  isInBackoff: false,
 });
 
 const createErrorReply = (kind: RedisErrorKind) => ({
@@ -173,10 +173,10 @@ describe("status of a Sentinel", () => {
 describe("assembling a snapshot", () => {
   const facts = {
     processes: [],
-    steward: { running: true, pid: 1, startedAt: null },
+    supervisor: { running: true, pid: 1, startedAt: null },
     operation: null,
     pause: null,
-    companions: [],
+    auxServices: [],
   };
   const buildSnapshot = (nodes: RedisStatus[], sentinels: SentinelStatus[]) =>
     assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: 1 });

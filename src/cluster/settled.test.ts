@@ -10,7 +10,7 @@ function listIssues(builder: ReturnType<typeof createClusterBuilder>): string[] 
   return listConvergenceIssues(builder.topology, builder.snapshot);
 }
 
-const DISCONNECTED_PEERS = [{ host: "127.0.0.1", port: 26379, up: false, silentMs: 900 }];
+const DISCONNECTED_PEERS = [{ host: "127.0.0.1", port: 26379, up: false, lastPingReplyMs: 900 }];
 
 describe("a converged cluster", () => {
   it("has no issues at any cluster size", () => {
@@ -65,7 +65,7 @@ describe("a cluster that has not converged", () => {
     [
       "the reported master is still a replica",
       createClusterBuilder()
-        .replica("redis-master", { follows: { host: "h", port: 1 } })
+        .replica("redis-master", { replicaOf: { host: "h", port: 1 } })
         .sentinels(1),
       ["redis-master is named master but still a replica"],
     ],
@@ -85,7 +85,7 @@ describe("a cluster that has not converged", () => {
       "a replica replicates from another replica",
       buildMaster()
         .replica("redis-slave-1")
-        .replica("redis-slave-2", { follows: { host: "127.0.0.1", port: 6380 } })
+        .replica("redis-slave-2", { replicaOf: { host: "127.0.0.1", port: 6380 } })
         .sentinels(1),
       ["redis-slave-2 still follows redis-slave-1"],
     ],

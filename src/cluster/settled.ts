@@ -30,7 +30,7 @@ export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): s
 export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot): string | null {
   const { master, nodes, sentinels } = snapshot;
   if (master === null) return null;
-  const isNodeOk = ({ state, complaints }: RedisStatus) => state === "up" && complaints.link === undefined;
+  const isNodeOk = ({ state, logErrors }: RedisStatus) => state === "up" && logErrors.link === undefined;
   const isSentinelOk = (status: SentinelStatus) =>
     status.up && status.quorumOk !== false && getFailureFlags(status).length === 0;
   if (!nodes.every(isNodeOk) || !sentinels.every(isSentinelOk)) return null;
@@ -72,12 +72,12 @@ function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Sna
   }
   if (status.role !== "replica") return [`${status.node} is not a replica yet`];
   if (status.link !== "up") {
-    const detail = status.complaints.link === undefined ? "" : `: ${status.complaints.link}`;
+    const detail = status.logErrors.link === undefined ? "" : `: ${status.logErrors.link}`;
     return [`${status.node} is not in sync with its master yet${detail}`];
   }
   // A chained replica stops receiving data when the intermediate replica exits.
-  if (master !== null && status.follows !== null && !isSameNode(topology, status.follows, master))
-    return [`${status.node} still follows ${formatNodeOrAddress(topology, status.follows)}`];
+  if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master))
+    return [`${status.node} still follows ${formatNodeOrAddress(topology, status.replicaOf)}`];
   const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
   return status.priority === 0 && configuredPriority > 0 ? [`${status.node} may not be promoted yet`] : [];
 }

@@ -31,26 +31,26 @@ export interface NodeProcess {
   /** Why the process is waiting, how it exited, or that the supervisor gave up restarting it. */
   reason: string | null;
   /** True if the user started the node (`up`, `start`) and has not stopped it since. */
-  wanted: boolean;
+  shouldRun: boolean;
   /** True if the process is down and in a crash loop. */
-  gaveUp: boolean;
+  isInBackoff: boolean;
   /** Null or absent unless the process exits repeatedly. */
-  failing?: CrashLoop | null;
+  crashLoop?: CrashLoop | null;
   /**
    * The `process_id` that the node's own server reports in `INFO`. Null if the node has no server process, so
    * any reply comes from a foreign one. Absent if the runtime cannot determine it.
    */
-  serves?: number | null;
+  serverPid?: number | null;
   /** The host that runs the process. Absent if all nodes share one host. */
-  machine?: string;
+  hostName?: string;
 }
 
 /** The state of a process that exits repeatedly. Cleared once the process has stayed up long enough. */
 export interface CrashLoop {
   /** Why the process exited, including its last log message if there is one. */
-  why: string;
+  reason: string;
   /** When the supervisor will restart the process (wall clock ms), or null while it is running. */
-  nextTryAt: number | null;
+  nextRetryAt: number | null;
 }
 
 /** The process of an auxiliary service, such as an exporter, Prometheus, Alertmanager or Grafana. */
@@ -59,12 +59,12 @@ export interface AuxServiceStatus extends NodeProcess {
   /** The URL at which this host reaches the service. */
   url: string;
   /** Why the service cannot run on this host and how to fix that, or null if it can run. */
-  missing: string | null;
+  unavailableReason: string | null;
   /**
    * Describes the conflict if another process holds the service's port. Null if the port is free or the
    * service is running.
    */
-  blocked: string | null;
+  portConflict: string | null;
 }
 
 /** A node's progress in loading, syncing or saving its data set. */
@@ -85,10 +85,10 @@ export interface Progress {
  * or failed to write its AOF. A field is absent if the log has no such message.
  */
 export interface NodeLogErrors {
-  end?: string;
+  exit?: string;
   link?: string;
   save?: string;
-  append?: string;
+  aofWrite?: string;
 }
 
 /** The status fields that data nodes and Sentinels have in common. */
@@ -96,21 +96,21 @@ interface ServerStatus extends Address {
   node: NodeId;
   /** Why the server is not up: the reason it is waiting, or the query error. Null while it is up. */
   reason: string | null;
-  complaints: NodeLogErrors;
+  logErrors: NodeLogErrors;
   /** True if the server rejected the credentials with `NOAUTH` or `WRONGPASS`. */
   authError: boolean;
   /** True if the server accepts clients without a password although the cluster is configured with one. */
-  open: boolean;
+  allowsAnonymous: boolean;
   /**
    * Describes the foreign process that listens on this node's address, or null if there is none. No other
    * field contains data from that process.
    */
-  foreign: string | null;
+  foreignListener: string | null;
   clients: number | null;
   /** `maxclients`, or null if the server does not report it. */
   maxClients: number | null;
   /** When the server's TLS certificate expires (wall clock ms), or null without TLS. */
-  certificateUntil: number | null;
+  certificateExpiresAt: number | null;
   runId: string | null;
   /** `Redis` or `Valkey`. Versions are only comparable within one product. */
   product: string | null;
@@ -119,10 +119,10 @@ interface ServerStatus extends Address {
   build: string | null;
   uptimeSeconds: number | null;
   pid: number | null;
-  gaveUp: boolean;
+  isInBackoff: boolean;
   /** Null or absent unless the server's process exits repeatedly. */
-  failing?: CrashLoop | null;
-  wanted: boolean;
+  crashLoop?: CrashLoop | null;
+  shouldRun: boolean;
 }
 
 export interface RedisStatus extends ServerStatus {
@@ -136,7 +136,7 @@ export interface RedisStatus extends ServerStatus {
   /** The state of a replica's replication link. Null on a master. */
   link: "up" | "sync" | "down" | null;
   /** The address of the master that this replica replicates from. */
-  follows: Address | null;
+  replicaOf: Address | null;
   /** The replication offset in bytes: `master_repl_offset` on a master, `slave_repl_offset` on a replica. */
   offset: number | null;
   replId: string | null;
@@ -172,7 +172,7 @@ export interface RedisStatus extends ServerStatus {
   /** The effective `maxmemory-policy`. */
   evictionPolicy: string | null;
   /** The ID of the newest slow log entry. IDs count up and reset when the server restarts. */
-  lastSlowId: number | null;
+  lastSlowLogId: number | null;
   opsPerSecond: number | null;
   evictedKeys: number | null;
   /** The number of keys in the `CLIENT TRACKING` table. Null or absent if unknown. */
@@ -187,9 +187,9 @@ export interface RedisStatus extends ServerStatus {
     lastAofWriteOk: boolean;
     lastAofRewriteOk: boolean;
     /** The current size of the AOF and its size after the last rewrite, in bytes. */
-    appended?: { bytes: number; rewritten: number } | null;
+    aofSize?: { bytes: number; baseBytes: number } | null;
     /** The number of changes since the last RDB save, and the time of that save in Unix seconds. */
-    changed?: { changes: number; savedAt: number } | null;
+    sinceLastSave?: { changes: number; savedAt: number } | null;
   } | null;
 }
 
@@ -203,7 +203,7 @@ export interface SentinelStatus extends ServerStatus {
    * The node in this Sentinel's own master table. While the Sentinel leads a failover, this is still the old
    * master, although clients already receive the new one.
    */
-  watches: NodeId | null;
+  monitoredNode: NodeId | null;
   /** The `config-epoch` of the master entry. */
   epoch: number | null;
   /** The flags of the master entry, such as `master`, `s_down`, `o_down` and `failover_in_progress`. */
@@ -239,14 +239,14 @@ export interface SentinelStatus extends ServerStatus {
    * The other Sentinels that this Sentinel knows, whether each is reachable from it, and the time since each
    * last replied to `PING` (ms).
    */
-  peers: (Address & { up: boolean; silentMs: number | null })[];
+  peers: (Address & { up: boolean; lastPingReplyMs: number | null })[];
   /**
    * Time since the master last replied to this Sentinel's `PING`, in ms. Values up to about one ping period
    * are normal.
    */
-  silentMs: number | null;
+  lastPingReplyMs: number | null;
   /** The age of this Sentinel's unanswered `PING` to the master, in ms, or 0 if there is none. */
-  pendingMs: number | null;
+  pendingPingMs: number | null;
   /**
    * `down-after-milliseconds`: how long a node may be unresponsive before this Sentinel considers it down.
    */
@@ -263,7 +263,7 @@ export interface SupervisorStatus {
   pid: number | null;
   startedAt: number | null;
   /** Why Prometheus cannot scrape the supervisor's metrics. Null or absent if it can. */
-  unserved?: string | null;
+  metricsError?: string | null;
 }
 
 /**
@@ -293,7 +293,7 @@ export interface OperationStatus {
   since: number;
   token: number;
   /** True while the operation is only waiting, so the supervisor may make repairs. */
-  waits: boolean;
+  isWaiting: boolean;
 }
 
 /** A user-requested pause of automatic failover and of the supervisor's actions. Times are wall clock ms. */
@@ -324,7 +324,7 @@ export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
   nodes: RedisStatus[];
   sentinels: SentinelStatus[];
   /** The host of each node. Present only if the cluster spans several hosts and they are known. */
-  machines?: ReadonlyMap<NodeId, string>;
+  hostByNode?: ReadonlyMap<NodeId, string>;
 }
 
 /**
@@ -332,12 +332,12 @@ export interface Snapshot extends Omit<RuntimeStatus, "processes"> {
  */
 export interface RuntimeStatus extends MaintenanceStatus {
   processes: NodeProcess[];
-  steward: SupervisorStatus;
+  supervisor: SupervisorStatus;
   operation: OperationStatus | null;
   /**
    * The active failover pause. Null once it has expired, even if the settings that it changed have not been
    * restored yet.
    */
   pause: PauseStatus | null;
-  companions: AuxServiceStatus[];
+  auxServices: AuxServiceStatus[];
 }

@@ -91,10 +91,10 @@ export function toStatusJson(
     nodes: snapshot.nodes.map((node) => toNodeJson(topology, node)),
     sentinels: snapshot.sentinels.map((sentinel) => toSentinelJson(topology, sentinel)),
     pause: toPauseJson(snapshot.pause),
-    monitoring: snapshot.companions.map(({ node, kind, state, url, missing }) => ({
+    monitoring: snapshot.auxServices.map(({ node, kind, state, url, unavailableReason }) => ({
       name: node,
       kind,
-      state: state === "running" ? "up" : missing === null ? "down" : "missing",
+      state: state === "running" ? "up" : unavailableReason === null ? "down" : "missing",
       url,
     })),
     findings: findings.map(({ code, severity, node, message, action }) => ({

@@ -4,15 +4,15 @@ import type { TlsSettings } from "../topology/security.ts";
 /** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
 export interface ScheduledTaskStatus {
   /** The most recent due time that has been handled. */
-  handled: number;
+  lastDueAt: number;
   /** When the last run started. */
   at: number;
   /** True if the last run has started and no result has been recorded yet. */
   running: boolean;
   /** The number of attempts for the most recent due time. */
-  tries: number;
+  attempts: number;
   /** The error of the last run, or null if it did not fail. */
-  failed: string | null;
+  error: string | null;
 }
 
 /** The state of AOF archiving for point-in-time recovery. Times are wall clock ms. */
@@ -21,9 +21,9 @@ export interface AofArchiveStatus {
   /** When the archiver last checked for new data. */
   at: number;
   /** The latest point in time that can be restored, or null if there is none yet. */
-  until: number | null;
+  restorableUntil: number | null;
   /** The error of the last archiving attempt, or null if it succeeded. */
-  failed: string | null;
+  error: string | null;
 }
 
 /** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
@@ -31,7 +31,7 @@ export interface KeyCountBaseline {
   /** The backup ID. Null if the user emptied or replaced all data on purpose; no keys are expected then. */
   id: string | null;
   /** The backup store that holds the backup. */
-  place: string;
+  location: string;
   /** When the baseline was taken (wall clock ms). */
   time: number;
   /**
@@ -40,20 +40,20 @@ export interface KeyCountBaseline {
   keys: Record<string, number>;
   expires: Record<string, number>;
   /** The expiry times of a sample of the keys with a TTL (wall clock ms). */
-  ends: number[];
+  sampledExpiryTimes: number[];
   /**
    * When a key-count drop was detected (wall clock ms) and how many keys were left, or null if there was no
    * drop.
    */
-  fell: { time: number; keys: number } | null;
+  drop: { time: number; keys: number } | null;
 }
 
 /** A restore that has not been committed yet. The cluster's previous data is kept for a rollback. */
 export interface RestoreStatus {
   /** The backup ID or file path that is being restored. */
-  what: string;
+  source: string;
   /** False while nodes may still hold old, new or partial data. */
-  whole: boolean;
+  isComplete: boolean;
 }
 
 /** Writes that were lost in a failover and have been neither replayed nor discarded. */
@@ -65,21 +65,21 @@ export interface LostWritesStatus {
   /** The number of lost commands, or null if it cannot be determined. */
   commands: number | null;
   /** A lower bound for the number of lost commands that can no longer be recovered. */
-  gone: number;
+  unrecoverable: number;
   bytes: number;
   cause: string;
   advice: string;
 }
 
 /** A lost-writes record that is corrupt or unreadable, with the reason. */
-export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { why: string };
+export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { reason: string };
 
 /** Records that the application is blocked from running scripts because too many of them had to be killed. */
 export interface ScriptBlockStatus {
   /** When the block started (wall clock ms). */
   since: number;
   /** The number of scripts that had to be killed within a few minutes. */
-  ended: number;
+  killedScripts: number;
 }
 
 /** The most recent time that the supervisor detected one kind of overload and did not restrict the application. */
@@ -104,7 +104,7 @@ export interface AlertDeliveryFailures {
    * `id` is the receiver ID from `listAlertChannels`. The reason is null if Alertmanager's log does not give
    * one.
    */
-  ways: { id: string; why: string | null }[];
+  receivers: { id: string; reason: string | null }[];
 }
 
 /** Records who dismissed an informational finding, when and why. */
@@ -123,9 +123,9 @@ export interface ExternalMasterStatus {
   host: string;
   port: number;
   /** True once all nodes have completed their initial sync from the external server. */
-  copied: boolean;
+  isSynced: boolean;
   /** True once `adopt --back` has started to restore the server's original state. */
-  leaving?: boolean | undefined;
+  isRollingBack?: boolean | undefined;
   /**
    * The Sentinels that monitored the server before the adoption. They are expected to be present as long as
    * the server is.
@@ -139,7 +139,7 @@ export interface LegacyEndpoint {
   host: string;
   port: number;
   /** True if clients of this address use plaintext although the nodes use TLS. */
-  plain: boolean;
+  isPlaintext: boolean;
   /** The TLS settings for clients of this address, if they use TLS although the nodes use plaintext. */
   tls?: TlsSettings | undefined;
 }
@@ -151,7 +151,7 @@ export interface LegacyEndpoint {
 export interface LegacyAccessStatus {
   /** When the access migration started (wall clock ms). */
   since: number;
-  doors: LegacyEndpoint[];
+  endpoints: LegacyEndpoint[];
   /** Previous users or passwords are still valid. */
   hasUsers: boolean;
   /** True if one of the previous users needs no password. */
@@ -161,7 +161,7 @@ export interface LegacyAccessStatus {
   /** The clients that currently use legacy access, each as `HOST at NODE`. */
   clients: string[];
   /** When a client last used legacy access, or when the migration started if none has (wall clock ms). */
-  last: number;
+  lastUsedAt: number;
 }
 
 /** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
@@ -170,27 +170,28 @@ export interface MaintenanceStatus {
    * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
    * match.
    */
-  elsewhere?: string | null;
+  addressMismatch?: string | null;
   /**
-   * Describes configuration changes that are not applied yet. Set instead of `MaintenanceStatus.elsewhere`
-   * when the cluster was observed with its running settings, so the rest of the snapshot is valid.
+   * Describes configuration changes that are not applied yet. Set instead of
+   * `MaintenanceStatus.addressMismatch` when the cluster was observed with its running settings, so the rest
+   * of the snapshot is valid.
    */
-  unapplied?: string | null;
+  unappliedChanges?: string | null;
   /** Null or absent if clients can connect only with the configured access settings. */
-  oldWay?: LegacyAccessStatus | null;
+  legacyAccess?: LegacyAccessStatus | null;
   /** Null or absent if there is no uncommitted restore. */
   restore?: RestoreStatus | null;
   /** Null or absent if no password rotation is in progress. */
   rotation?: PasswordRotationStatus | null;
   /** Null or absent unless the application is blocked from running scripts. */
-  scriptsRefused?: ScriptBlockStatus | null;
+  scriptBlock?: ScriptBlockStatus | null;
   /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
   overloads?: OverloadEvent[] | null;
   /** Null or absent if no adoption is in progress. */
-  guest?: ExternalMasterStatus | null;
+  externalMaster?: ExternalMasterStatus | null;
   /** Absent if there are no unresolved lost writes. */
   lostWrites?: LostWritesStatus[];
-  lostWritesUnread?: UnreadableLostWrites[];
+  unreadableLostWrites?: UnreadableLostWrites[];
   /** The state of scheduled backups. Null or absent before the first one. */
   backup?: ScheduledTaskStatus | null;
   /** The state of backup pruning, which runs after each successful backup. */
@@ -200,12 +201,12 @@ export interface MaintenanceStatus {
   /** Null or absent before AOF archiving has run for the first time. */
   archive?: AofArchiveStatus | null;
   /** Null or absent if no alert delivery is known to have failed. */
-  undelivered?: AlertDeliveryFailures | null;
+  alertDeliveryFailures?: AlertDeliveryFailures | null;
   /**
    * The key counts of the newest backup or, after a key-count drop, of the last backup before it. Null or
    * absent before the first backup.
    */
-  keysKept?: KeyCountBaseline | null;
+  keyBaseline?: KeyCountBaseline | null;
   /** Dismissed informational findings, keyed by finding code. Null or absent if there are none. */
   dismissed?: Record<string, FindingDismissal> | null;
 }

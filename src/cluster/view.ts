@@ -128,7 +128,7 @@ export function formatList(names: readonly string[]): string {
  * because the supervisor may make repairs meanwhile.
  */
 export function getActiveOperation(operation: OperationStatus | null): OperationStatus | null {
-  return operation?.waits === true ? null : operation;
+  return operation?.isWaiting === true ? null : operation;
 }
 
 /** Why an operation is not allowed now (`reason`), and what the user should do first (`next`). */
@@ -148,5 +148,7 @@ export function getDesiredRunStates({
   sentinels,
 }: Pick<Snapshot, "nodes" | "sentinels">): Map<NodeId, boolean> | null {
   const all = [...nodes, ...sentinels];
-  return all.some(({ wanted }) => wanted) ? new Map(all.map(({ node, wanted }) => [node, wanted])) : null;
+  return all.some(({ shouldRun }) => shouldRun)
+    ? new Map(all.map(({ node, shouldRun }) => [node, shouldRun]))
+    : null;
 }

@@ -54,9 +54,9 @@ export function registerApiRoutes(
   for (const name of ["clients", "backups", "figures"] as const)
     app.get(`/api/${name}`, async (request) => {
       const view = await watcher.getView();
-      const latest = name === "figures" ? view.figures() : view[name];
+      const latest = name === "figures" ? view.getMetrics() : view[name];
       if (latest !== null && "value" in latest) return request.json({ schema: 1, ...latest.value });
-      return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.failed}\n`, 503);
+      return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.error}\n`, 503);
     });
   app.get("/api/events", (request) =>
     streams.serve(request, async function* (signal) {

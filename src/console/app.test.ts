@@ -32,15 +32,15 @@ function createApp(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: P
   const view = {
     snapshot,
     findings: evaluateFindings(topology, snapshot),
-    writes: { ok: true, reason: null, since: null, tookMs: 1 },
+    writes: { ok: true, reason: null, since: null, latencyMs: 1 },
     history: [],
     failovers: null,
     clients: null,
     backups: null,
-    figures: () => null,
-    readings: 0,
-    late: [],
-    answerMs: 1,
+    getMetrics: () => null,
+    loadCount: 0,
+    unresponsive: [],
+    writeLatencyMs: 1,
   };
   const deps = {
     settings: { bind, port: 6500 },
@@ -49,7 +49,7 @@ function createApp(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: P
     linkToken: () => `link-${password}`,
     jobRunner: {
       preview: async () => ({
-        words: "would move it",
+        output: "would move it",
         question: { text: "Move it?", answer: "name" } as const,
       }),
       start: (job: JobRequest, by: string, isConfirmed: boolean) => {

@@ -24,9 +24,9 @@ export interface BackgroundData {
    * Returns the latest metrics. They are loaded only on demand, because they cost more than all other data
    * together.
    */
-  figures: () => LoadResult<RecentMetrics>;
+  getMetrics: () => LoadResult<RecentMetrics>;
   /** The number of completed loads. When it changes, the data may have changed. */
-  readings: number;
+  loadCount: number;
 }
 
 /** The metric graphs and slow commands of the last hour. */
@@ -98,9 +98,9 @@ export class BackgroundDataLoader {
       // connected replicas changes.
       failovers: this.failovers.getLatest(`${history.length} ${linkedReplicaCount}`),
       clients: this.clients.getLatest(),
-      figures: this.getLatestMetrics,
+      getMetrics: this.getLatestMetrics,
       backups: this.backups.getLatest(history.findLast(isBackupEvent)?.time),
-      readings: this.loadCount,
+      loadCount: this.loadCount,
     };
   }
 }
@@ -119,7 +119,7 @@ async function loadPrometheusGraphs(
  * The result of the latest background load: a value, an error message, or null before the first load
  * completes.
  */
-type LoadResult<T> = { value: T } | { failed: string } | null;
+type LoadResult<T> = { value: T } | { error: string } | null;
 
 /** Returns the value of a background load, or null if the load failed or has not completed yet. */
 export function getLoadedValue<T>(latest: LoadResult<T>): T | null {
@@ -160,7 +160,7 @@ class BackgroundCache<T> {
     try {
       this.last = { value: await this.read() };
     } catch (error) {
-      this.last = { failed: describeError(error) };
+      this.last = { error: describeError(error) };
     }
     this.reloadAt = this.clock.monotonic() + this.intervalMs;
     this.isReading = false;

@@ -19,7 +19,7 @@ const MAX_LISTED_CLIENTS = 5;
  * commands and connections.
  */
 export function renderClientsCard(view: ConsoleView): Html {
-  const { snapshot, answerMs } = view;
+  const { snapshot, writeLatencyMs } = view;
   const midnight = new Date(snapshot.observedAt).setHours(0, 0, 0, 0);
   const gap = findLongestGap(getRolesAndOutages(view, midnight).gaps);
   const { rejections = [], misdirected = [] } = getLoadedValue(view.clients) ?? {};
@@ -29,7 +29,7 @@ export function renderClientsCard(view: ConsoleView): Html {
   return html`<section class="card">
     <h2>Clients</h2>
     <div class="tiles">
-      ${renderTile(formatWriteLatency(answerMs), "for the master's answer to a write")}
+      ${renderTile(formatWriteLatency(writeLatencyMs), "for the master's answer to a write")}
       ${renderTile(gap === null ? "none" : formatSpanDuration(gap), "longest time without writes today")}
       ${renderTile(`${count}`, topRejection === undefined ? "commands refused in the last hour" : `refused in the last hour, most with ${topRejection.reason} at ${topRejection.node}`, count > 0 ? " bad" : "")}
       ${renderTile(`${connected}`, "connections to the nodes, Sentinels and replicas among them")}
@@ -60,8 +60,8 @@ function formatWriteLatency(ms: number | null): string {
  * lost.
  */
 export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView): Html {
-  const { observedAt: now, lostWrites = [], lostWritesUnread = [] } = snapshot;
-  const lostWriteRecordCount = lostWrites.length + lostWritesUnread.length;
+  const { observedAt: now, lostWrites = [], unreadableLostWrites = [] } = snapshot;
+  const lostWriteRecordCount = lostWrites.length + unreadableLostWrites.length;
   const formatAge = (time: number | null, fallback: string) =>
     time === null ? fallback : `${prettyMs(Math.max(0, now - time), { compact: true, verbose: true })} ago`;
   const restoreVerifiedAt = findLastRestoreDrillTime(history);
@@ -75,12 +75,12 @@ export function renderDataSafetyCard({ snapshot, history, backups }: ConsoleView
       ${renderTile(["none", "once"][lostWriteRecordCount] ?? `${lostWriteRecordCount} times`, "writes dropped by a failover, and not put back yet", lostWriteRecordCount > 0 ? " bad" : "", true)}
     </div>
     ${backups === null ? html`<p class="soft">The list of backups is being read.</p>` : null}
-    ${backups !== null && "failed" in backups ? html`<p class="note">The list of backups cannot be read: ${backups.failed}. <code>vedette backup list</code> tries it again.</p>` : null}
+    ${backups !== null && "error" in backups ? html`<p class="note">The list of backups cannot be read: ${backups.error}. <code>vedette backup list</code> tries it again.</p>` : null}
     ${backupSummary !== null && backupSummary.newestVerified === null ? html`<p class="note">What is deleted by mistake is gone, for replicas delete it, too. <code>vedette backup</code> makes a backup and proves it; <code>backup.schedule</code> in vedette.yaml has one made each night.</p>` : null}
     ${backupSummary !== null && backupSummary.unreadable > 0 ? html`<p class="note">${backupSummary.unreadable} backups cannot be read: <code>vedette backup list</code> says why.</p>` : null}
     ${restoreVerifiedAt === null ? html`<p class="soft">A backup that was never restored is a hope: <code>vedette drill restore --sandbox</code> practises it on a copy.</p>` : null}
     ${lostWrites.map((lost) => html`<p class="note">${describeLostWrites(lost)}: <code>vedette lost-writes ${lost.id}</code></p>`)}
-    ${lostWritesUnread.map(({ id, node }) => html`<p class="note">The record of dropped writes of ${node} cannot be read: <code>vedette lost-writes ${id}</code></p>`)}
+    ${unreadableLostWrites.map(({ id, node }) => html`<p class="note">The record of dropped writes of ${node} cannot be read: <code>vedette lost-writes ${id}</code></p>`)}
   </section>`;
 }
 

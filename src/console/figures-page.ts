@@ -16,16 +16,16 @@ const MAX_SLOW_COMMAND_ROWS = 10;
  */
 export function renderMetricsPage(
   { redis }: Topology,
-  { snapshot, figures: loadMetrics }: ConsoleView,
+  { snapshot, getMetrics: loadMetrics }: ConsoleView,
 ): Html {
   const latest = loadMetrics();
   const heading = html`<h1 class="title">The last hour in figures</h1>`;
   if (latest === null)
     return html`${heading}
       <p class="soft">The figures are being read.</p>`;
-  if ("failed" in latest)
+  if ("error" in latest)
     return html`${heading}
-      <p class="note">The figures cannot be read: ${latest.failed}.</p>`;
+      <p class="note">The figures cannot be read: ${latest.error}.</p>`;
   const { graphs, prometheusError, slowCommands } = latest.value;
   const nodes = redis.nodes.map(({ id }) => id);
   // End the axis at the latest sample, so that the graphs do not shift between samples.

@@ -14,7 +14,7 @@ export interface ClusterObservation {
   findings: Finding[];
   writes: WriteAvailability;
   /** The median latency of recent write probes, in ms. Null if the latest probe measured no latency. */
-  answerMs: number | null;
+  writeLatencyMs: number | null;
 }
 
 /**
@@ -97,7 +97,7 @@ export class ClusterPoller {
       snapshot,
       findings: evaluateFindings(ctx.topology, snapshot),
       writes,
-      answerMs: this.getMedianLatency(writes),
+      writeLatencyMs: this.getMedianLatency(writes),
     };
     const isStable =
       writes.ok === true &&
@@ -169,17 +169,17 @@ export class ClusterPoller {
   }
 
   private recordLatency(writes: WriteAvailability): WriteAvailability {
-    if (writes.tookMs !== null)
-      this.writeLatenciesMs = [...this.writeLatenciesMs.slice(1 - LATENCY_SAMPLE_COUNT), writes.tookMs];
+    if (writes.latencyMs !== null)
+      this.writeLatenciesMs = [...this.writeLatenciesMs.slice(1 - LATENCY_SAMPLE_COUNT), writes.latencyMs];
     return writes;
   }
 
   /**
    * Returns the median of recent write latencies. A single sample mostly reflects other load on this host.
    */
-  private getMedianLatency({ tookMs }: WriteAvailability): number | null {
+  private getMedianLatency({ latencyMs }: WriteAvailability): number | null {
     const sorted = this.writeLatenciesMs.toSorted((a, b) => a - b);
-    return tookMs === null ? null : (sorted[Math.floor(sorted.length / 2)] ?? null);
+    return latencyMs === null ? null : (sorted[Math.floor(sorted.length / 2)] ?? null);
   }
 }
 

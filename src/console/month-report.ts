@@ -27,7 +27,7 @@ export function renderMonthlyReport(month: MonthlyReport): Promise<string> {
   const coversFullMonth = coveredSpan.fromMs <= span.fromMs && coveredSpan.toMs >= span.toMs;
   const series = [
     createWriteOutageSeries(gaps),
-    ...[...roles].map(([node, stretches]) => ({ node, stretches })),
+    ...[...roles].map(([node, stretches]) => ({ node, periods: stretches })),
   ];
   const failoverRows = month.failovers.map((failover) => renderFailoverRow(failover, gaps));
   const drillRows = month.drills.map(renderDrillRow);
@@ -71,9 +71,9 @@ function renderFailoverRow(failover: FailoverRecord, gaps: readonly WriteGap[]):
   );
 }
 
-function renderDrillRow({ time, what, ok }: MonthlyReport["drills"][number]): Html {
+function renderDrillRow({ time, summary, ok }: MonthlyReport["drills"][number]): Html {
   const badge = html`<span class="badge ${ok ? "good" : "bad"}">${ok ? "passed" : "failed"}</span>`;
-  return renderTableRow(createStyledCell("when", formatDateAndMinute(time)), badge, what);
+  return renderTableRow(createStyledCell("when", formatDateAndMinute(time)), badge, summary);
 }
 
 /**
@@ -93,7 +93,7 @@ function renderSummaryTiles({ gaps, failovers, drills, backups, lostWrites }: Mo
     ${renderTile(longestGap === null ? "none" : formatSpanDuration(longestGap), "longest time without writes")}
     ${renderTile(`${unplanned}`, `failovers; planned moves of the master: ${failovers.length - unplanned}${lostWrites === 0 ? "" : `; writes dropped ${lostWrites} times`}`)}
     ${renderTile(drills.length === 0 ? "none" : `${passed} of ${drills.length}`, drills.length === 0 ? "drills were run" : "drills passed", passed < drills.length ? " bad" : "")}
-    ${renderTile(backups.made === 0 ? "no" : `${backups.good} of ${backups.made}`, backups.made === 0 ? "backup was made" : "backups loaded and found whole", backups.good < backups.made || backups.made === 0 ? " bad" : "")}
+    ${renderTile(backups.created === 0 ? "no" : `${backups.verified} of ${backups.created}`, backups.created === 0 ? "backup was made" : "backups loaded and found whole", backups.verified < backups.created || backups.created === 0 ? " bad" : "")}
   </div>`;
 }
 

@@ -84,7 +84,7 @@ export const statusResponseSchema = z.strictObject({
     ok: z.boolean().nullable(),
     reason: stringSchema.nullable(),
     since: timestampSchema.nullable(),
-    tookMs: z.number().nullable(),
+    latencyMs: z.number().nullable(),
   }),
 }) satisfies z.ZodType<StatusJson & { writes: ReturnType<typeof toWriteAvailabilityJson> }>;
 
@@ -123,10 +123,10 @@ const JSON_ENDPOINT_SUMMARIES = {
   "/api/history": "The last month: failovers, and what else happened, as `vedette history --json` has it",
   "/api/report": "A month in figures, as `vedette report --json` has it",
   "/api/clients":
-    "Refusals by nodes in the last hour (`refused`), and clients that write to a replica (`astray`)",
+    "Refusals by nodes in the last hour (`rejections`), and clients that write to a replica (`misdirected`)",
   "/api/backups": "How far back one can go; times are wall clock ms",
   "/api/figures":
-    "The last hour: `graphs` of lines with points of wall clock ms and a value, and `slow` commands",
+    "The last hour: `graphs` of lines with points of wall clock ms and a value, and `slowCommands`",
   "/api/memory": "Memory use, by how keys' names begin, from a sample",
 };
 

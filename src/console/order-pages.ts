@@ -18,8 +18,8 @@ import { formatDateAndMinute } from "./times.ts";
 export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</button>
   <nav class="orders" id="orders" popover aria-label="Orders">
     ${Object.entries(JOB_DEFINITIONS).map(
-      ([name, { title, about }]) =>
-        html`<a href="/order/${name}"><b>${title}</b> <small>${about}</small></a>`,
+      ([name, { title, description }]) =>
+        html`<a href="/order/${name}"><b>${title}</b> <small>${description}</small></a>`,
     )}
     <a href="/orders"><b>What was ordered</b> <small>And how it ended.</small></a>
   </nav>`;
@@ -47,7 +47,7 @@ export function renderJobForm(
   form: JobFormState,
   problems: readonly string[] = [],
 ): Html {
-  const { title, about, asks } = getJobDefinition(form.name);
+  const { title, description, fields } = getJobDefinition(form.name);
   const fieldRenderers = {
     to: renderTargetField,
     node: renderNodeField,
@@ -56,11 +56,11 @@ export function renderJobForm(
   };
   return renderPlainPage(
     `${title}: ${topology.name}`,
-    html`<p>${about}</p>
+    html`<p>${description}</p>
       ${renderErrors(problems)}
       <form method="post" action="/order/${form.name}">
         <input type="hidden" name="token" value="${form.token}" />
-        ${asks.map((field) => fieldRenderers[field](topology, form))}
+        ${fields.map((field) => fieldRenderers[field](topology, form))}
         <button>See what it does</button>
       </form>`,
   );
@@ -73,14 +73,14 @@ export function renderJobForm(
 export function renderJobPreview(
   topology: Topology,
   { name, input, token }: JobFormState,
-  { words, question }: JobPreview,
+  { output, question }: JobPreview,
   previewId: string,
   problems: readonly string[] = [],
 ): Html {
   return renderPlainPage(
     `${getJobDefinition(name).title}: ${topology.name}`,
     html`${renderErrors(problems)}
-      <pre tabindex="0">${words.trim()}</pre>
+      <pre tabindex="0">${output.trim()}</pre>
       <form method="post" action="/order/${name}">
         <input type="hidden" name="token" value="${token}" />
         <input type="hidden" name="shown" value="${previewId}" />
@@ -107,9 +107,9 @@ const JOB_STATE_LABELS = {
 } as const;
 
 /** Renders the part of a job's page that is updated while the job runs. */
-export function renderJobProgress({ state, words, by, reason, at, output }: JobStatus): Html {
+export function renderJobProgress({ state, argv, by, reason, at, output }: JobStatus): Html {
   const [tone, title] = JOB_STATE_LABELS[state];
-  return html`<h1 class="${tone}">${title}<small>${formatJobCommand(words)}</small></h1>
+  return html`<h1 class="${tone}">${title}<small>${formatJobCommand(argv)}</small></h1>
     <p>${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</p>
     <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
     ${
@@ -125,7 +125,7 @@ export function renderJobProgress({ state, words, by, reason, at, output }: JobS
 /** Renders the page that shows a job's state and output, with live updates. */
 export function renderJobPage(job: JobStatus): Html {
   return renderHtmlDocument(
-    formatJobCommand(job.words),
+    formatJobCommand(job.argv),
     html`<body>
       <main id="now" class="plain-page" data-from="/live/order/${job.id}">${renderJobProgress(job)}</main>
       <nav class="plain-page" aria-label="Elsewhere">
@@ -141,9 +141,9 @@ export function renderJobPage(job: JobStatus): Html {
 
 /** Renders the page that lists jobs and their states. */
 export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
-  const renderItem = ({ id, words, by, reason, at, state }: JobStatus) =>
+  const renderItem = ({ id, argv, by, reason, at, state }: JobStatus) =>
     html`<li>
-      <a href="/orders/${id}">${formatJobCommand(words)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
+      <a href="/orders/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
       <span class="code">${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</span>
     </li>`;
   return renderPlainPage(

@@ -63,8 +63,11 @@ export function registerJobRoutes(
     if (Array.isArray(job)) return request.html(renderJobForm(topology, formState, job), 400);
     let preview: JobPreview;
     try {
-      const { words } = getJobDefinition(name);
-      preview = words === undefined ? await jobRunner.preview(job) : { words, question: null };
+      const { staticPreview } = getJobDefinition(name);
+      preview =
+        staticPreview === undefined
+          ? await jobRunner.preview(job)
+          : { output: staticPreview, question: null };
     } catch (error) {
       if (!(error instanceof VedetteError)) throw error;
       return request.html(renderJobForm(topology, formState, [describeError(error)]), 409);
@@ -126,8 +129,8 @@ function respondForbidden(request: Request, name: string): Response | Promise<Re
  * Returns a hash that identifies a job preview. Numbers are ignored, because they change between the preview
  * and the confirmation.
  */
-function hashJobPreview({ words, question }: JobPreview): string {
-  const text = `${words}\n${question?.text ?? ""}`.replaceAll(/(?<![\w-])\d[\d.,]*/g, "0");
+function hashJobPreview({ output, question }: JobPreview): string {
+  const text = `${output}\n${question?.text ?? ""}`.replaceAll(/(?<![\w-])\d[\d.,]*/g, "0");
   return createHash("sha256").update(text).digest("base64url");
 }
 

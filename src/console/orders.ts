@@ -9,15 +9,15 @@ type JobField = (typeof JOB_FIELDS)[number];
 
 interface JobDefinition {
   title: string;
-  about: string;
-  asks: readonly JobField[];
+  description: string;
+  fields: readonly JobField[];
   /**
    * True if the command has its own `--reason` option. The history records the reason for the other commands
    * too.
    */
   takesReason?: true;
   /** A fixed preview text, for a command that has no `--dry-run`. */
-  words?: string;
+  staticPreview?: string;
 }
 
 /**
@@ -27,38 +27,43 @@ interface JobDefinition {
 export const JOB_DEFINITIONS = {
   switchover: {
     title: "Move the master",
-    about: "Another node takes over, and no write is lost.",
-    asks: ["to", "reason"],
+    description: "Another node takes over, and no write is lost.",
+    fields: ["to", "reason"],
     takesReason: true,
   },
   pause: {
     title: "Pause failover",
-    about: "For maintenance: a master that is away is not replaced meanwhile. It ends by itself.",
-    asks: ["for", "reason"],
+    description: "For maintenance: a master that is away is not replaced meanwhile. It ends by itself.",
+    fields: ["for", "reason"],
     takesReason: true,
   },
-  resume: { title: "Resume failover", about: "Ends a pause.", asks: ["reason"] },
+  resume: { title: "Resume failover", description: "Ends a pause.", fields: ["reason"] },
   restart: {
     title: "Restart",
-    about: "One node after the other, while clients go on, or one alone.",
-    asks: ["node", "reason"],
+    description: "One node after the other, while clients go on, or one alone.",
+    fields: ["node", "reason"],
   },
   up: {
     title: "Bring up",
-    about: "Starts what is missing, and has all nodes run with what vedette.yaml says by now.",
-    asks: ["reason"],
+    description: "Starts what is missing, and has all nodes run with what vedette.yaml says by now.",
+    fields: ["reason"],
   },
   backup: {
     title: "Back up",
-    about: "All data, with a proof that it can be read.",
-    asks: ["reason"],
-    words: "saves all data from the most caught-up replica, and proves it by loading it; clients go on",
+    description: "All data, with a proof that it can be read.",
+    fields: ["reason"],
+    staticPreview:
+      "saves all data from the most caught-up replica, and proves it by loading it; clients go on",
   },
-  start: { title: "Start a node", about: "It is meant to be up from then on.", asks: ["node", "reason"] },
+  start: {
+    title: "Start a node",
+    description: "It is meant to be up from then on.",
+    fields: ["node", "reason"],
+  },
   stop: {
     title: "Stop a node",
-    about: "Nobody brings it back until it is started again.",
-    asks: ["node", "reason"],
+    description: "Nobody brings it back until it is started again.",
+    fields: ["node", "reason"],
   },
 } as const satisfies Record<string, JobDefinition>;
 
@@ -87,27 +92,27 @@ export interface JobRequest {
  * @returns the job request, or one error message for each invalid field
  */
 export function parseJobRequest(topology: Topology, name: JobName, input: JobInput): JobRequest | string[] {
-  const { asks, takesReason } = getJobDefinition(name);
+  const { fields, takesReason } = getJobDefinition(name);
   const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
   const isNode = (id: string) => findNode(topology, id) !== null;
   const reason = sanitizeInputLine(input.reason ?? "", 200);
   const problems = [
-    ...(asks.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
+    ...(fields.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
       ? [node === "" ? "Choose a node." : `There is no node ${node}.`]
       : []),
     ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to)
       ? [`There is no data node ${to}.`]
       : []),
-    ...(asks.includes("for") && parseDuration(duration) === null
+    ...(fields.includes("for") && parseDuration(duration) === null
       ? ["Say for how long, with the unit: 30m or 2h."]
       : []),
   ];
   if (problems.length > 0) return problems;
   const args = [
     name,
-    ...(asks.includes("node") && node !== "" ? [node] : []),
-    ...(asks.includes("to") && to !== "" ? ["--to", to] : []),
-    ...(asks.includes("for") ? ["--for", duration] : []),
+    ...(fields.includes("node") && node !== "" ? [node] : []),
+    ...(fields.includes("to") && to !== "" ? ["--to", to] : []),
+    ...(fields.includes("for") ? ["--for", duration] : []),
     ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),
   ];
   return { args, reason };
@@ -132,13 +137,13 @@ export function getJobFormUrl(action: string): string | null {
   if (!isJobName(name)) return null;
   if (node === undefined) return `/order/${name}`;
   const field = to === undefined ? "node" : "to";
-  return getJobDefinition(name).asks.includes(field) ? `/order/${name}?${field}=${node}` : null;
+  return getJobDefinition(name).fields.includes(field) ? `/order/${name}?${field}=${node}` : null;
 }
 
 /** A preview of what a job would do if it ran now. */
 export interface JobPreview {
   /** The preview text, as printed in a terminal. */
-  words: string;
+  output: string;
   /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
   question: ConfirmationPrompt | null;
 }

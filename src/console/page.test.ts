@@ -19,35 +19,35 @@ const NO_BACKGROUND_DATA: BackgroundData = {
   failovers: null,
   clients: null,
   backups: null,
-  figures: () => null,
-  readings: 0,
+  getMetrics: () => null,
+  loadCount: 0,
 };
-const WRITES_OK = { ok: true, reason: null, since: null, tookMs: 0.4 };
+const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4 };
 
 const FAILOVER: FailoverRecord = {
   kind: "failover",
   time: FIXTURE_NOW - 30 * 60_000,
-  countedFrom: "fault",
+  timeOrigin: "fault",
   from: "redis-slave-1",
   to: "redis-master",
   epoch: 1,
-  askedBy: "steward",
+  initiator: "steward",
   cause: "its process died",
   leader: null,
   attempts: null,
   durationsMs: {
     detected: null,
     agreed: null,
-    asked: null,
+    requested: null,
     elected: null,
     promoted: 250,
     switched: null,
     firstWrite: null,
     reconfigured: null,
-    back: null,
+    rejoined: null,
   },
   writeGapMs: null,
-  chosen: { rule: "only-one", why: "the only one", behindBytes: null, candidates: null },
+  promotion: { rule: "only-one", reason: "the only one", behindBytes: null, candidates: null },
   sources: ["steward"],
 };
 
@@ -57,9 +57,9 @@ function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleV
     snapshot,
     findings: evaluateFindings(topology, snapshot),
     writes: WRITES_OK,
-    answerMs: 0.4,
+    writeLatencyMs: 0.4,
     history: [],
-    late: [],
+    unresponsive: [],
     ...NO_BACKGROUND_DATA,
     ...overrides,
   };
@@ -84,7 +84,7 @@ it("shows in the headline whether clients can write and since when the master ha
     ok: false,
     reason: "the master redis-master is down",
     since: FIXTURE_NOW - 14_000,
-    tookMs: null,
+    latencyMs: null,
   };
   expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
     /class="bad">\s*NO WRITES for 14s<small>the master redis-master is down/,
@@ -135,7 +135,7 @@ it("suggests vedette up when the entire cluster is down", async () => {
     .down("redis-master")
     .down("redis-slave-1")
     .sentinelDown("redis-sentinel-1");
-  const writes = { ok: false, reason: "no Sentinel names a master", since: null, tookMs: null };
+  const writes = { ok: false, reason: "no Sentinel names a master", since: null, latencyMs: null };
   expect(await renderOverview(stopped, { writes })).toMatch(
     /NO WRITES<small>nothing runs.*<code>vedette up<\/code>/s,
   );
@@ -172,7 +172,7 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
   });
   expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> makes a backup/s);
   const failed = await renderOverview(buildDefaultCluster(), {
-    backups: { failed: "asking the bucket: no such host" },
+    backups: { error: "asking the bucket: no such host" },
   });
   expect(failed).toContain("cannot be read: asking the bucket: no such host.");
   expect(await renderOverview()).toContain("is being read");
@@ -180,8 +180,10 @@ it("shows the backup status, or the error if backups cannot be listed", async ()
 
 it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
   const { snapshot } = buildDefaultCluster();
-  const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", why: "damaged" }];
-  const text = await renderOverview(buildDefaultCluster(), { snapshot: { ...snapshot, lostWritesUnread } });
+  const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", reason: "damaged" }];
+  const text = await renderOverview(buildDefaultCluster(), {
+    snapshot: { ...snapshot, unreadableLostWrites: lostWritesUnread },
+  });
   expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes dropped by a failover/s);
   expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
 });
@@ -206,7 +208,9 @@ it("renders the metric graphs and forecasts when memory will be full", async () 
   const slow = [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }];
   const rendered = getPageRenderer("figures")(topology, {
     ...createView(),
-    figures: () => ({ value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow } }),
+    getMetrics: () => ({
+      value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow },
+    }),
   });
   const text = String(await rendered);
   expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);

@@ -103,10 +103,10 @@ function renderHeadline({ snapshot, writes, history, findings }: ConsoleView): H
 }
 
 /** Renders the cluster diagram and the forecast of what happens if the master fails. */
-function renderDiagramSection(topology: Topology, { snapshot, late }: ConsoleView): Html {
+function renderDiagramSection(topology: Topology, { snapshot, unresponsive }: ConsoleView): Html {
   return html`<section class="picture">
     <p class="outlook">${describeFailoverForecast(topology, snapshot)}</p>
-    ${renderClusterDiagram(topology, snapshot, late)}
+    ${renderClusterDiagram(topology, snapshot, unresponsive)}
   </section>`;
 }
 

@@ -34,12 +34,12 @@ const STATE_LABELS: Record<BarState, string> = {
 export interface RoleSeries {
   node: string;
   /** The bars of the row. `tooltip` overrides the state's default tooltip text. */
-  stretches: readonly (StatePeriod<BarState> & { tooltip?: string })[];
+  periods: readonly (StatePeriod<BarState> & { tooltip?: string })[];
 }
 
 /** Creates the chart series that shows when and why clients could not write. */
 export function createWriteOutageSeries(gaps: readonly WriteGap[]): RoleSeries {
-  return { node: "clients", stretches: gaps.map((gap) => ({ ...gap, state: "gap", tooltip: gap.reason })) };
+  return { node: "clients", periods: gaps.map((gap) => ({ ...gap, state: "gap", tooltip: gap.reason })) };
 }
 
 /**
@@ -66,8 +66,8 @@ export function renderRoleChart(
     ${renderRoleLegend(seriesList)}`;
 }
 
-function renderSeriesRow({ node, stretches }: RoleSeries, axis: TimeAxis, y: number): Html {
-  const bars = stretches
+function renderSeriesRow({ node, periods }: RoleSeries, axis: TimeAxis, y: number): Html {
+  const bars = periods
     .filter(({ toMs, fromMs }) => toMs >= axis.fromMs && fromMs <= axis.toMs)
     .map(({ fromMs, toMs, state, tooltip = STATE_LABELS[state] }) => {
       const from = timeToX(axis, fromMs);
@@ -94,7 +94,7 @@ function renderSeriesRow({ node, stretches }: RoleSeries, axis: TimeAxis, y: num
 
 function renderRoleLegend(seriesList: readonly RoleSeries[]): Html {
   const used = new Set<string>(
-    seriesList.flatMap((series) => series.stretches.map((interval) => interval.state)),
+    seriesList.flatMap((series) => series.periods.map((interval) => interval.state)),
   );
   const entries = Object.entries(STATE_LABELS).filter(([state]) => used.has(state));
   return renderChartLegend(entries.map(([state, name]) => [`lane ${state}`, name]));

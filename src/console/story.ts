@@ -56,9 +56,9 @@ export function renderTimeline(topology: Topology, view: ConsoleView, since: num
     ...(gaps.length === 0 ? [] : [createWriteOutageSeries(gaps)]),
     ...[...roles].map(([node, stretches]) => ({
       node,
-      stretches: stretches.map((interval) => (interval.toMs === now ? { ...interval, toMs: to } : interval)),
+      periods: stretches.map((interval) => (interval.toMs === now ? { ...interval, toMs: to } : interval)),
     })),
-    { node: "done", stretches: entries.flatMap(toActionMarkers) },
+    { node: "done", periods: entries.flatMap(toActionMarkers) },
   ];
   const failoverTimes = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
   return html`${clockWarning}
@@ -89,9 +89,9 @@ function renderClockWarning(count: number): Html | null {
 
 /** Returns each node's roles and the write outages since the given time (Unix time in ms). */
 export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView, since: number) {
-  const { observedAt: now, steward } = snapshot;
+  const { observedAt: now, supervisor } = snapshot;
   const roles = buildRoleTimelines(snapshot, history, since);
-  const observedOutages = findObservedOutages(history, steward.running ? now : null);
+  const observedOutages = findObservedOutages(history, supervisor.running ? now : null);
   return {
     roles,
     gaps: computeWriteGaps(
@@ -107,7 +107,7 @@ export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView
  * Returns the chart marker for a user action. Failovers and node or supervisor events get none, because the
  * node rows already show them.
  */
-function toActionMarkers(entry: HistoryEntry): RoleSeries["stretches"] {
+function toActionMarkers(entry: HistoryEntry): RoleSeries["periods"] {
   const { time } = entry;
   if ("failover" in entry || ["node-down", "node-up", "steward"].includes(entry.event.kind)) return [];
   const { kind, nodes, details } = formatHistoryRow(entry);

@@ -25,7 +25,7 @@ import {
 export interface ConsoleView extends ClusterObservation, BackgroundData {
   history: HistoryEvent[];
   /** The nodes that have stopped replying since the observation. */
-  late: readonly UnresponsiveNode[];
+  unresponsive: readonly UnresponsiveNode[];
 }
 
 /** The minimum interval between two polls of the cluster. */
@@ -177,7 +177,7 @@ export class ClusterWatcher {
     const view = {
       ...observation,
       history,
-      late: NO_UNRESPONSIVE_NODES,
+      unresponsive: NO_UNRESPONSIVE_NODES,
       ...this.backgroundData.getLatest(observation.snapshot, history),
     };
     const { view: previous } = this;
@@ -194,7 +194,7 @@ export class ClusterWatcher {
  */
 function withUnresponsiveNodes(view: ConsoleView, unresponsive: readonly UnresponsiveNode[]): ConsoleView {
   const master = unresponsive.find(({ node }) => node === view.snapshot.master?.node);
-  if (master === undefined) return { ...view, late: unresponsive };
+  if (master === undefined) return { ...view, unresponsive };
   const reason = `the master ${master.node} ${describeUnresponsiveNode(master)}`;
-  return { ...view, late: unresponsive, writes: { ok: null, reason, since: null, tookMs: null } };
+  return { ...view, unresponsive, writes: { ok: null, reason, since: null, latencyMs: null } };
 }

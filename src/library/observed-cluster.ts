@@ -24,7 +24,7 @@ export class ObservedCluster implements Cluster {
   }
 
   get sentinels(): readonly Address[] {
-    return this.ctx.topology.sentinel.nodes.map(({ reach }) => reach);
+    return this.ctx.topology.sentinel.nodes.map(({ connectAddress }) => connectAddress);
   }
 
   get nodes(): readonly NodeId[] {

@@ -20,20 +20,21 @@ afterEach(() => server.stop());
 /** Observes the Redis node while the runtime reports the given process IDs for it, one per inspection. */
 async function observeWithPids(...pids: (number | null)[]) {
   const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
-  for (const node of topology.redis.nodes) Object.assign(node, server.address, { reach: server.address });
+  for (const node of topology.redis.nodes)
+    Object.assign(node, server.address, { connectAddress: server.address });
   const createNodeProcess = (pid: number | null): NodeProcess => ({
     node: "redis-master",
     state: pid === null ? "stopped" : "running",
     pid,
     startedAt: null,
     reason: null,
-    wanted: true,
-    gaveUp: false,
-    serves: pid,
+    shouldRun: true,
+    isInBackoff: false,
+    serverPid: pid,
   });
   const runtime: Partial<Runtime> = {
     inspect: async () => [createNodeProcess(pids.shift() ?? null)],
-    companions: NO_AUX_SERVICES,
+    auxServices: NO_AUX_SERVICES,
     getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
     store: createMemoryStore(),
     describeAddressDrift: async () => null,
@@ -43,7 +44,7 @@ async function observeWithPids(...pids: (number | null)[]) {
 }
 
 it("does not report a node that started during the observation as a foreign listener", async () => {
-  expect(await observeWithPids(null, 7)).toMatchObject({ state: "up", foreign: null });
+  expect(await observeWithPids(null, 7)).toMatchObject({ state: "up", foreignListener: null });
 });
 
 it("reports the owner of a foreign listener on a node's port, but none of its details", async () => {
@@ -51,7 +52,7 @@ it("reports the owner of a foreign listener on a node's port, but none of its de
   const reason = `${host}:${port} is answered by somebody`;
   expect(await observeWithPids(null, null)).toMatchObject({
     state: "down",
-    foreign: "somebody",
+    foreignListener: "somebody",
     reason,
     pid: null,
   });

@@ -40,14 +40,14 @@ export interface Context {
   /** A connection pool for callers that observe the cluster repeatedly. */
   pool?: ConnectionPool;
   /** Open connections that `withNode` reuses instead of connecting; see `withPooledConnections`. */
-  lines?: ConnectionPool;
+  connections?: ConnectionPool;
   /**
    * Describes how the configuration file differs from the running cluster. Set only if `topology` reflects
    * the running cluster instead of the file.
    */
   unapplied?: string;
   /** True if this process runs at low CPU priority. */
-  givesWay?: boolean;
+  isLowPriority?: boolean;
 }
 
 /** The timeout of one query to one node, after which the node counts as unreachable. */
@@ -81,8 +81,10 @@ export function createContext(
  * per node at once, whereas the supervisor keeps its connections. A low-priority process on a busy host is
  * slow itself and would consider all nodes unreachable.
  */
-export function getQueryTimeoutMs({ access, pool, givesWay = false }: Context): number {
-  return givesWay || (access.tls !== null && pool === undefined) ? SLOW_QUERY_TIMEOUT_MS : QUERY_TIMEOUT_MS;
+export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: Context): number {
+  return isLowPriority || (access.tls !== null && pool === undefined)
+    ? SLOW_QUERY_TIMEOUT_MS
+    : QUERY_TIMEOUT_MS;
 }
 
 /** Opens a connection to a node. The caller must close it. */
@@ -106,7 +108,7 @@ export async function withNode<T>(
 ): Promise<T> {
   const target = typeof node === "string" ? requireNode(ctx.topology, node) : node;
   const options = { ...getConnectTarget(target), ...ctx.access, timeoutMs };
-  if (ctx.lines !== undefined) return use((await ctx.lines.get(options)).connection);
+  if (ctx.connections !== undefined) return use((await ctx.connections.get(options)).connection);
   return withConnection(options, use);
 }
 
@@ -136,9 +138,9 @@ export async function withPooledConnections<T>(
   const connections = new ConnectionPool();
   try {
     await Promise.allSettled(
-      nodes.map((node) => withNode({ ...ctx, lines: connections }, node, async () => {}, timeoutMs)),
+      nodes.map((node) => withNode({ ...ctx, connections }, node, async () => {}, timeoutMs)),
     );
-    return await work({ ...ctx, lines: connections });
+    return await work({ ...ctx, connections });
   } finally {
     connections.close();
   }
@@ -149,10 +151,10 @@ export async function withPooledConnections<T>(
  * may run as a different user than the nodes, and passwords are sent only to trusted users' processes.
  */
 export async function withExternalMasterOwner(ctx: Context): Promise<Context> {
-  const { owners } = ctx.access;
+  const { trustedUids } = ctx.access;
   const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
-  if (owner === null || owners === undefined) return ctx;
-  return { ...ctx, access: { ...ctx.access, owners: [...owners, owner] } };
+  if (owner === null || trustedUids === undefined) return ctx;
+  return { ...ctx, access: { ...ctx.access, trustedUids: [...trustedUids, owner] } };
 }
 
 /**

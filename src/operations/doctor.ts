@@ -16,8 +16,8 @@ export async function collectDiagnoses(
   ctx: Context,
   options: Partial<DiagnosticsOptions> = {},
 ): Promise<Diagnosis[]> {
-  const { snapshot, examination } = await collectDiagnostics(ctx, options);
-  return diagnoseCluster(ctx.topology, snapshot, examination);
+  const { snapshot, diagnostics } = await collectDiagnostics(ctx, options);
+  return diagnoseCluster(ctx.topology, snapshot, diagnostics);
 }
 
 /** The result of `vedette doctor`. */
@@ -57,7 +57,7 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
     schema: 1,
     cluster,
     healthy: isHealthy(diagnoses),
-    findings: diagnoses.map(({ code, severity, node, message, action, risk, evidence, remedy }) => ({
+    findings: diagnoses.map(({ code, severity, node, message, action, risk, evidence, fix }) => ({
       code,
       severity,
       node,
@@ -65,7 +65,7 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
       action,
       risk,
       evidence,
-      fix: remedy === null ? null : describeStep(remedy),
+      fix: fix === null ? null : describeStep(fix),
     })),
     fixed: fixed.map(describeStep),
     dismissed,
@@ -74,9 +74,7 @@ export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorRep
 
 /** Returns the automatic remedies for these diagnoses, without duplicates. */
 export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
-  const entries = diagnoses.flatMap(({ remedy }) =>
-    remedy === null ? [] : [[describeStep(remedy), remedy] as const],
-  );
+  const entries = diagnoses.flatMap(({ fix }) => (fix === null ? [] : [[describeStep(fix), fix] as const]));
   return [...new Map(entries).values()];
 }
 

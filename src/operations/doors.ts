@@ -124,8 +124,8 @@ export class PortForwarders {
     const { topology, access } = this.ctx;
     const node = findNode(topology, route.node);
     if (node === null) return void client.destroy();
-    const { host, port } = node.reach;
-    const upstream = route.plain
+    const { host, port } = node.connectAddress;
+    const upstream = route.isPlaintext
       ? connectTls({ host, port, ...withCachedSecureContext(access.tls ?? {}) })
       : connectPlain({ host, port });
     for (const [one, other] of [

@@ -12,7 +12,7 @@ import type { Lease } from "../runtimes/cluster-store.ts";
 export const downOperation: Operation<
   { force: boolean },
   { steps: Step[] },
-  { state: "down"; seconds: number; kept: string }
+  { state: "down"; seconds: number; retainedData: string }
 > = {
   // Plan the steps here only for display. There is no confirmation prompt, `run` plans them itself, and an
   // observation costs 0.5 s.
@@ -24,12 +24,12 @@ export const downOperation: Operation<
     const startedAt = ctx.clock.monotonic();
     const steps = await bringClusterDown(ctx, force);
     const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
-    return { state: "down", seconds, kept: describeRetainedData(ctx.topology, steps) };
+    return { state: "down", seconds, retainedData: describeRetainedData(ctx.topology, steps) };
   },
 };
 
 export interface CleanPlan {
-  things: OwnedResource[];
+  resources: OwnedResource[];
   steps: Step[];
 }
 
@@ -43,16 +43,16 @@ export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { del
     // ports, which is not managed from here.
     if (!wasStarted) assertManagedForStop(ctx, await observeCluster(ctx));
     const resources = await ctx.runtime.listOwnedResources();
-    if (resources.length === 0) return { plan: { things: resources, steps: [] }, question: null };
+    if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
     return {
-      plan: { things: resources, steps: await getCleanSteps(ctx, resources) },
+      plan: { resources, steps: await getCleanSteps(ctx, resources) },
       question: { text: "This deletes all data of the cluster, on every node.", answer: "name" },
     };
   },
-  run: async (ctx, _, { things }) => {
-    const clean = async (lease: Lease) => runSteps(ctx, "clean", lease, await getCleanSteps(ctx, things));
-    if (things.length > 0) await withLease(ctx, "clean", "stop", clean);
-    return { deleted: things };
+  run: async (ctx, _, { resources }) => {
+    const clean = async (lease: Lease) => runSteps(ctx, "clean", lease, await getCleanSteps(ctx, resources));
+    if (resources.length > 0) await withLease(ctx, "clean", "stop", clean);
+    return { deleted: resources };
   },
 };
 
@@ -64,7 +64,7 @@ export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]
   const snapshot = await observeBeforeStop(ctx);
   assertManagedForStop(ctx, snapshot);
   if (!force) {
-    if (ctx.runtime.runsHere) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
+    if (ctx.runtime.isLocal) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
     const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
     await assertStopKeepsData(ctx, snapshot, stopping);
   }
@@ -91,5 +91,5 @@ async function getCleanSteps(ctx: Context, resources: readonly OwnedResource[]):
     await ctx.runtime.listOrphanedNodes(),
     true,
   );
-  return [...stops, ...resources.map((resource): Step => ({ do: "delete", what: resource }))];
+  return [...stops, ...resources.map((resource): Step => ({ do: "delete", resource }))];
 }

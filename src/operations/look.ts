@@ -84,13 +84,13 @@ export async function requireMaster(ctx: Context, activity: string): Promise<Clu
  * settings, so they get no retry either.
  */
 function shouldRetryObservation(
-  { master, sentinels, elsewhere }: Snapshot,
+  { master, sentinels, addressMismatch }: Snapshot,
   pool: ConnectionPool | undefined,
 ): boolean {
   return (
     pool === undefined &&
     master === null &&
-    elsewhere === null &&
+    addressMismatch === null &&
     sentinels.some(({ pid, up }) => pid !== null && !up)
   );
 }
@@ -113,9 +113,13 @@ async function addLoadProgress(ctx: Context, snapshot: Snapshot): Promise<Snapsh
 
 async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
   const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
-    if (status.foreign === null) return status;
+    if (status.foreignListener === null) return status;
     const foreign = await ctx.runtime.describePortOwner(status.node);
-    return { ...status, foreign, reason: `${status.host}:${status.port} is answered by ${foreign}` };
+    return {
+      ...status,
+      foreignListener: foreign,
+      reason: `${status.host}:${status.port} is answered by ${foreign}`,
+    };
   };
   const [nodes, sentinels] = await Promise.all([
     Promise.all(snapshot.nodes.map(addOwner)),
@@ -143,28 +147,28 @@ async function collectRuntimeFacts(ctx: Context): Promise<RuntimeStatus> {
   const { runtime } = ctx;
   const { dropped, ...facts } = await awaitAllProperties({
     processes: runtime.inspect(),
-    companions: runtime.companions.inspect(),
-    steward: runtime.getSupervisorStatus(),
+    auxServices: runtime.auxServices.inspect(),
+    supervisor: runtime.getSupervisorStatus(),
     operation: runtime.store.getOperation(),
     pause: readActivePause(ctx),
-    elsewhere: ctx.unapplied === undefined ? runtime.describeAddressDrift() : Promise.resolve(null),
-    unapplied: Promise.resolve(ctx.unapplied ?? null),
+    addressMismatch: ctx.unapplied === undefined ? runtime.describeAddressDrift() : Promise.resolve(null),
+    unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
     restore: readRestoreStatus(ctx),
     rotation: readRotationStatus(ctx),
-    scriptsRefused: runtime.store.read(SCRIPTS_DISABLED_RECORD),
+    scriptBlock: runtime.store.read(SCRIPTS_DISABLED_RECORD),
     overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
-    guest: runtime.store.read(EXTERNAL_MASTER_RECORD),
-    oldWay: readLegacyAccessStatus(runtime.store),
+    externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
+    legacyAccess: readLegacyAccessStatus(runtime.store),
     dropped: scanLostWrites(runtime.store),
     backup: runtime.store.read(getScheduledRunRecord("backup")),
     prune: runtime.store.read(getScheduledRunRecord("prune")),
     drill: runtime.store.read(getScheduledRunRecord("drill")),
     archive: runtime.store.read(ARCHIVE_RECORD),
-    keysKept: runtime.store.read(KEY_COUNTS_RECORD),
-    undelivered: runtime.store.read(FAILED_DELIVERIES_RECORD),
+    keyBaseline: runtime.store.read(KEY_COUNTS_RECORD),
+    alertDeliveryFailures: runtime.store.read(FAILED_DELIVERIES_RECORD),
     dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
   });
-  return { ...facts, lostWrites: dropped.kept, lostWritesUnread: dropped.unread };
+  return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
 }
 
 async function readActivePause({ runtime, clock }: Context): Promise<PauseStatus | null> {
@@ -184,9 +188,9 @@ async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
 async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | null> {
   try {
     const record = await runtime.store.read(RESTORE_RECORD);
-    return record === null ? null : { what: record.what, whole: record.phase === "done" };
+    return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
   } catch (error) {
-    return { what: `something: ${describeError(error)}`, whole: false };
+    return { source: `something: ${describeError(error)}`, isComplete: false };
   }
 }
 

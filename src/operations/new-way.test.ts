@@ -7,9 +7,9 @@ import { shouldEndLegacyAccess } from "./new-way.ts";
 const MINUTE = 60_000;
 
 /** Checks whether legacy access should end, one hour after the migration. */
-function shouldEnd(usage: { clients: string[]; last: number }, finish = false): Promise<boolean> {
+function shouldEnd(usage: { clients: string[]; lastUsedAt: number }, finish = false): Promise<boolean> {
   const records = {
-    [LEGACY_ACCESS_RECORD.name]: { since: 0, doors: [], users: { redis: [], sentinel: [] } },
+    [LEGACY_ACCESS_RECORD.name]: { since: 0, forwarders: [], users: { redis: [], sentinel: [] } },
     [LEGACY_CLIENTS_RECORD.name]: usage,
   };
   const store = { read: async ({ name }: StateRecord<unknown>) => records[name] };
@@ -18,11 +18,11 @@ function shouldEnd(usage: { clients: string[]; last: number }, finish = false): 
 }
 
 it("ends legacy access once no client has used it for ten minutes", async () => {
-  expect(await shouldEnd({ clients: [], last: 50 * MINUTE })).toBe(true);
-  expect(await shouldEnd({ clients: [], last: 51 * MINUTE })).toBe(false);
+  expect(await shouldEnd({ clients: [], lastUsedAt: 50 * MINUTE })).toBe(true);
+  expect(await shouldEnd({ clients: [], lastUsedAt: 51 * MINUTE })).toBe(false);
 });
 
 it("keeps legacy access while a client is connected, unless --finish is given", async () => {
-  const usage = { clients: ["10.0.0.9 at redis-master"], last: 0 };
+  const usage = { clients: ["10.0.0.9 at redis-master"], lastUsedAt: 0 };
   expect([await shouldEnd(usage), await shouldEnd(usage, true)]).toEqual([false, true]);
 });

@@ -50,7 +50,7 @@ export async function getAccessMigrationSteps(
   { steward, finish = false }: AccessMigrationOptions,
 ): Promise<Step[]> {
   const { topology, runtime, clock, report } = ctx;
-  const change = runtime.newWay === null ? null : await describeAccessChange(ctx);
+  const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
   if (change === null) return [];
   const activity = `bringing cluster ${topology.name} up: ${change}`;
   const effective = await runtime.getEffectiveAccess();
@@ -97,7 +97,8 @@ export async function getAccessMigrationSteps(
     previousLegacyAccess,
     now: clock.now(),
   };
-  const reason = findOnlineMigrationBlocker(topology, facts) ?? (await runtime.newWay?.findBlocker()) ?? null;
+  const reason =
+    findOnlineMigrationBlocker(topology, facts) ?? (await runtime.accessMigration?.findBlocker()) ?? null;
   if (reason !== null)
     throw createRestartRequiredError(activity, `they cannot take that while they run: ${reason}`);
   await assertNewPortsFree(ctx);
@@ -138,7 +139,7 @@ function createLockoutError(
   { reason, hintPrefix }: LegacyAccessConflict,
 ): UsageError {
   return new UsageError(`${activity}; ${reason}; nothing was touched`, {
-    next: `${hintPrefix}vedette up --finish: ${runtime.restartsByItself ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+    next: `${hintPrefix}vedette up --finish: ${runtime.autoRestarts ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
   });
 }
 
@@ -191,6 +192,6 @@ export async function shouldEndLegacyAccess(
   return shouldEnd;
 }
 
-function isUnused({ clients, last }: LegacyAccessStatus, now: number): boolean {
-  return clients.length === 0 && now - last >= LEGACY_ACCESS_IDLE_MS;
+function isUnused({ clients, lastUsedAt }: LegacyAccessStatus, now: number): boolean {
+  return clients.length === 0 && now - lastUsedAt >= LEGACY_ACCESS_IDLE_MS;
 }

@@ -26,7 +26,7 @@ it("checks a forced master start under the lease, after supervisor repairs that 
       writeCache: () => {},
       run: async () => "",
     }),
-    companions: NO_AUX_SERVICES,
+    auxServices: NO_AUX_SERVICES,
     getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
     store: createMemoryStore(),
     describeAddressDrift: async () => null,

@@ -172,7 +172,7 @@ async function planNodeStop(
   requireNode(ctx.topology, id);
   if (!force) await assertStopKeepsData(ctx, snapshot, [id]);
   const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
-  if (!force && isLast && ctx.runtime.runsHere)
+  if (!force && isLast && ctx.runtime.isLocal)
     assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
   return [
     { do: "want", nodes: [id], up: desiredState },

@@ -21,9 +21,9 @@ export interface PausePlan {
   record: PauseRecord;
   steps: Step[];
   /** The Sentinels that are not running. They receive the pause when they start. */
-  down: NodeId[];
+  downSentinels: NodeId[];
   /** The Sentinels whose `down-after-milliseconds` differed from the configured value before the pause. */
-  byHand: { node: NodeId; ms: number }[];
+  manualOverrides: { node: NodeId; ms: number }[];
 }
 
 /** The result of `pause`, as returned by every interface. Times are ISO 8601 in UTC. */
@@ -31,11 +31,11 @@ export interface PauseResult {
   pause: { by: string; reason: string; since: string; until: string };
   /** The Sentinels' `down-after-milliseconds` during the pause. */
   downAfterMs: number;
-  previousDownAfterMs: PauseRecord["previous"];
+  previousDownAfterMs: PauseRecord["previousDownAfterMs"];
   /** The Sentinels that are not running. They receive the pause when they start. */
   downSentinels: NodeId[];
   /** The Sentinels whose `down-after-milliseconds` had been changed manually, with that value. */
-  manualOverrides: PausePlan["byHand"];
+  manualOverrides: PausePlan["manualOverrides"];
 }
 
 export const pauseOperation: Operation<PauseRequest, { steps: Step[] }, PauseResult> = {
@@ -44,14 +44,14 @@ export const pauseOperation: Operation<PauseRequest, { steps: Step[] }, PauseRes
     question: null,
   }),
   run: async (ctx, request) => {
-    const { record, down, byHand } = await pauseFailover(ctx, request);
-    const { by, reason, since, until, previous } = record;
+    const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
+    const { by, reason, since, until, previousDownAfterMs } = record;
     return {
       pause: { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() },
       downAfterMs: Math.max(ctx.topology.sentinel.downAfterMs, until - since),
-      previousDownAfterMs: previous,
-      downSentinels: down,
-      manualOverrides: byHand,
+      previousDownAfterMs,
+      downSentinels,
+      manualOverrides,
     };
   },
 };
@@ -62,13 +62,13 @@ interface ResumeRequest {
 }
 
 /**
- * Ends a failover pause. In the result, `paused` is true if there was a pause, and `left` has one message for
+ * Ends a failover pause. In the result, `paused` is true if there was a pause, and `problems` has one message for
  * each setting that could not be restored yet.
  */
 export const resumeOperation: Operation<
   ResumeRequest,
   { steps: Step[] },
-  { paused: boolean; left: string[] }
+  { paused: boolean; problems: string[] }
 > = {
   propose: async ({ runtime }, _, isShown) => ({
     plan: { steps: isShown && (await runtime.store.read(PAUSE_RECORD)) !== null ? planResume() : [] },
@@ -76,7 +76,7 @@ export const resumeOperation: Operation<
   }),
   run: async (ctx, { expired }) => {
     const unrestored = await (expired ? resumeExpired(ctx) : resumeFailover(ctx));
-    return { paused: unrestored !== null, left: unrestored ?? [] };
+    return { paused: unrestored !== null, problems: unrestored ?? [] };
   },
 };
 
@@ -128,11 +128,11 @@ async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequ
   assertOperationAllowed(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);
   const previousPause = await runtime.store.read(PAUSE_RECORD);
   const record = buildPauseRecord(snapshot, previousPause, request, clock.now(), randomUUID());
-  const manualOverrides = Object.entries(record.previous).flatMap(([node, ms]) =>
+  const manualOverrides = Object.entries(record.previousDownAfterMs).flatMap(([node, ms]) =>
     ms === null || ms === topology.sentinel.downAfterMs ? [] : [{ node, ms }],
   );
   const downSentinels = snapshot.sentinels.filter((each) => !each.up).map((each) => each.node);
-  return { record, steps: planPause(topology, record), down: downSentinels, byHand: manualOverrides };
+  return { record, steps: planPause(topology, record), downSentinels, manualOverrides };
 }
 
 /**
@@ -147,7 +147,7 @@ async function rollBackPause(
   if (previousPause === null) {
     const record = await ctx.runtime.store.read(PAUSE_RECORD);
     if (record !== null)
-      await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: ctx.clock.now(), cut: true });
+      await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: ctx.clock.now(), endedEarly: true });
     await endExpiredPause(ctx, "vedette pause");
   } else {
     await ctx.runtime.store.write(PAUSE_RECORD, previousPause);

@@ -62,7 +62,7 @@ export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, 
   if (foreign.length === 0 || isRunning) return;
   const target = only ?? `cluster ${topology.name}`;
   const message = `stopping ${target}: it does not run; ${describeForeignListeners(foreign)}; nothing was touched`;
-  throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreign) });
+  throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreignListener) });
 }
 
 /**
@@ -129,7 +129,7 @@ export async function assertNoResourceConflicts(
  */
 export async function assertNewPortsFree(ctx: Context): Promise<void> {
   // the supervisor holds these ports and will release them
-  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.doors ?? [];
+  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? [];
   const ownPorts = new Set(
     [...listAllNodes((await loadEffectiveContext(ctx)).topology), ...forwarders].map(({ port }) => port),
   );
@@ -148,7 +148,7 @@ export async function assertNewPortsFree(ctx: Context): Promise<void> {
  */
 export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
   const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
-  if (legacyAccess === null || legacyAccess.over || canKeepLegacyAccess(topology, legacyAccess)) return;
+  if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
   throw new UsageError(
     `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
     { next: "undo the edit, run vedette up --finish, then repeat the edit" },
@@ -163,7 +163,7 @@ export async function assertNoInterruptedRestore({ runtime, topology }: Context)
   const record = await runtime.store.read(RESTORE_RECORD);
   if (record === null || record.phase === "done") return;
   throw createRefusalError(
-    `starting cluster ${topology.name}: the restore of ${record.what} was cut short`,
+    `starting cluster ${topology.name}: the restore of ${record.source} was cut short`,
     "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
   );
 }

@@ -35,13 +35,13 @@ export async function assertDataReadable(
   );
   if (withData.length === 0) return;
   const sandbox = await ctx.runtime.getValidationSandbox();
-  const formats = [...new Set(withData.flatMap(({ format }) => format?.rdb ?? []))].toSorted();
-  const inParts = withData.some(({ format }) => format?.inParts === true);
+  const formats = [...new Set(withData.flatMap(({ format }) => format?.rdbHeader ?? []))].toSorted();
+  const inParts = withData.some(({ format }) => format?.isMultiPartAof === true);
   const cacheKey = createHash("sha256")
     .update(JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx)]))
     .digest("hex");
   if (sandbox.readCache(cacheKey) !== null) return;
-  const { reader, sure: isConclusive } = await probeRdbSupport(ctx, formats);
+  const { reader, isConclusive } = await probeRdbSupport(ctx, formats);
   assertDataFormatSupported(ctx.topology, reader, withData);
   if (isConclusive) sandbox.writeCache(cacheKey, formats.join(" "));
 }
@@ -54,7 +54,7 @@ export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly 
   );
   if (withData.length === 0) return [];
   const { reader } = await probeRdbSupport(ctx, [
-    ...new Set(withData.flatMap(({ format }) => format.rdb ?? [])),
+    ...new Set(withData.flatMap(({ format }) => format.rdbHeader ?? [])),
   ]);
   return withData.filter(({ format }) => isUnsupportedDataFormat(reader, format)).map(({ node }) => node);
 }
@@ -66,14 +66,17 @@ export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly 
 async function probeRdbSupport(
   ctx: Context,
   formats: readonly string[],
-): Promise<{ reader: ServerFormatSupport; sure: boolean }> {
+): Promise<{ reader: ServerFormatSupport; isConclusive: boolean }> {
   const dir = await mkdtemp(join(tmpdir(), "vedette-read-"));
   try {
     const results = new Map<string, boolean | null>();
     for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir, format));
     const refuses = new Set(formats.filter((format) => results.get(format) === false));
     const { version } = await detectInstalledServer(ctx, "looking at the data");
-    return { reader: { version, refuses }, sure: ![...results.values()].includes(null) };
+    return {
+      reader: { version, unsupportedFormats: refuses },
+      isConclusive: ![...results.values()].includes(null),
+    };
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

@@ -32,14 +32,14 @@ export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise
     Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(logs, node, listFailureKinds(node)))),
     Promise.all(
       snapshot.sentinels.map((node) =>
-        addNodeLogErrors(logs, node, hasExitedUnexpectedly(node) ? ["end"] : []),
+        addNodeLogErrors(logs, node, hasExitedUnexpectedly(node) ? ["exit"] : []),
       ),
     ),
   ]);
   const auxServices = await Promise.all(
-    snapshot.companions.map((service) => addAuxServiceExitReason(logs, service)),
+    snapshot.auxServices.map((service) => addAuxServiceExitReason(logs, service)),
   );
-  return { ...snapshot, nodes, sentinels, companions: auxServices };
+  return { ...snapshot, nodes, sentinels, auxServices };
 }
 
 /**
@@ -47,7 +47,12 @@ export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise
  * alone does not say what to fix.
  */
 async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus): Promise<AuxServiceStatus> {
-  if (status.pid !== null || !status.wanted || (status.missing ?? status.blocked) !== null || status.failing)
+  if (
+    status.pid !== null ||
+    !status.shouldRun ||
+    (status.unavailableReason ?? status.portConflict) !== null ||
+    status.crashLoop
+  )
     return status;
   const message = await readAuxServiceExitReason(logs, status.node);
   return message === null
@@ -77,20 +82,21 @@ export async function findCorruptAuxServiceFiles(logs: LogSource, service: NodeI
 }
 
 const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) => string | null> = {
-  end: describeExitReason,
+  exit: describeExitReason,
   link: findReplicationError,
   save: findRdbSaveError,
-  append: findAofWriteError,
+  aofWrite: findAofWriteError,
 };
 
 /** Returns the kinds of failure of a node that its log may explain. */
 function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
-  if (hasExitedUnexpectedly(node)) return ["end"];
+  if (hasExitedUnexpectedly(node)) return ["exit"];
   if (node.state !== "up") return [];
   const { persistence, role, link } = node;
   const kinds: (keyof NodeLogErrors)[] = role === "replica" && link !== "up" ? ["link"] : [];
   if (persistence?.lastSaveOk === false) kinds.push("save");
-  if (persistence?.lastAofWriteOk === false || persistence?.lastAofRewriteOk === false) kinds.push("append");
+  if (persistence?.lastAofWriteOk === false || persistence?.lastAofRewriteOk === false)
+    kinds.push("aofWrite");
   return kinds;
 }
 
@@ -98,8 +104,8 @@ function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
  * Returns true if a node should be running but has no process. A node that was stopped on request needs no
  * explanation.
  */
-function hasExitedUnexpectedly({ pid, wanted, foreign }: RedisStatus | SentinelStatus): boolean {
-  return pid === null && wanted && foreign === null;
+function hasExitedUnexpectedly({ pid, shouldRun, foreignListener }: RedisStatus | SentinelStatus): boolean {
+  return pid === null && shouldRun && foreignListener === null;
 }
 
 async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
@@ -116,9 +122,9 @@ async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
   }
   // Prefer the logged error to an exit code or a connection error. Keep the existing reason if the supervisor
   // has already quoted that error in it.
-  const { end } = logErrors;
-  const reason = end === undefined || status.reason?.includes(end) ? status.reason : end;
-  return { ...status, complaints: logErrors, reason };
+  const { exit } = logErrors;
+  const reason = exit === undefined || status.reason?.includes(exit) ? status.reason : exit;
+  return { ...status, logErrors, reason };
 }
 
 async function readLogTail(logs: LogSource, node: NodeId): Promise<LogLine[]> {

@@ -19,7 +19,7 @@ import { assertImpactsConfirmed, type Operation } from "./verb.ts";
 
 export interface ReinitPlan {
   steps: Step[];
-  room: DataDiskUsage;
+  diskSpace: DataDiskUsage;
   /** The impact on the cluster while the replica is rebuilt, one sentence each. */
   costs: string[];
 }
@@ -87,18 +87,21 @@ async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Sna
   const costs = listReplicaDowntimeRisks(ctx.topology, snapshot, request.node);
   return {
     steps: planReinit(request, ctx.clock.now(), node.kind === "redis" && node.appendOnly),
-    room: diskSpace,
+    diskSpace,
     costs,
   };
 }
 
 /** Adds the location of the node's old data to an error, because it may be the only copy left to inspect. */
 async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
-  const { aside } = await ctx.runtime.data.getDiskUsage(node);
-  if (aside.length === 0) return error;
+  const { asideLocations } = await ctx.runtime.data.getDiskUsage(node);
+  if (asideLocations.length === 0) return error;
   const next = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
-  return new VedetteError(`${describeError(error)}; its old data is kept in ${aside.join(" and ")}`, {
-    cause: error,
-    next: `${next}vedette reinit ${node} again, which deletes it once the node is in sync`,
-  });
+  return new VedetteError(
+    `${describeError(error)}; its old data is kept in ${asideLocations.join(" and ")}`,
+    {
+      cause: error,
+      next: `${next}vedette reinit ${node} again, which deletes it once the node is in sync`,
+    },
+  );
 }

@@ -43,7 +43,7 @@ export interface ResetPlan {
   /** The Sentinels to reset, one at a time. */
   reset: NodeId[];
   /** The stale entries that remain after the reset. */
-  left: StaleSentinelEntries[];
+  remaining: StaleSentinelEntries[];
   steps: Step[];
 }
 
@@ -53,14 +53,14 @@ export const resetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, 
     const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));
     const question: ConfirmationPrompt = { text: `Reset ${nodes.join(", ")}, one at a time?`, answer: "yes" };
     return {
-      plan: { stale, reset: nodes, left: stale, steps },
+      plan: { stale, reset: nodes, remaining: stale, steps },
       question: nodes.length > 0 ? question : null,
     };
   },
   run: async (ctx, request, { stale, reset: nodes }) => ({
     stale,
     reset: nodes,
-    left: nodes.length === 0 ? stale : await resetSentinels(ctx, { ...request, only: nodes }),
+    remaining: nodes.length === 0 ? stale : await resetSentinels(ctx, { ...request, only: nodes }),
   }),
 };
 

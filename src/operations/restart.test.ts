@@ -6,9 +6,13 @@ test("needs no intervention for a slow Sentinel or a node that the supervisor wi
   const createCluster = () =>
     createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(2);
   expect(needsIntervention(createCluster().sentinelDown("late", { pid: 812 }).snapshot)).toBe(false);
-  const { snapshot } = createCluster().sentinelDown("gone", { pid: null, wanted: true });
-  expect(needsIntervention({ ...snapshot, steward: { ...snapshot.steward, running: true } })).toBe(false);
-  expect(needsIntervention({ ...snapshot, steward: { ...snapshot.steward, running: false } })).toBe(true);
-  const stopped = createCluster().sentinelDown("gone", { pid: null, wanted: false });
+  const { snapshot } = createCluster().sentinelDown("gone", { pid: null, shouldRun: true });
+  expect(needsIntervention({ ...snapshot, supervisor: { ...snapshot.supervisor, running: true } })).toBe(
+    false,
+  );
+  expect(needsIntervention({ ...snapshot, supervisor: { ...snapshot.supervisor, running: false } })).toBe(
+    true,
+  );
+  const stopped = createCluster().sentinelDown("gone", { pid: null, shouldRun: false });
   expect(needsIntervention(stopped.snapshot)).toBe(true);
 });

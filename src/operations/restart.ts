@@ -64,10 +64,10 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
   const activity = `restarting ${topology.name}`;
   const running = await observeCluster(await loadEffectiveContext(ctx));
   const everyNode = listAllNodes(topology).map(({ id }) => id);
-  const planDefaults = { order: everyNode, handsOver: null };
+  const planDefaults = { order: everyNode, switchoverFrom: null };
   if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
     assertManagedForStop(ctx, running);
-    return { plan: { way: "start", ...planDefaults, costs: [] }, question: null };
+    return { plan: { strategy: "start", ...planDefaults, costs: [] }, question: null };
   }
   if (request.allAtOnce) {
     await assertClusterCanRestart(ctx);
@@ -84,7 +84,7 @@ async function proposeClusterRestart(ctx: Context, request: RestartRequest): Pro
       (cost) => cost !== null,
     );
     const question = createImpactPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
-    return { plan: { way: "all-at-once", ...planDefaults, costs }, question };
+    return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
   }
   const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
   return { plan, question: createImpactPrompt(plan.costs, "Restart one node after the other?") };
@@ -148,18 +148,18 @@ export async function assertReadyForRollingRestart(ctx: Context, activity: strin
 export function needsIntervention({
   nodes,
   sentinels,
-  steward,
+  supervisor,
   pause,
-  elsewhere,
+  addressMismatch,
   operation,
 }: Snapshot): boolean {
   if (operation?.kind === "repair") return false;
   // A Sentinel that runs but does not reply is usually just on a busy host. The supervisor starts any node
   // whose desired state is running, such as one left stopped by a killed restart command.
   const isDown = [...nodes, ...sentinels].some(
-    ({ pid, wanted }) => pid === null && !(wanted && steward.running),
+    ({ pid, shouldRun }) => pid === null && !(shouldRun && supervisor.running),
   );
-  return isDown || pause !== null || elsewhere != null || nodes.length === 1;
+  return isDown || pause !== null || addressMismatch != null || nodes.length === 1;
 }
 
 async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
@@ -168,9 +168,9 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   const snapshot = await observeCluster(await loadEffectiveContext(ctx));
   const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
-    way: "one-by-one",
+    strategy: "one-by-one",
     order: [id],
-    handsOver: null,
+    switchoverFrom: null,
     costs: evictionWarning === null ? [] : [evictionWarning],
   };
   const question = createImpactPrompt(plan.costs, `Restart ${id}?`);
@@ -181,7 +181,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
     to: null,
     lastMoveAt: null,
   });
-  if (refusal === null) return { plan: { ...plan, handsOver: id }, question };
+  if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question };
   const slowStartWarning = await getSlowStartWarning(ctx, snapshot, id);
   const costs = [
     `the master is ${id}, and nobody can take over from it now: ${refusal.reason}`,
@@ -194,15 +194,15 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   };
 }
 
-async function restartAll(ctx: Context, { way }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
+async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = listAllNodes(ctx.topology).map(({ id }) => id);
   const advice = "vedette status; once the cluster is whole, type it again";
-  if (way === "one-by-one")
+  if (strategy === "one-by-one")
     return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
       switchoverTiming: "last",
       advice,
     });
-  if (way === "all-at-once") await bringClusterDown(ctx, false);
+  if (strategy === "all-at-once") await bringClusterDown(ctx, false);
   await bringClusterUp(ctx, { force: null, steward: true });
   return all;
 }
@@ -220,7 +220,7 @@ async function restartOne(
 ): Promise<NodeId[]> {
   // If a failover happened during the confirmation prompt, a switchover might move the master back to this
   // node.
-  if (plan.handsOver !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
+  if (plan.switchoverFrom !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
     await switchOverBeforeRestart(ctx, id, signal);
   await restartNode(ctx, id, plan.asMaster === true);
   const expiresAt = ctx.clock.monotonic() + (waitMs ?? Infinity);

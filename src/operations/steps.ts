@@ -27,30 +27,30 @@ export type AwaitCondition =
  * One change to the cluster, described as data. Steps are planned by pure functions, displayed, journaled,
  * and executed by a single runner.
  *
- * `deadlineMs` is a fixed timeout, for work whose duration does not depend on the data size. `stallTimeoutMs`
+ * `timeoutMs` is a fixed timeout, for work whose duration does not depend on the data size. `stallTimeoutMs`
  * limits the time without progress, for work that takes longer with more data.
  */
 export type Step =
   | { do: "claim-state" }
-  | { do: "prepare"; node: NodeId; first: InitialMaster | null }
+  | { do: "prepare"; node: NodeId; initialMaster: InitialMaster | null }
   | { do: "want"; nodes: NodeId[]; up: DesiredNodeState }
   | { do: "forget"; node: NodeId }
   | { do: "start"; node: NodeId; force: boolean }
   | { do: "await-started"; node: NodeId }
-  | { do: "stop"; node: NodeId; mode: StopMode; deadlineMs: number }
+  | { do: "stop"; node: NodeId; mode: StopMode; timeoutMs: number }
   | { do: "keep-data"; node: NodeId }
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
   | { do: "start-steward" }
-  | { do: "stop-steward"; deadlineMs: number }
+  | { do: "stop-steward"; timeoutMs: number }
   | { do: "prepare-companions" }
   | { do: "start-companion"; node: NodeId }
   | { do: "reload-companion"; node: NodeId }
   | { do: "retire-proxy" }
   | { do: "hold-proxy" }
   | { do: "release-proxy" }
-  | { do: "await-companions"; deadlineMs: number }
+  | { do: "await-companions"; timeoutMs: number }
   | { do: "hurry-sentinels" }
   | { do: "set-periods" }
   | { do: "set-down-after" }
@@ -65,8 +65,8 @@ export type Step =
   | { do: "keep-aside"; node: NodeId; stamp: number }
   | { do: "take-back"; node: NodeId; stamp: number; merge: boolean }
   | { do: "install-data"; node: NodeId; files: FileToInstall[] }
-  | { do: "appoint"; node: NodeId; first: InitialMaster }
-  | { do: "await-synced"; node: NodeId; patienceMs: number }
+  | { do: "appoint"; node: NodeId; initialMaster: InitialMaster }
+  | { do: "await-synced"; node: NodeId; stallTimeoutMs: number }
   | { do: "delete-aside"; node: NodeId }
   | { do: "renew-certificates" }
   | { do: "read-certificate"; node: NodeId }
@@ -75,12 +75,12 @@ export type Step =
   | { do: "set-users"; nodes: NodeId[] }
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
   | { do: "settle-configuration"; node: NodeId }
-  | { do: "begin-new-way"; oldWay: LegacyAccess | null }
+  | { do: "begin-new-way"; legacyAccess: LegacyAccess | null }
   /**
-   * `together` groups the data nodes into batches, for when one node takes over another's port. `deadlineMs`
-   * is the timeout for stopping the processes in `resting`.
+   * `batches` groups the data nodes into batches, for when one node takes over another's port. `timeoutMs` is
+   * the timeout for stopping the processes in `stoppedNodes`.
    */
-  | { do: "go-over"; resting: NodeId[]; together: NodeId[][]; deadlineMs: number }
+  | { do: "go-over"; stoppedNodes: NodeId[]; batches: NodeId[][]; timeoutMs: number }
   | { do: "start-again"; nodes: NodeId[] }
   | { do: "note-places" }
   | { do: "end-new-way" }
@@ -95,8 +95,8 @@ export type Step =
    */
   | { do: "move-master"; from: NodeId; to: NodeId; pauseMs: number }
   | { do: "restore-settings" }
-  | { do: "await"; condition: AwaitCondition; patienceMs: number }
-  | { do: "delete"; what: OwnedResource }
+  | { do: "await"; condition: AwaitCondition; stallTimeoutMs: number }
+  | { do: "delete"; resource: OwnedResource }
   | { do: "flush"; node: NodeId; databases: string[] };
 
 export type StepKind = Step["do"];
@@ -123,9 +123,9 @@ export function describeStep(step: Step): string {
     case "claim-state":
       return "mark the state directory as this cluster's";
     case "prepare":
-      return step.first === null
+      return step.initialMaster === null
         ? `bring the configuration of ${step.node} up to date`
-        : `make the configuration of ${step.node} (master ${step.first.master.host}:${step.first.master.port})`;
+        : `make the configuration of ${step.node} (master ${step.initialMaster.master.host}:${step.initialMaster.master.port})`;
     case "want":
       return `note that ${step.nodes.join(", ")} ${step.nodes.length === 1 ? "is" : "are"} meant to be ${step.up === true ? "up" : step.up === false ? "down" : "down as long as this lasts"}`;
     case "forget":
@@ -191,7 +191,7 @@ export function describeStep(step: Step): string {
     case "install-data":
       return `put the data into ${step.node}, as ${step.files.map(({ path }) => path).join(" and ")}`;
     case "appoint":
-      return `have ${step.node} start from ${step.first.master.host}:${step.first.master.port} as master at config epoch ${step.first.epoch}`;
+      return `have ${step.node} start from ${step.initialMaster.master.host}:${step.initialMaster.master.port} as master at config epoch ${step.initialMaster.epoch}`;
     case "await-synced":
       return `wait until ${step.node} has copied the data of its master and may be promoted`;
     case "delete-aside":
@@ -211,13 +211,13 @@ export function describeStep(step: Step): string {
     case "settle-configuration":
       return `note that ${step.node} runs with what its configuration says now`;
     case "begin-new-way":
-      return step.oldWay === null || step.oldWay.over
+      return step.legacyAccess === null || step.legacyAccess.isClosing
         ? "let clients come in the new way alone from now on"
         : "let clients come in the old way as well, for as long as some do";
     case "start-again":
       return `start ${step.nodes.join(", ")} again`;
     case "go-over":
-      return `stop ${step.resting.join(", ")} for a moment, and have ${step.together.flat().join(", ")} listen, let in and follow as vedette.yaml says, while running`;
+      return `stop ${step.stoppedNodes.join(", ")} for a moment, and have ${step.batches.flat().join(", ")} listen, let in and follow as vedette.yaml says, while running`;
     case "note-places":
       return "note where the nodes are now";
     case "end-new-way":
@@ -243,7 +243,7 @@ export function describeStep(step: Step): string {
         ? "wait until every replica is in sync and all Sentinels agree"
         : "wait until every Sentinel answers";
     case "delete":
-      return `delete ${formatResourceName(step.what)}`;
+      return `delete ${formatResourceName(step.resource)}`;
     case "flush":
       return `delete all keys of ${step.databases.join(", ")} through ${step.node}`;
   }

@@ -162,7 +162,7 @@ async function assertCandidateHasDiskSpace(
   { from, to }: SwitchoverPlan,
   activity: string,
 ): Promise<void> {
-  if (!runtime.runsHere) return; // checking would require starting a container
+  if (!runtime.isLocal) return; // checking would require starting a container
   const candidateDisk = await runtime.data.getDiskUsage(to);
   if (candidateDisk.freeBytes >= MIN_FREE_DISK_BYTES) return;
   const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted
@@ -280,7 +280,7 @@ async function recordSwitchover(
     to: moved.promoted,
     epoch: moved.epoch,
     cause: reason === null ? lost : `${reason}; ${lost}`,
-    askedAt: moved.askedAt,
+    requestedAt: moved.requestedAt,
     candidates: moved.candidates,
     durationsMs: { paused: moved.pausedMs, ...moved.durationsMs, total: Math.round(totalMs) },
     by,

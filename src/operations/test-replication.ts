@@ -24,7 +24,7 @@ export interface ReplicationTestResult {
    * The result of `WAIT` on the writing connection: the number of replicas requested, the number that
    * acknowledged, and the elapsed time.
    */
-  wait: { asked: number; acknowledged: number; ms: number };
+  wait: { requested: number; acknowledged: number; ms: number };
   replicas: ReplicaRead[];
   /** True if the key's deletion was confirmed on every node that had it. */
   deleted: boolean;
@@ -127,7 +127,7 @@ async function awaitReplicas(
     requested,
     REPLICATION_TIMEOUT_MS,
   );
-  return { asked: requested, acknowledged: Number(reply), ms: getElapsedMs() };
+  return { requested, acknowledged: Number(reply), ms: getElapsedMs() };
 }
 
 async function readBack(

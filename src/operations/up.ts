@@ -55,8 +55,8 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
   const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
     runtime.inspect(),
-    runtime.companions.inspect(),
-    runtime.companions.getPendingChanges(),
+    runtime.auxServices.inspect(),
+    runtime.auxServices.getPendingChanges(),
     runtime.readRecords(),
     runtime.listOrphanedNodes(),
   ]);
@@ -75,9 +75,9 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   return planUp(topology, {
     processes,
     auxServices,
-    auxServiceChanges: auxServiceChanges.filter(({ id, blocked }) => {
-      if (blocked !== undefined) ctx.report(`${id} goes on as it was: ${blocked}`);
-      return blocked === undefined;
+    auxServiceChanges: auxServiceChanges.filter(({ id, blockedReason }) => {
+      if (blockedReason !== undefined) ctx.report(`${id} goes on as it was: ${blockedReason}`);
+      return blockedReason === undefined;
     }),
     records,
     changed: [...pending.keys()],
@@ -131,12 +131,12 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
       // The supervisor and the Sentinels are stopped until the `await` step. A crash here would leave no
       // discovery and no failover, so start the recovery process first.
       if (step.do === "stop-steward" && !options.isRecovery)
-        recovery = ctx.runtime.newWay?.startRecoveryProcess(options);
+        recovery = ctx.runtime.accessMigration?.startRecoveryProcess(options);
       if (step.do === "await") recovery?.dismiss();
       if (step.do === "start-steward" || step.do === "start-again") forwarders?.close();
       if (step.do !== "start-again") return;
       forwarders = new PortForwarders(ctx);
-      await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.doors ?? []);
+      await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? []);
     });
   } catch (error) {
     const log = recovery?.trigger() ?? null;
@@ -173,7 +173,8 @@ async function runUpSteps(
   beforeStep: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
   return withLease(ctx, "up", needsMigration ? "new-way" : "change", async (lease) => {
-    if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ wanted }) => wanted)) return [];
+    if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ shouldRun }) => shouldRun))
+      return [];
     await assertNoInterruptedRestore(ctx);
     const migrationSteps = needsMigration ? await getAccessMigrationSteps(ctx, options) : [];
     if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, beforeStep);

@@ -24,7 +24,7 @@ import { assertClusterCanRestart } from "./up.ts";
 import { createImpactPrompt, type Proposal, type Operation } from "./verb.ts";
 import { findReachableMaster } from "../cluster/view.ts";
 
-export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "costs"> {
+export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
   /** The target server: the installed binary or the one in the image. */
   to: InstalledServer;
   /** The nodes that run a different build. */
@@ -33,7 +33,7 @@ export interface UpgradePlan extends Pick<RestartPlan, "order" | "handsOver" | "
    * Nodes that should be running but keep exiting, for example after a failed upgrade. They are started with
    * the target server first.
    */
-  away: NodeId[];
+  failing: NodeId[];
   /**
    * Replicas whose data was written by a newer server and cannot be read by the target. They are rebuilt from
    * the master.
@@ -65,15 +65,15 @@ export type UpgradeResult = RestartResult & Pick<UpgradePlan, "to" | "preflight"
 export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeResult> = {
   propose: proposeUpgrade,
   run: async (ctx, { isRollback }, plan, signal) => {
-    const { from, to, away, rebuilt, handsOver } = plan;
+    const { from, to, failing, rebuilt, switchoverFrom } = plan;
     const startedAt = ctx.clock.monotonic();
-    const restartFirst = [...away, ...rebuilt];
+    const restartFirst = [...failing, ...rebuilt];
     const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
-    const master = from.find(({ node }) => node === handsOver);
+    const master = from.find(({ node }) => node === switchoverFrom);
     if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
     // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
     if ((await ctx.runtime.getSupervisorStatus()).running) await ctx.runtime.startSupervisor();
-    for (const node of away) await restartNode(ctx, node, false);
+    for (const node of failing) await restartNode(ctx, node, false);
     for (const node of rebuilt) {
       await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);
       await reinitReplica(ctx, { node, keepOldData: true });
@@ -121,7 +121,16 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
       next: `vedette up starts it with ${to.product} ${to.version}`,
     });
   const emptyProposal = {
-    plan: { to, from: [], away: [], rebuilt: [], order: [], handsOver: null, costs: [], preflight: null },
+    plan: {
+      to,
+      from: [],
+      failing: [],
+      rebuilt: [],
+      order: [],
+      switchoverFrom: null,
+      costs: [],
+      preflight: null,
+    },
     question: null,
   };
   const isKnown = statuses.every(({ version }) => version !== null);
@@ -152,7 +161,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   const from = findNodesOnOtherBuild(topology, current, to).filter(({ node }) => !failing.includes(node));
   if (from.length + restartFirst.length === 0) return emptyProposal;
   const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
-  const { order, handsOver, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
+  const { order, switchoverFrom, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
   const rebuildCosts = rebuilt.map(
     (node) => `${to.version} cannot read the data of ${node}, which copies the master's anew`,
   );
@@ -162,10 +171,10 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
     plan: {
       to,
       from,
-      away: failing,
+      failing,
       rebuilt,
       order: [...restartFirst, ...order],
-      handsOver,
+      switchoverFrom,
       costs,
       preflight,
     },
@@ -196,7 +205,7 @@ function findFailingNodes(snapshot: Snapshot): NodeId[] {
   const unreachable = [...snapshot.nodes, ...snapshot.sentinels].filter(({ version }) => version === null);
   const hasServingMaster = findReachableMaster(snapshot) !== undefined;
   const areAllFailing = unreachable.every(
-    ({ pid, wanted, failing }) => wanted && (pid === null || failing != null),
+    ({ pid, shouldRun, crashLoop }) => shouldRun && (pid === null || crashLoop != null),
   );
   return hasServingMaster && areAllFailing && snapshot.pause === null
     ? unreachable.map(({ node }) => node)
@@ -213,7 +222,7 @@ async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<s
     warnings.push("the settings and modules of the new server could not be compared");
   if (preflight.rollback.possible === "yes") return warnings;
   const backups = await collectBackupDiagnostics(ctx);
-  const last = "failed" in backups ? null : backups.newestGood;
+  const last = "error" in backups ? null : backups.newestVerified;
   const backup =
     last === null
       ? "there is no verified backup (vedette backup makes one)"

@@ -11,8 +11,8 @@ export interface ConnectionCredentials {
   password: string | null;
   /** Null for plaintext connections. */
   tls: ConnectionOptions | null;
-  /** See `ConnectOptions.owners`. */
-  owners?: readonly number[];
+  /** See `ConnectOptions.trustedUids`. */
+  trustedUids?: readonly number[];
 }
 
 /**

@@ -24,7 +24,7 @@ export interface ConnectOptions extends ConnectionTarget {
    * port, no password is sent and the attempt fails with the kind `stranger`. If omitted, the listener is not
    * checked.
    */
-  owners?: readonly number[];
+  trustedUids?: readonly number[];
   /** Checks the listener's owner even without `password`, for callers that send a password later. */
   alwaysCheckOwner?: boolean;
   /** If true, the connection does not keep the process alive. Intended for subscriptions. */
@@ -50,7 +50,7 @@ export interface RedisConnection {
    * The expiry time of the certificate that the peer presented during the handshake (wall-clock ms), or null
    * without TLS.
    */
-  readonly certificateUntil: number | null;
+  readonly certificateExpiresAt: number | null;
   /**
    * Sends a command and returns its reply. Rejects with a `RedisError` on failure or after the connection's
    * timeout.
@@ -183,7 +183,7 @@ class IoredisConnection implements RedisConnection {
   private lastError: unknown = null;
 
   private readonly resetReplySize: () => void;
-  certificateUntil: number | null = null;
+  certificateExpiresAt: number | null = null;
   /** True until the TLS handshake completes. */
   private isHandshaking: boolean;
 
@@ -205,7 +205,7 @@ class IoredisConnection implements RedisConnection {
     this.isHandshaking = false;
     const { stream } = this.redis;
     if (stream instanceof TLSSocket)
-      this.certificateUntil = Date.parse(stream.getPeerCertificate().valid_to) || null;
+      this.certificateExpiresAt = Date.parse(stream.getPeerCertificate().valid_to) || null;
   }
 
   async call(command: string, ...args: RedisArgument[]): Promise<unknown> {

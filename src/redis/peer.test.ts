@@ -26,7 +26,7 @@ afterEach(() => server.stop());
 const createOptions = (owners: number[]) => ({
   ...server.address,
   password: "secret",
-  owners,
+  trustedUids: owners,
   timeoutMs: 2_000,
 });
 

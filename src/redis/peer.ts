@@ -13,12 +13,12 @@ import { RedisError } from "./redis-error.ts";
  */
 export async function assertTrustedListener(
   stream: unknown,
-  { host, port, owners }: { host: string; port: number; owners?: readonly number[] },
+  { host, port, trustedUids }: { host: string; port: number; trustedUids?: readonly number[] },
 ): Promise<void> {
-  if (owners === undefined) return;
+  if (trustedUids === undefined) return;
   if (!(stream instanceof Socket)) return;
   const uid = await findPeerUid(stream);
-  if (uid === null || owners.includes(uid)) return;
+  if (uid === null || trustedUids.includes(uid)) return;
   const reason = `a server of another user (uid ${uid}) listens there, and was told no password`;
   throw new RedisError("stranger", `logging in to ${host}:${port}`, reason);
 }

@@ -191,7 +191,7 @@ const EXTERNAL_MASTER_SUFFIX = ":there";
  * ones are verified against the host name, unless it is an IP address, which HAProxy cannot match.
  */
 export function formatVerifyHostOption({ security }: Topology, { id, host }: ClusterNode): string {
-  if (security.tls?.own == null) return ` verifyhost ${id.replace(EXTERNAL_MASTER_SUFFIX, "")}`;
+  if (security.tls?.providedFiles == null) return ` verifyhost ${id.replace(EXTERNAL_MASTER_SUFFIX, "")}`;
   return isIpAddress(host) ? "" : ` verifyhost ${host}`;
 }
 
@@ -200,7 +200,7 @@ export function formatVerifyHostOption({ security }: Topology, { id, host }: Clu
  * adoption.
  */
 export function toProxiedTopology(topology: Topology): Topology {
-  return { ...topology, ...topology.proxied };
+  return { ...topology, ...topology.proxyBackends };
 }
 
 /**
@@ -210,7 +210,7 @@ export function toProxiedTopology(topology: Topology): Topology {
 export function addExternalMasterToProxy(
   topology: Topology,
   { host, port }: Pick<ClusterNode, "host" | "port">,
-): NonNullable<Topology["proxied"]> {
+): NonNullable<Topology["proxyBackends"]> {
   const { redis } = toProxiedTopology(topology);
   const externalMaster = { ...redis.nodes[0], id: `adopted${EXTERNAL_MASTER_SUFFIX}`, host, port };
   return { redis: { nodes: [...redis.nodes, externalMaster] } };

@@ -30,7 +30,10 @@ function createTopology(yaml = ""): Topology {
 
 function createAdoptingTopology(yaml: string): Topology {
   const topology = createTopology(yaml);
-  return { ...topology, proxied: addExternalMasterToProxy(topology, { host: "127.0.0.1", port: 7000 }) };
+  return {
+    ...topology,
+    proxyBackends: addExternalMasterToProxy(topology, { host: "127.0.0.1", port: 7000 }),
+  };
 }
 
 function renderConfig(topology: Topology, layout = PLAINTEXT_LAYOUT): string {

@@ -176,8 +176,8 @@ function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
  * There is no per-address limit, because all applications on one host or behind one NAT gateway share an
  * address.
  */
-function listIdleClientRules({ security, proxiesBothWays }: Topology): string[] {
-  if (security.auth === "off" && !proxiesBothWays) return [];
+function listIdleClientRules({ security, dualModeProxyTls }: Topology): string[] {
+  if (security.auth === "off" && !dualModeProxyTls) return [];
   return [
     `tcp-request inspect-delay ${FIRST_BYTE_TIMEOUT}`,
     "tcp-request content accept if { req.len gt 0 }",
@@ -192,7 +192,7 @@ function renderFrontends(topology: Topology, proxy: ProxySettings, layout: Proxy
   const renderClientFrontend = (name: string, port: number, routes: string[]): string[] => {
     const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
     const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
-    if (tls === "" || !topology.proxiesBothWays)
+    if (tls === "" || !topology.dualModeProxyTls)
       return [renderSection(head, [...listBindLines(proxy.bind, port, tls), ...rules, ...routes])];
     // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
     // (0x16) back to this frontend through a TLS Unix socket.

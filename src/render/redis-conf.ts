@@ -43,7 +43,7 @@ export function listRedisConfLines(
     ...listCommonConfLines(topology, node, options),
     createConfLine("dir", formatConfPath(topology, node.dataDir, options)),
     ...(node.id === master.id ? [] : [createConfLine("replicaof", master.host, String(master.port))]),
-    ...(node.announced ? announcement : []),
+    ...(node.announceOrigin ? announcement : []),
     ...node.directives.map(({ name, args }) => createConfLine(name, ...args)),
   ];
 }

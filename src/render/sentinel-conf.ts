@@ -47,7 +47,7 @@ export function listSentinelConfLines(
     createConfLine("dir", formatWorkingDir(topology, node, options)),
     ...selectLines((directive) => directive.name !== "sentinel"),
     ...selectLines((directive) => directive.name === "sentinel" && !isPerMasterDirective(directive, name)),
-    ...(node.announced ? announcement : []),
+    ...(node.announceOrigin ? announcement : []),
     createConfLine("sentinel", "monitor", name, master.host, String(master.port), String(sentinel.quorum)),
     createMasterSetting("down-after-milliseconds", sentinel.startDownAfterMs),
     createMasterSetting("failover-timeout", sentinel.failoverTimeoutMs),

@@ -19,18 +19,18 @@ import {
 export function renderAuthLines(
   topology: Topology,
   node: ClusterNode,
-  { passwords, also }: AcceptedPasswords,
+  { passwords, alternatePasswords }: AcceptedPasswords,
 ): ConfLine[] {
   if (passwords === null) return [];
   if (topology.security.auth === "acl")
     return [
-      ...renderUserLines(topology, node.kind, passwords, also),
+      ...renderUserLines(topology, node.kind, passwords, alternatePasswords),
       ...renderLoginLines(topology, node, passwords),
     ];
   const shared = renderSharedPasswordLines(topology, node, passwords.operator);
-  return also.application === undefined
+  return alternatePasswords.application === undefined
     ? shared
-    : [...shared, renderDualPasswordUser(passwords.application, also.application)];
+    : [...shared, renderDualPasswordUser(passwords.application, alternatePasswords.application)];
 }
 
 /** All users that the topology defines for a node, including those in `redis.config.user`. Each is its name, then its rules. */

@@ -5,9 +5,9 @@ import type { NodeId } from "../topology/model.ts";
 /** A configuration change that a running auxiliary service has not applied yet. */
 export interface AuxServiceChange {
   id: NodeId;
-  how: "reload" | "restart";
+  action: "reload" | "restart";
   /** The reason why the service could not listen after a restart: another process uses its new port. */
-  blocked?: string;
+  blockedReason?: string;
 }
 
 /**
@@ -23,11 +23,11 @@ export interface AuxServiceHost {
   /** Updates the services' files to match the topology. Running services are not affected. */
   prepare(): Promise<void>;
   /** Starts an auxiliary service unless it is already running. Call `AuxServiceHost.prepare` first. */
-  start(id: NodeId): Promise<{ pid: number; already: boolean }>;
+  start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }>;
   /** Makes a running auxiliary service reload its configuration. */
   reload(id: NodeId): Promise<void>;
   /** Returns the action that makes a running auxiliary service pick up new passwords and certificates. */
-  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["how"];
+  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["action"];
   /**
    * Makes the proxy stop accepting connections and keep the existing ones for a few seconds, regardless of
    * the Sentinels' state. A new proxy may be started meanwhile. Does nothing if the runtime cannot run two

@@ -14,12 +14,12 @@ it.each([
   [
     "dir /data\n",
     { "/data/dump.rdb": buildRdbHeader("REDIS0012") },
-    { rdb: "REDIS0012", by: "7.4.1", inParts: false },
+    { rdbHeader: "REDIS0012", serverVersion: "7.4.1", isMultiPartAof: false },
   ],
   [
     "dir /data\ndbfilename own.rdb\n",
     { "/data/own.rdb": buildRdbHeader("VALKEY080", "valkey-ver", "9.0.0") },
-    { rdb: "VALKEY080", by: "9.0.0", inParts: false },
+    { rdbHeader: "VALKEY080", serverVersion: "9.0.0", isMultiPartAof: false },
   ],
   [
     AOF,
@@ -27,19 +27,19 @@ it.each([
       [MANIFEST]: BASE,
       [`${DIR}/appendonly.aof.2.base.rdb`]: buildRdbHeader("REDIS0010", "redis-ver", "7.0.15"),
     },
-    { rdb: "REDIS0010", by: "7.0.15", inParts: true },
+    { rdbHeader: "REDIS0010", serverVersion: "7.0.15", isMultiPartAof: true },
   ],
   // aof-use-rdb-preamble no
   [
     AOF,
     { [MANIFEST]: BASE, [`${DIR}/appendonly.aof.2.base.rdb`]: "*2\r\n$6\r\nSELECT" },
-    { rdb: null, by: null, inParts: true },
+    { rdbHeader: null, serverVersion: null, isMultiPartAof: true },
   ],
   // Redis 6.2
   [
     AOF,
     { "/data/appendonly.aof": buildRdbHeader("REDIS0009", "redis-ver", "6.2.7") },
-    { rdb: "REDIS0009", inParts: false },
+    { rdbHeader: "REDIS0009", isMultiPartAof: false },
   ],
   [AOF, { "/data/dump.rdb": buildRdbHeader("REDIS0012") }, null],
   ["dir /data\n", {}, null],

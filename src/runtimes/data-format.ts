@@ -13,13 +13,13 @@ export const FILE_HEAD_BYTES = 1_024;
  */
 export interface DataFormat {
   /** The first nine bytes of the RDB file, such as `REDIS0012`. Null if the data has no RDB part. */
-  rdb: string | null;
+  rdbHeader: string | null;
   /**
    * The version of the server that wrote the RDB file, such as `7.4.1`. Null if the file does not record it.
    */
-  by: string | null;
+  serverVersion: string | null;
   /** True for a multi-part AOF with a manifest, which Redis versions before 7 ignore. */
-  inParts: boolean;
+  isMultiPartAof: boolean;
 }
 
 /**
@@ -45,5 +45,5 @@ function parseDataFormat(header: string, isMultiPartAof: boolean): DataFormat | 
   if (header === "" && !isMultiPartAof) return null;
   const [, rdbHeader = null] = /^(REDIS\d{4}|VALKEY\d{3})/.exec(header) ?? [];
   const [, serverVersion = null] = /^.{9}\xfa.(?:redis|valkey)-ver.([\d.]+)/s.exec(header) ?? [];
-  return { rdb: rdbHeader, by: serverVersion, inParts: isMultiPartAof };
+  return { rdbHeader, serverVersion, isMultiPartAof };
 }

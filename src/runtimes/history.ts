@@ -53,13 +53,13 @@ export interface HistoryEvent {
   cause?: string;
   /**
    * For a failover, the time of each phase in ms since `HistoryEvent.faultAt`, or since
-   * `HistoryEvent.askedAt` if no fault was injected.
+   * `HistoryEvent.requestedAt` if no fault was injected.
    */
   durationsMs?: Record<string, number>;
   /** When a test or drill injected the fault (Unix ms). */
   faultAt?: number;
   /** When a failover was requested from a Sentinel (Unix ms). */
-  askedAt?: number;
+  requestedAt?: number;
   /** The replicas that could be promoted, as last observed before the promotion. */
   candidates?: HistoryCandidate[];
   /** For a failover, set if an operator had explicitly stopped the old master. */

@@ -24,7 +24,7 @@ it("lists entries oldest first and reports an unreadable entry", async () => {
     commands: 1,
     bytes: 1,
   } as const;
-  const details = { doubtful: 0, gone: 0, missing: null, cause: "", advice: "" };
+  const details = { uncertainCount: 0, unrecoverable: 0, incompleteReason: null, cause: "", advice: "" };
   for (const at of [3, 2, 1])
     await saveLostWrites(store, { ...common, ...details, id: `2026010${at}-000000-a`, at });
   const read: ClusterStore["read"] = (record) =>
@@ -34,8 +34,8 @@ it("lists entries oldest first and reports an unreadable entry", async () => {
     "20260104-000000-deleted-since",
   ];
   expect(await scanLostWrites({ ...store, read, listRecords })).toMatchObject({
-    kept: [{ at: 1 }, { at: 3 }],
-    unread: [{ id: "20260102-000000-a", node: "a", why: "input/output error?[2J" }],
+    entries: [{ at: 1 }, { at: 3 }],
+    unreadable: [{ id: "20260102-000000-a", node: "a", reason: "input/output error?[2J" }],
   });
 });
 

@@ -9,15 +9,15 @@ import type { ClusterStore, StateRecord, StoredBlob } from "./cluster-store.ts";
  */
 const CheckpointRange = z.object({
   bytes: z.number(),
-  rewritten: z.number(),
-  seenAt: z.number(),
+  baseBytes: z.number(),
+  observedAt: z.number(),
   /** The number of replication stream bytes from the first checkpoint to the position. */
-  stream: z.number(),
+  streamBytes: z.number(),
   /**
    * The second checkpoint: the size of the same AOF, and the replication stream bytes since the first
    * checkpoint. Null if there was no later observation.
    */
-  after: z.object({ bytes: z.number(), stream: z.number() }).nullable(),
+  after: z.object({ bytes: z.number(), streamBytes: z.number() }).nullable(),
 });
 export type CheckpointRange = z.infer<typeof CheckpointRange>;
 
@@ -35,30 +35,30 @@ const DivergencePoint = z.object({
    * The divergence point as a position in the old master's AOF: the AOF size at the last observation before
    * it, and the number of later commands that both nodes have. Null if the AOF has been rewritten since.
    */
-  place: z
-    .object({ bytes: z.number(), rewritten: z.number(), commands: z.number(), observedAt: z.number() })
+  aofPosition: z
+    .object({ bytes: z.number(), baseBytes: z.number(), commands: z.number(), observedAt: z.number() })
     .nullable(),
   /**
    * The old master's offset checkpoints around the divergence point. Used if no node still has the shared
    * writes that precede it.
    */
-  around: CheckpointRange.nullable().default(null),
+  checkpoints: CheckpointRange.nullable().default(null),
   /**
    * Fingerprints of the last commands that both nodes have. They locate the divergence point if the AOF
    * position is null.
    */
-  ending: z.array(z.string()),
+  lastSharedCommands: z.array(z.string()),
   /** The database that the last shared commands apply to, or null if they do not show it. */
   db: z.number().nullable().default(null),
   /** A lower bound on the number of changes that the old master made after the divergence point. */
-  gone: z.number().default(0),
+  minLostChanges: z.number().default(0),
   /** The old master's replication ID. */
   replId: z.string().nullable().default(null),
   /**
    * True if the old master has since done a full resync, false if it did a partial resync. Null until it
    * becomes a replica.
    */
-  copied: z.boolean().nullable().default(null),
+  didFullResync: z.boolean().nullable().default(null),
 });
 export type DivergencePoint = z.infer<typeof DivergencePoint>;
 
@@ -69,8 +69,11 @@ export type DivergencePoint = z.infer<typeof DivergencePoint>;
 const DIVERGENCE_SEARCH_MS = 15_000;
 
 /** Returns true if the divergence point has not been located yet but still may be. `now` is in Unix ms. */
-export function isDivergenceSearchPending({ place, ending, at }: DivergencePoint, now: number): boolean {
-  return place === null && ending.length === 0 && now - at < DIVERGENCE_SEARCH_MS;
+export function isDivergenceSearchPending(
+  { aofPosition, lastSharedCommands, at }: DivergencePoint,
+  now: number,
+): boolean {
+  return aofPosition === null && lastSharedCommands.length === 0 && now - at < DIVERGENCE_SEARCH_MS;
 }
 
 /**
@@ -91,12 +94,12 @@ const lostWritesSchema = z.object({
   /** The number of commands. Null if it is unknown, in which case none were saved. */
   commands: z.number().nullable(),
   /** The number of leading commands that the successor may have received after all. */
-  doubtful: z.number().default(0),
+  uncertainCount: z.number().default(0),
   /** A lower bound on the number of lost writes that can no longer be read. */
-  gone: z.number().default(0),
+  unrecoverable: z.number().default(0),
   bytes: z.number(),
   /** The reason why some writes were not saved, or null if all were. */
-  missing: z.string().nullable(),
+  incompleteReason: z.string().nullable(),
   /** Why the master was replaced (`cause`), and what would have prevented the loss (`advice`). */
   cause: z.string(),
   advice: z.string(),
@@ -157,8 +160,8 @@ export function updateDivergencePoints(
 
 export interface LostWritesScan {
   /** The readable entries, oldest first. */
-  kept: lostWritesSchema[];
-  unread: UnreadableLostWrites[];
+  entries: lostWritesSchema[];
+  unreadable: UnreadableLostWrites[];
 }
 
 /**
@@ -166,22 +169,22 @@ export interface LostWritesScan {
  * observation calls this function.
  */
 export async function scanLostWrites(store: ClusterStore): Promise<LostWritesScan> {
-  const { kept, unread }: LostWritesScan = { kept: [], unread: [] };
+  const { entries, unreadable }: LostWritesScan = { entries: [], unreadable: [] };
   for (const id of await store.listRecords(LOST_WRITES_FOLDER)) {
     const node = /^\d{8}-\d{6}-([\w-]+)$/.exec(id)?.[1];
     if (node === undefined) continue;
     // Parser errors quote the offending bytes, so replace control characters that could affect a terminal.
     const addUnreadable = (error: unknown) =>
-      void unread.push({ id, node, why: describeError(error).replaceAll(/\p{C}/gu, "?") });
+      void unreadable.push({ id, node, reason: describeError(error).replaceAll(/\p{C}/gu, "?") });
     const entry = await store.read(getEntryRecord({ id })).catch(addUnreadable);
-    if (entry) kept.push(entry);
+    if (entry) entries.push(entry);
   }
-  return { kept: kept.toSorted((a, b) => a.at - b.at), unread };
+  return { entries: entries.toSorted((a, b) => a.at - b.at), unreadable };
 }
 
 /** Returns the readable lost-writes entries, oldest first. */
 export async function readLostWrites(store: ClusterStore): Promise<lostWritesSchema[]> {
-  return (await scanLostWrites(store)).kept;
+  return (await scanLostWrites(store)).entries;
 }
 
 /** Stores a lost-writes entry. */

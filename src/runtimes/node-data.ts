@@ -10,7 +10,7 @@ export interface DataDiskUsage {
   /** The current size of the node's data. */
   bytes: number;
   /** The locations of data that was set aside earlier: absolute paths, or paths in a volume. */
-  aside: string[];
+  asideLocations: string[];
 }
 
 /** A file to install in a data directory. Its content is a copy of a local file or a short text. */

@@ -158,7 +158,7 @@ export class NodeFiles {
     const template = this.renderTemplate(node);
     const live = buildUpdatedConfig(this.topology, node, copy, template, initialMaster);
     const desired = applyTemporaryOverrides(this.topology, node, live, overrides);
-    if (desired === copy.live && template === copy.installed) return;
+    if (desired === copy.live && template === copy.appliedTemplate) return;
     await writeNodeFiles(disk, { [getConfFileName(node)]: desired, [getRenderedFileName(node)]: template });
   }
 
@@ -180,9 +180,9 @@ export class NodeFiles {
   async markApplied(disk: NodeDisk, node: ClusterNode, changes?: readonly ConfChange[]): Promise<void> {
     if (changes === undefined)
       return writeNodeFiles(disk, { [getRenderedFileName(node)]: this.renderTemplate(node) });
-    const { installed } = await this.readWorkingCopy(disk, node);
-    if (installed !== null)
-      await writeNodeFiles(disk, { [getRenderedFileName(node)]: applyConfChanges(installed, changes) });
+    const { appliedTemplate } = await this.readWorkingCopy(disk, node);
+    if (appliedTemplate !== null)
+      await writeNodeFiles(disk, { [getRenderedFileName(node)]: applyConfChanges(appliedTemplate, changes) });
   }
 
   /** Resets the records of the last start. Files in a volume cannot be deleted, and an empty start record would count as damaged. */
@@ -218,7 +218,7 @@ function writeNodeFiles(disk: Pick<NodeDisk, "write">, files: Record<string, str
 function toWorkingCopy(node: ClusterNode, files: FileContents): WorkingCopy {
   return {
     live: emptyToNull(files.get(getConfFileName(node))),
-    installed: emptyToNull(files.get(getRenderedFileName(node))),
+    appliedTemplate: emptyToNull(files.get(getRenderedFileName(node))),
   };
 }
 

@@ -28,7 +28,7 @@ export interface StartResult {
   /** Null if the process has already exited. Observe the cluster to find the reason. */
   pid: number | null;
   /** True if the node was already running. */
-  already: boolean;
+  alreadyRunning: boolean;
 }
 
 /** The current resource usage of a node's process. */
@@ -51,7 +51,7 @@ export interface InitialMaster {
    * True if no node holds data. A runtime may then start the master without waiting for all other nodes to
    * confirm that.
    */
-  newborn?: boolean;
+  bootstrap?: boolean;
 }
 
 /**

@@ -23,9 +23,9 @@ const pauseRecordSchema = z.object({
   since: z.number(),
   until: z.number(),
   /** Each Sentinel's `down-after-milliseconds` before the pause, or null if it was unknown. */
-  previous: z.record(z.string(), z.number().nullable()),
+  previousDownAfterMs: z.record(z.string(), z.number().nullable()),
   /** True if the pause was ended early on request, by lowering `until`. */
-  cut: z.boolean().optional(),
+  endedEarly: z.boolean().optional(),
 });
 export type PauseRecord = z.infer<typeof pauseRecordSchema>;
 
@@ -72,7 +72,7 @@ export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
  */
 export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
   name: "run/scripts-refused",
-  schema: z.object({ since: z.number(), ended: z.number() }),
+  schema: z.object({ since: z.number(), killedScripts: z.number() }),
 };
 
 /** The latest overload of each cause and node that the supervisor reported without restricting the application. */
@@ -132,12 +132,12 @@ const externalMasterSchema = grantedAccessSchema.extend({
    * True once all nodes have completed a full resync from the external master. Until then, nothing has
    * changed for clients.
    */
-  copied: z.boolean(),
+  isSynced: z.boolean(),
   /**
    * True once `adopt --back` has started to restore the server's original state. The managed users may no
    * longer exist on it.
    */
-  leaving: z.boolean().optional(),
+  isRollingBack: z.boolean().optional(),
   /** The external master's original Sentinels, which now vote together with the managed ones. */
   sentinels: z.array(grantedAccessSchema.extend(PEER_FIELDS)).default([]),
   /** The external master's own replicas, with their original `replica-priority` (null if unknown). */
@@ -175,7 +175,7 @@ export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMa
 };
 
 /** An ongoing write outage: when it began and when it was last observed (Unix ms). */
-const writeOutageSchema = z.object({ since: z.number(), seenAt: z.number() });
+const writeOutageSchema = z.object({ since: z.number(), observedAt: z.number() });
 export type WriteOutage = z.infer<typeof writeOutageSchema>;
 
 /**
@@ -199,11 +199,11 @@ export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string |
 export type ScheduledTask = "backup" | "prune" | "drill";
 
 const scheduledRunSchema = z.object({
-  handled: z.number(),
+  lastDueAt: z.number(),
   at: z.number(),
   running: z.boolean(),
-  tries: z.number(),
-  failed: z.string().nullable(),
+  attempts: z.number(),
+  error: z.string().nullable(),
 });
 
 /** Returns the state record with the outcome of a scheduled task's last run. */
@@ -219,7 +219,7 @@ export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<Schedule
 const archivePositionSchema = z.object({
   replId: z.string().nullable(),
   /** `total_net_repl_input_bytes` from `INFO`. */
-  received: z.number(),
+  receivedBytes: z.number(),
   /** `slave_read_repl_offset`; null on a master. */
   offset: z.number().nullable(),
   /** For a promoted master, its previous replication ID and the offset up to which that ID is valid. */
@@ -230,8 +230,8 @@ export type ArchivePosition = z.infer<typeof archivePositionSchema>;
 const archiveStateSchema = z.object({
   node: z.string().nullable(),
   at: z.number(),
-  until: z.number().nullable(),
-  failed: z.string().nullable(),
+  restorableUntil: z.number().nullable(),
+  error: z.string().nullable(),
   /** The archive chain that is currently being extended. */
   chain: z.string().nullable(),
   /** The node's replication position when the record was written. */
@@ -256,19 +256,19 @@ export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
   name: "run/keys",
   schema: z.object({
     id: z.string().nullable(),
-    place: z.string(),
+    location: z.string(),
     time: z.number(),
     keys: keyCountsSchema,
     expires: keyCountsSchema,
-    ends: z.array(z.number()),
-    fell: z.object({ time: z.number(), keys: z.number() }).nullable(),
+    sampledExpiryTimes: z.array(z.number()),
+    drop: z.object({ time: z.number(), keys: z.number() }).nullable(),
   }),
 };
 
 /** The Alertmanager notification channels that the supervisor has observed failing. */
 export const FAILED_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
   name: "run/undelivered",
-  schema: z.object({ ways: z.array(z.object({ id: z.string(), why: z.string().nullable() })) }),
+  schema: z.object({ receivers: z.array(z.object({ id: z.string(), reason: z.string().nullable() })) }),
 };
 
 /**

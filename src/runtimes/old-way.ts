@@ -12,7 +12,7 @@ const aclUserSchema = z.array(z.string());
 
 const tlsSettingsSchema = z.object({
   clients: z.enum(CLIENT_CERT_MODES),
-  own: z.object({ ca: z.string(), cert: z.string(), key: z.string() }).nullable(),
+  providedFiles: z.object({ ca: z.string(), cert: z.string(), key: z.string() }).nullable(),
   dir: z.string(),
 });
 
@@ -20,14 +20,14 @@ const portForwarderSchema: z.ZodType<LegacyEndpoint> = z.object({
   node: z.string(),
   host: z.string(),
   port: z.number(),
-  plain: z.boolean(),
+  isPlaintext: z.boolean(),
   tls: tlsSettingsSchema.optional(),
 });
 
 const legacyAccessSchema = z.object({
   /** When the legacy access began (Unix ms). */
   since: z.number(),
-  doors: z.array(portForwarderSchema),
+  forwarders: z.array(portForwarderSchema),
   /** The result of `describeExposure` for the topology against which the legacy access was checked. */
   exposure: z.string().optional(),
   /** The users that can still authenticate with their previous settings, regardless of the topology. */
@@ -36,7 +36,7 @@ const legacyAccessSchema = z.object({
    * True once the legacy access is being disabled. A node may keep the legacy users until it has been
    * updated.
    */
-  over: z.boolean().optional(),
+  isClosing: z.boolean().optional(),
 });
 export type LegacyAccess = z.infer<typeof legacyAccessSchema>;
 
@@ -68,9 +68,9 @@ export function describeAccessSettings(topology: Topology): string {
 /**
  * The clients that the supervisor has observed using legacy access, and when it last observed one (Unix ms).
  */
-export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "clients" | "last">> = {
+export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "clients" | "lastUsedAt">> = {
   name: "run/old-clients",
-  schema: z.object({ clients: z.array(z.string()), last: z.number() }),
+  schema: z.object({ clients: z.array(z.string()), lastUsedAt: z.number() }),
 };
 
 /**
@@ -78,17 +78,17 @@ export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "client
  * they still have to be removed.
  */
 export function toClosingLegacyAccess(legacyAccess: LegacyAccess | null): LegacyAccess | null {
-  return legacyAccess === null ? null : { ...legacyAccess, doors: [], over: true };
+  return legacyAccess === null ? null : { ...legacyAccess, forwarders: [], isClosing: true };
 }
 
 /** Returns true if a port forwarder's clients use TLS while the nodes use plaintext, or the reverse. */
-export function needsTlsTranslation({ plain, tls }: LegacyEndpoint): boolean {
-  return plain || tls !== undefined;
+export function needsTlsTranslation({ isPlaintext, tls }: LegacyEndpoint): boolean {
+  return isPlaintext || tls !== undefined;
 }
 
 /** Returns the legacy users that can still authenticate on this kind of node. */
 export function listLegacyUsers(legacyAccess: LegacyAccess | null, kind: ClusterNode["kind"]): string[][] {
-  return legacyAccess === null || legacyAccess.over ? [] : legacyAccess.users[kind];
+  return legacyAccess === null || legacyAccess.isClosing ? [] : legacyAccess.users[kind];
 }
 
 /**
@@ -100,14 +100,14 @@ export async function readLegacyAccessStatus(
 ): Promise<LegacyAccessStatus | null> {
   const legacyAccess = await store.read(LEGACY_ACCESS_RECORD);
   if (legacyAccess === null) return null;
-  const { since, doors } = legacyAccess;
+  const { since, forwarders } = legacyAccess;
   return {
     since,
-    doors,
+    endpoints: forwarders,
     hasUsers: legacyAccess.users.redis.length + legacyAccess.users.sentinel.length > 0,
     hasAnonymousUser: hasAnonymousUser(legacyAccess.users.redis),
-    isClosing: legacyAccess.over === true,
-    ...((await store.read(LEGACY_CLIENTS_RECORD)) ?? { clients: [], last: since }),
+    isClosing: legacyAccess.isClosing === true,
+    ...((await store.read(LEGACY_CLIENTS_RECORD)) ?? { clients: [], lastUsedAt: since }),
   };
 }
 

@@ -26,7 +26,7 @@ const RUN_JOB_SCRIPT = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$
 
 const jobFileSchema = z.object({
   /** The command-line arguments after `vedette`. */
-  words: z.array(z.string()),
+  argv: z.array(z.string()),
   by: z.string(),
   reason: z.string(),
   /** When the job was submitted (Unix ms). */
@@ -48,14 +48,14 @@ export class JobFiles {
 
   /** Runs Node.js with `args` as a detached job and returns the job ID. */
   protected spawn(
-    job: Pick<JobStatus, "words" | "by" | "reason">,
+    job: Pick<JobStatus, "argv" | "by" | "reason">,
     args: string[],
     env: NodeJS.ProcessEnv,
   ): string {
     createPrivateDir(this.dir);
     this.pruneOldJobs();
     const at = Date.now();
-    const id = `${at}-${job.words[0]}`;
+    const id = `${at}-${job.argv[0]}`;
     const file = join(this.dir, id);
     const log = openSync(`${file}.log`, "wx", 0o600);
     const child = spawnDetached("sh", ["-c", RUN_JOB_SCRIPT, `${file}.end`, process.execPath, ...args], {

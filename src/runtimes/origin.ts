@@ -22,7 +22,7 @@ export interface ClusterOrigin extends BackupOrigin {
    * False if the state directory is a copy of another cluster's. Its history then describes the original
    * cluster.
    */
-  remembers: boolean;
+  hasOwnHistory: boolean;
 }
 
 /** Another cluster whose backups an operator has assigned to this cluster. */

@@ -16,12 +16,12 @@ export interface NodeRecords {
 export interface RedisRecord {
   node: NodeId;
   /** False if the node has never been prepared or its state was wiped. */
-  known: boolean;
+  hasConfig: boolean;
   /** The master in the node's `replicaof` directive, or null if the node is configured as master. */
-  follows: Address | null;
+  replicaOf: Address | null;
   hasData: boolean;
   /** Data that the node has written but would not load with its current settings. */
-  unread: OrphanedData | null;
+  orphanedData: OrphanedData | null;
   /** The format of the node's data, or null if it has none. */
   format: DataFormat | null;
   /**
@@ -37,7 +37,7 @@ export interface RedisRecord {
 
 export interface SentinelRecord {
   node: NodeId;
-  known: boolean;
+  hasConfig: boolean;
   master: Address | null;
   epoch: number;
 }
@@ -62,7 +62,7 @@ export interface ReplicationPosition {
   keys: number;
   dataId: string | null;
   /** For a master, the AOF size at that time and the size after its last rewrite, in bytes. */
-  appended?: { bytes: number; rewritten: number };
+  aofSize?: { bytes: number; baseBytes: number };
 }
 
 /** The contents of the files in a Redis node's directories. A missing file is null. */
@@ -82,10 +82,10 @@ export function buildRedisRecord(
   const replicaOf = conf === null ? null : parseReplicaOf(conf);
   return {
     node: node.id,
-    known: conf !== null,
-    follows: replicaOf,
+    hasConfig: conf !== null,
+    replicaOf,
     hasData: listDataFileNames(node).some((name) => probes.getSize(`${node.dataDir}/${name}`) > 0),
-    unread: conf === null || nextConf === null ? null : findOrphanedData(conf, nextConf, probes),
+    orphanedData: conf === null || nextConf === null ? null : findOrphanedData(conf, nextConf, probes),
     format: conf === null ? null : detectDataFormat(conf, probes),
     dataId: dataId?.trim() || null,
     epoch: computeReachedEpoch(startRecord, replicaOf),
@@ -101,7 +101,7 @@ export function parseSentinelRecord(node: NodeId, cluster: string, conf: string 
   const host = monitor?.[2];
   return {
     node,
-    known: conf !== null,
+    hasConfig: conf !== null,
     master: monitor?.[1] === cluster && host !== undefined ? { host, port: Number(monitor[3]) } : null,
     epoch: Number(epoch?.[1] ?? 0),
   };
@@ -111,10 +111,10 @@ export function parseSentinelRecord(node: NodeId, cluster: string, conf: string 
 export function createEmptyRedisRecord(node: NodeId): RedisRecord {
   return {
     node,
-    known: false,
-    follows: null,
+    hasConfig: false,
+    replicaOf: null,
     hasData: false,
-    unread: null,
+    orphanedData: null,
     format: null,
     dataId: null,
     epoch: 0,
@@ -123,7 +123,7 @@ export function createEmptyRedisRecord(node: NodeId): RedisRecord {
 
 /** Returns the record of a Sentinel that has no files. */
 export function createEmptySentinelRecord(node: NodeId): SentinelRecord {
-  return { node, known: false, master: null, epoch: 0 };
+  return { node, hasConfig: false, master: null, epoch: 0 };
 }
 
 const START_RECORD_PATTERN = /^(0|[1-9]\d*) (master|forced|replica)(?: (\S+) (\d+))? *\n/;

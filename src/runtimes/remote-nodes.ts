@@ -9,9 +9,9 @@ import { ControlPlane } from "./state/control-plane.ts";
  * conflicts or resources to clean up, and process progress is unavailable.
  */
 export abstract class RemoteRuntime extends ControlPlane {
-  readonly runsHere = false;
-  readonly newWay = null;
-  readonly companions = NO_AUX_SERVICES;
+  readonly isLocal = false;
+  readonly accessMigration = null;
+  readonly auxServices = NO_AUX_SERVICES;
 
   async getProgress(): Promise<null> {
     return null;
@@ -54,7 +54,7 @@ export abstract class RemoteRuntime extends ControlPlane {
   }
 
   async getEnvironmentInfo(): Promise<EnvironmentInfo> {
-    return { programs: [], docker: null };
+    return { binaries: [], docker: null };
   }
 
   async getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, null>> {

@@ -17,9 +17,9 @@ const keyCountsSchema = z.record(z.string(), z.number());
 const restoreRecordSchema = z.object({
   schema: z.literal(1),
   /** The backup ID, or the absolute path of a file. */
-  what: z.string(),
+  source: z.string(),
   /** The backup store, as the operator specifies it. Null for a file. */
-  place: z.string().nullable(),
+  storeLocation: z.string().nullable(),
   phase: z.enum(RESTORE_PHASES),
   /** The start time of the restore (Unix ms), which also identifies the data that was set aside. */
   stamp: z.number(),
@@ -27,11 +27,11 @@ const restoreRecordSchema = z.object({
    * The path from which each node loaded its old data, relative to its data directory. Nodes that never ran
    * have no entry.
    */
-  kept: z.record(z.string(), z.string()),
+  oldDataPaths: z.record(z.string(), z.string()),
   /** The node that receives the restored data. */
   master: z.string(),
   /** The master before the restore, or null if it was unknown. */
-  previous: z.string().nullable(),
+  previousMaster: z.string().nullable(),
   /** The Sentinels' config epoch after the restore. It is higher than any recorded epoch. */
   epoch: z.number(),
   keys: keyCountsSchema,

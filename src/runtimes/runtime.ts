@@ -46,7 +46,7 @@ export interface BinaryInvocation {
   /** The arguments that enable TLS if the nodes use it. They go after `args`. */
   tlsArgs: string[];
   /** Returns the address at which the binary reaches a node. */
-  getAddress(node: Pick<ClusterNode, "host" | "port" | "reach">): { host: string; port: number };
+  getAddress(node: Pick<ClusterNode, "host" | "port" | "connectAddress">): { host: string; port: number };
 }
 
 /**
@@ -113,14 +113,14 @@ export interface Runtime extends NodeHost {
    * True if nodes and binaries run as local processes. They then share this host's paths, PIDs and free
    * memory, and reading their files is cheap. Otherwise it requires a container or a command in a pod.
    */
-  readonly runsHere: boolean;
+  readonly isLocal: boolean;
   /**
    * True if the platform restarts a node that exits by itself, before the supervisor can observe the exit.
    * `always` means that it also restarts a node that was stopped deliberately.
    */
-  readonly restartsByItself: boolean | "always";
+  readonly autoRestarts: boolean | "always";
   /** The auxiliary services, such as exporters and Prometheus. */
-  readonly companions: AuxServiceHost;
+  readonly auxServices: AuxServiceHost;
   /** The data files of the Redis nodes. */
   readonly data: NodeData;
   /** The lease, state records and history, shared by all processes that work on the cluster. */
@@ -138,7 +138,7 @@ export interface Runtime extends NodeHost {
    */
   startsFromAof(node: NodeId): Promise<boolean>;
   /** Support for access migrations. Null if this runtime does not reconfigure nodes. */
-  readonly newWay: AccessMigrationHost | null;
+  readonly accessMigration: AccessMigrationHost | null;
   /** Returns the status of the cluster's supervisor, based on its lock. */
   getSupervisorStatus(): Promise<SupervisorStatus>;
   /**
@@ -194,7 +194,7 @@ export interface Runtime extends NodeHost {
    */
   resolveBinary(name: RedisBinaryName, options?: BinaryRunOptions): Promise<BinaryInvocation>;
   /** Starts the supervisor unless it is running, and resolves once it holds its lock. */
-  startSupervisor(): Promise<{ pid: number; already: boolean }>;
+  startSupervisor(): Promise<{ pid: number; alreadyRunning: boolean }>;
   stopSupervisor(timeoutMs: number): Promise<void>;
   /**
    * Kills the supervisor with SIGKILL, for drills, and resolves once its lock is free. Does nothing if it is
@@ -220,7 +220,7 @@ export interface Runtime extends NodeHost {
  * (the CA).
  */
 export interface CertificateStatus extends CertificateInfo {
-  who: string;
+  owner: string;
   /** The absolute path of the certificate. */
   file: string;
 }
@@ -230,7 +230,7 @@ export interface CertificateStatus extends CertificateInfo {
  * only, and their structure may vary between Docker versions.
  */
 export interface EnvironmentInfo {
-  programs: BinaryInfo[];
+  binaries: BinaryInfo[];
   /** Null if the nodes run as plain processes. */
   docker: { engine: Record<string, unknown>; containers: Record<string, unknown>[] } | null;
 }

@@ -12,7 +12,7 @@ export interface Secrets {
    * The second valid password of each user during a rotation: the new password before the switch, and the old
    * one after it.
    */
-  also: Partial<UserPasswords>;
+  alternatePasswords: Partial<UserPasswords>;
   /** Vedette's client certificate and the CA that it trusts. Null without TLS. */
   tls: { files: TlsFiles; options: ConnectionOptions } | null;
   /** The uids of the local users whose servers may be sent passwords. See `ConnectOptions`. */
@@ -20,9 +20,9 @@ export interface Secrets {
 }
 
 /** The passwords that nodes accept. A user has two during a rotation. */
-export type AcceptedPasswords = Pick<Secrets, "passwords" | "also">;
+export type AcceptedPasswords = Pick<Secrets, "passwords" | "alternatePasswords">;
 
-export const NO_SECRETS: Secrets = { passwords: null, also: {}, tls: null };
+export const NO_SECRETS: Secrets = { passwords: null, alternatePasswords: {}, tls: null };
 
 /** Returns the username, password and TLS options with which a user connects. */
 export function getUserAccess(
@@ -35,6 +35,6 @@ export function getUserAccess(
     username: usesAcl ? getAclUserName(user, security.application) : null,
     password: passwords?.[user] ?? null,
     tls: tls?.options ?? null,
-    ...(owners && { owners }),
+    ...(owners && { trustedUids: owners }),
   };
 }

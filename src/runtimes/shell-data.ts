@@ -43,7 +43,7 @@ export abstract class ShellNodeData {
       disk,
       freeBytes: freeKb * 1024,
       bytes: usedKb * 1024,
-      aside: aside.map((dir) => describeVolumePath(volume, dir)),
+      asideLocations: aside.map((dir) => describeVolumePath(volume, dir)),
     };
   }
 

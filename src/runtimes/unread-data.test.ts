@@ -27,8 +27,8 @@ it.each([
 });
 
 it.each([
-  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF], "dir", { from: "/old", to: "/new", taken: false }],
-  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF, NEW_AOF], "dir", { taken: true }],
+  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF], "dir", { from: "/old", to: "/new", targetHasData: false }],
+  [AOF_CONF, 'dir "/new"\nappendonly yes', [AOF, NEW_AOF], "dir", { targetHasData: true }],
   [AOF_CONF, `${AOF_CONF}\nappenddirname b`, [AOF], "appenddirname", { from: AOF, to: "/old/b" }],
   ["dir /old", "dir /old\ndbfilename b", [RDB], "dbfilename", { from: RDB, to: "/old/b" }],
   [AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF], "appendfilename", null],
@@ -45,13 +45,13 @@ it.each([
     null,
   ],
 ])("finds orphaned data when %j changes to %j with files %s", (last, next, files, setting, move) => {
-  expect(findOrphaned(last, next, files)).toMatchObject({ setting, move, written: true });
+  expect(findOrphaned(last, next, files)).toMatchObject({ setting, move, hasData: true });
 });
 
 it("reports no existing orphaned data if it was moved manually or never existed", () => {
   expect(findOrphaned(AOF_CONF, 'dir "/new"\nappendonly yes', [NEW_AOF])).toMatchObject({
     setting: "dir",
-    written: false,
+    hasData: false,
   });
   expect(findOrphaned(AOF_CONF, `${AOF_CONF}\nappendfilename b`, [AOF, `${AOF}/b.manifest`])).toBeNull();
 });

@@ -6,15 +6,15 @@ import { parseRedisConf, type ConfLine } from "../topology/conf-lines.ts";
 export interface OrphanedData {
   /** The name of the directive in `redis.conf`. */
   setting: keyof DataSettings | "rename-command";
-  was: string;
-  is: string;
+  oldValue: string;
+  newValue: string;
   /** True if the old location currently holds data. A running node may still write data there on shutdown. */
-  written: boolean;
+  hasData: boolean;
   /**
    * Set if moving the data is enough: the absolute paths as the server sees them, and whether the target
    * already holds data. Null if Redis depends on more than the location.
    */
-  move: { from: string; to: string; taken: boolean } | null;
+  move: { from: string; to: string; targetHasData: boolean } | null;
 }
 
 /** Functions that inspect data files by absolute path. */
@@ -70,10 +70,10 @@ export function findOrphanedData(
   const [from, to] = [resolveDataPath(oldSettings), resolveDataPath(newSettings)];
   const buildResult = (setting: keyof DataSettings, move: OrphanedData["move"] = null): OrphanedData => ({
     setting,
-    was: oldSettings[setting],
-    is: newSettings[setting],
+    oldValue: oldSettings[setting],
+    newValue: newSettings[setting],
     move,
-    written: getSize(from) > 0,
+    hasData: getSize(from) > 0,
   });
   // Any data in the other format is older, because a running server keeps only one of the two up to date.
   if (oldSettings.appendonly !== newSettings.appendonly) return buildResult("appendonly");
@@ -81,9 +81,9 @@ export function findOrphanedData(
   if (resolvePath(from) !== resolvePath(to)) {
     const targetHasData = getSize(to) > 0;
     const name = aof ? "appenddirname" : "dbfilename";
-    if (oldSettings[name] !== newSettings[name]) return buildResult(name, { from, to, taken: targetHasData });
+    if (oldSettings[name] !== newSettings[name]) return buildResult(name, { from, to, targetHasData });
     // Move the whole directory, because it also holds the data set ID.
-    return buildResult("dir", { from: oldSettings.dir, to: newSettings.dir, taken: targetHasData });
+    return buildResult("dir", { from: oldSettings.dir, to: newSettings.dir, targetHasData });
   }
   if (
     aof &&
@@ -97,7 +97,7 @@ export function findOrphanedData(
     ? findRemovedCommandNames(before, after).find((name) => containsCommand(to, name))
     : undefined;
   if (removedCommand === undefined) return null;
-  return { setting: "rename-command", was: removedCommand, is: "", written: true, move: null };
+  return { setting: "rename-command", oldValue: removedCommand, newValue: "", hasData: true, move: null };
 }
 
 /** How a node must persist its data on shutdown so that its next start loads all of it. */

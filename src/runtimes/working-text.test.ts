@@ -13,7 +13,7 @@ it("restores the monitored master and keeps the ID of a Sentinel after SENTINEL 
   const text = buildUpdatedConfig(
     topology,
     sentinel,
-    { live: removed, installed: TEMPLATE },
+    { live: removed, appliedTemplate: TEMPLATE },
     TEMPLATE,
     initialMaster,
   );
@@ -25,7 +25,7 @@ it("restores the monitored master and keeps the ID of a Sentinel after SENTINEL 
     buildUpdatedConfig(
       topology,
       sentinel,
-      { live: monitoring, installed: TEMPLATE },
+      { live: monitoring, appliedTemplate: TEMPLATE },
       TEMPLATE,
       initialMaster,
     ),
@@ -36,7 +36,7 @@ it("repoints a Sentinel that monitors an external server only if the initial mas
   if (sentinel === undefined) throw new Error("the default topology has Sentinels");
   const live = `sentinel myid 89ab\nsentinel monitor ${topology.name} 10.0.0.9 6379 2\n`;
   const update = (host: string) =>
-    buildUpdatedConfig(topology, sentinel, { live, installed: TEMPLATE }, TEMPLATE, {
+    buildUpdatedConfig(topology, sentinel, { live, appliedTemplate: TEMPLATE }, TEMPLATE, {
       master: { host, port: 6379 },
       epoch: 5,
     });
@@ -51,7 +51,13 @@ it("applies template changes to directives that Valkey renamed and restores thei
   const live =
     'commandlog-slow-execution-max-len 128\ncommandlog-execution-slower-than 10\nprimaryauth "old"\n';
   const template = "slowlog-max-len 256\nslowlog-log-slower-than 10\n";
-  const lines = buildUpdatedConfig(topology, node, { live, installed }, template, null).split("\n");
+  const lines = buildUpdatedConfig(
+    topology,
+    node,
+    { live, appliedTemplate: installed },
+    template,
+    null,
+  ).split("\n");
   expect(lines.filter((line) => /^\w/.test(line)).toSorted()).toEqual([
     "slowlog-log-slower-than 10",
     "slowlog-max-len 256",
@@ -62,7 +68,7 @@ it("restores the dir directive of a node whose data directory was deleted while 
   const [node] = topology.redis.nodes;
   const template = "port 6379\ndir /srv/data\n";
   const update = (live: string) =>
-    buildUpdatedConfig(topology, node, { live, installed: template }, template, null);
+    buildUpdatedConfig(topology, node, { live, appliedTemplate: template }, template, null);
   expect(update("port 6379\n")).toBe(template);
   expect(update('port 6379\ndir "/srv/data"\n')).toBe('port 6379\ndir "/srv/data"\n');
 });

@@ -14,10 +14,10 @@ import { restoreAccessSettings } from "./way-in.ts";
  */
 export interface WorkingCopy {
   live: string | null;
-  installed: string | null;
+  appliedTemplate: string | null;
 }
 
-export const EMPTY_WORKING_COPY: WorkingCopy = { live: null, installed: null };
+export const EMPTY_WORKING_COPY: WorkingCopy = { live: null, appliedTemplate: null };
 
 /**
  * Returns a rendered configuration with the runtime's own directives and the authentication directives
@@ -35,8 +35,11 @@ export function buildWorkingTemplate(
 }
 
 /** Returns the changes in `template` since it was last applied. Returns none if there is no working copy. */
-export function listPendingConfChanges({ live, installed }: WorkingCopy, template: string): ConfChange[] {
-  return live === null || installed === null ? [] : diffConfTemplates(installed, template);
+export function listPendingConfChanges(
+  { live, appliedTemplate }: WorkingCopy,
+  template: string,
+): ConfChange[] {
+  return live === null || appliedTemplate === null ? [] : diffConfTemplates(appliedTemplate, template);
 }
 
 /**

@@ -42,11 +42,11 @@ async function startListener(propagate = true): Promise<void> {
   const nodes = topology.sentinel.nodes.map((node) => ({
     ...node,
     ...sentinels.address,
-    reach: sentinels.address,
+    connectAddress: sentinels.address,
   }));
   const testTopology = {
     ...topology,
-    failover: { ...topology.failover, spread: propagate },
+    failover: { ...topology.failover, propagate },
     sentinel: { ...topology.sentinel, nodes },
   };
   const runtime: Partial<Runtime> = {

@@ -32,7 +32,7 @@ export class FailoverListener {
         void this.guard.onMasterAnnounced();
         events.onMasterAnnounced();
       }
-      if (ctx.topology.failover.spread) propagator.onEvent(received);
+      if (ctx.topology.failover.propagate) propagator.onEvent(received);
     };
     this.subscriptions = ctx.topology.sentinel.nodes.map(
       (node) =>

@@ -24,7 +24,7 @@ async function setUpGuard(restrictApplication = true) {
   );
   const pool = new ConnectionPool();
   onTestFinished(() => (pool.close(), server.stop()));
-  const nodes = defaults.redis.nodes.map((node) => ({ ...node, reach: server.address }));
+  const nodes = defaults.redis.nodes.map((node) => ({ ...node, connectAddress: server.address }));
   const topology = {
     ...defaults,
     redis: { ...defaults.redis, nodes },
@@ -48,40 +48,40 @@ async function setUpGuard(restrictApplication = true) {
   return {
     scripts,
     store,
-    isKept: isConnectionPooled,
-    refused: () => store.read(SCRIPTS_DISABLED_RECORD),
-    pass: (ms: number) => (now += ms),
+    isConnectionPooled,
+    readDenial: () => store.read(SCRIPTS_DISABLED_RECORD),
+    advanceClock: (ms: number) => (now += ms),
   };
 }
 
 it("counts killed scripts as soon as the nodes respond again", async () => {
-  const { scripts, refused } = await setUpGuard();
+  const { scripts, readDenial } = await setUpGuard();
   await scripts.onSnapshot(unreachable);
   await scripts.onSnapshot(healthy);
-  expect(await refused()).not.toBeNull();
+  expect(await readDenial()).not.toBeNull();
 });
 
 it("counts scripts killed between two observations by polling at an interval", async () => {
-  const { scripts, refused, pass } = await setUpGuard();
+  const { scripts, readDenial, advanceClock } = await setUpGuard();
   await scripts.onSnapshot(healthy);
-  expect(await refused()).toBeNull();
-  pass(10_000);
+  expect(await readDenial()).toBeNull();
+  advanceClock(10_000);
   await scripts.onSnapshot(healthy);
-  expect(await refused()).not.toBeNull();
+  expect(await readDenial()).not.toBeNull();
 });
 
 it("polls over the pooled observation connections, because a full node would refuse new ones", async () => {
-  const { scripts, isKept, pass } = await setUpGuard();
-  pass(10_000);
+  const { scripts, isConnectionPooled, advanceClock } = await setUpGuard();
+  advanceClock(10_000);
   await scripts.onSnapshot(healthy);
-  expect(await isKept()).toBe(true);
+  expect(await isConnectionPooled()).toBe(true);
 });
 
 it("records the overload and keeps the scripting permission when restrictApplication is off", async () => {
-  const { scripts, store, refused } = await setUpGuard(false);
+  const { scripts, store, readDenial } = await setUpGuard(false);
   await scripts.onSnapshot(unreachable);
   await scripts.onSnapshot(healthy);
-  expect(await refused()).toBeNull();
+  expect(await readDenial()).toBeNull();
   expect(await store.read(APPLICATION_OVERLOAD_RECORD)).toEqual([
     { cause: "endless-scripts", node: null, at: 1 },
   ]);

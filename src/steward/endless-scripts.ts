@@ -100,7 +100,7 @@ export class RunawayScriptGuard {
     if (isSameProcess && now < state.dueAt) return;
     // Reuse the observation connection, because a node at `maxclients` would refuse a new one.
     const killCount = parseScriptKillCount(
-      String(await queryNode({ ...this.ctx, lines: this.pool }, node, "INFO", "commandstats")),
+      String(await queryNode({ ...this.ctx, connections: this.pool }, node, "INFO", "commandstats")),
     );
     if (isSameProcess && killCount > state.killCount) await this.recordKills(killCount - state.killCount);
     this.nodeStates.set(node, {
@@ -119,7 +119,7 @@ export class RunawayScriptGuard {
     const { clock, runtime, topology, report } = this.ctx;
     const killCount = this.killTimes.length;
     this.killTimes = [];
-    await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), ended: killCount });
+    await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
     const cause = `${topology.security.application.name} may run no scripts any more: ${killCount} that did not end had to be ended within minutes`;
     await appendHistory(this.ctx, { kind: "config", cause, by: "steward" });
     report(cause);

@@ -25,7 +25,7 @@ function decide(
   change(snapshot);
   const epoch = snapshot.epoch;
   return decideFastFailover(
-    { ...topology, durability, failover: { profile: "standard" as const, fast, spread: true } },
+    { ...topology, durability, failover: { profile: "standard" as const, fast, propagate: true } },
     { ...MASTER_EXIT, epoch, ...exit },
     snapshot,
   );
@@ -33,9 +33,9 @@ function decide(
 
 describe("fast failover after the master's process exits", () => {
   it("uses the Sentinel that clients query last", () => {
-    expect(decide()).toEqual({ do: "ask", sentinel: "redis-sentinel-3" });
+    expect(decide()).toEqual({ action: "ask", sentinel: "redis-sentinel-3" });
     expect(decide({}, (observed) => Object.assign(observed.sentinels[2]!, { up: false }))).toEqual({
-      do: "ask",
+      action: "ask",
       sentinel: "redis-sentinel-2",
     });
   });
@@ -47,9 +47,9 @@ describe("fast failover after the master's process exits", () => {
     [null, null],
   ])("proceeds if the master's last reply was %s ms ago and down-after is %s ms", (silentMs, downAfterMs) => {
     const decision = decide({}, (observed) =>
-      observed.sentinels.forEach((each) => Object.assign(each, { silentMs, downAfterMs })),
+      observed.sentinels.forEach((each) => Object.assign(each, { lastPingReplyMs: silentMs, downAfterMs })),
     );
-    expect(decision.do).toBe("ask");
+    expect(decision.action).toBe("ask");
   });
 
   it.each<[string, Partial<MasterExit>]>([
@@ -58,7 +58,7 @@ describe("fast failover after the master's process exits", () => {
     ["we were frozen or the clock jumped", { tilted: true }],
     ["redis-sentinel-1 is at another epoch", { epoch: 99 }],
   ])("skips because %s", (reason, exit) => {
-    expect(decide(exit)).toEqual({ do: "skip", why: reason });
+    expect(decide(exit)).toEqual({ action: "skip", reason });
   });
 
   it("skips if an unmanaged replica could be promoted", () => {
@@ -67,8 +67,8 @@ describe("fast failover after the master's process exits", () => {
       observed.sentinels.forEach(({ replicas }) => replicas.push(entry!)),
     );
     expect(decision).toEqual({
-      do: "skip",
-      why: expect.stringContaining("10.0.0.9:6379, which is not ours"),
+      action: "skip",
+      reason: expect.stringContaining("10.0.0.9:6379, which is not ours"),
     });
   });
 
@@ -76,11 +76,11 @@ describe("fast failover after the master's process exits", () => {
     const decision = decide({}, (observed) =>
       Object.assign(observed, { pause: buildDefaultCluster().paused().snapshot.pause }),
     );
-    expect(decision).toEqual({ do: "skip", why: expect.stringContaining("paused by ann") });
+    expect(decision).toEqual({ action: "skip", reason: expect.stringContaining("paused by ann") });
   });
 
   it("skips when `fastFailover` is off", () => {
-    expect(decide({}, () => {}, false)).toEqual({ do: "skip", why: "fastFailover is off" });
+    expect(decide({}, () => {}, false)).toEqual({ action: "skip", reason: "fastFailover is off" });
   });
 
   it.each(["s_down", "o_down", "failover_in_progress"])(
@@ -89,7 +89,7 @@ describe("fast failover after the master's process exits", () => {
       const decision = decide({}, (observed) =>
         Object.assign(observed.sentinels[1]!, { flags: ["master", flag] }),
       );
-      expect(decision).toEqual({ do: "skip", why: `redis-sentinel-2 has seen it already (${flag})` });
+      expect(decision).toEqual({ action: "skip", reason: `redis-sentinel-2 has seen it already (${flag})` });
     },
   );
 
@@ -115,7 +115,7 @@ describe("fast failover after the master's process exits", () => {
     ],
     [
       "it was silent before: redis-sentinel-1 takes it for down any moment",
-      (observed) => Object.assign(observed.sentinels[0]!, { silentMs: 601, downAfterMs: 1000 }),
+      (observed) => Object.assign(observed.sentinels[0]!, { lastPingReplyMs: 601, downAfterMs: 1000 }),
     ],
     ["the master answers", (observed) => Object.assign(observed.nodes[0]!, { state: "up", role: "master" })],
     [
@@ -123,12 +123,12 @@ describe("fast failover after the master's process exits", () => {
       (observed) => observed.nodes.forEach((node) => Object.assign(node, { priority: 0 })),
     ],
   ])("skips because %s", (reason, change) => {
-    expect(decide({}, change)).toEqual({ do: "skip", why: reason });
+    expect(decide({}, change)).toEqual({ action: "skip", reason });
   });
 
   it("avoids a Sentinel in TILT mode, which would not act", () => {
     const decision = decide({}, (observed) => Object.assign(observed.sentinels[2]!, { tilt: true }));
-    expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+    expect(decision).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
   });
 
   it.each([
@@ -139,10 +139,10 @@ describe("fast failover after the master's process exits", () => {
       observed.sentinels
         .slice(-count)
         .forEach(({ replicas }) => replicas.forEach((each) => Object.assign(each, entry)));
-    expect(decide({}, withUnpolledReplicas(1))).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
-    expect(decide({}, withUnpolledReplicas(3))).toMatchObject({ do: "wait" });
+    expect(decide({}, withUnpolledReplicas(1))).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
+    expect(decide({}, withUnpolledReplicas(3))).toMatchObject({ action: "wait" });
     expect(decide({}, (observed) => Object.assign(observed.sentinels[2]!.replicas[0]!, entry))).toEqual({
-      do: "ask",
+      action: "ask",
       sentinel: "redis-sentinel-3",
     });
   });
@@ -152,7 +152,7 @@ describe("fast failover after the master's process exits", () => {
       Object.assign(observed.nodes[1]!, { priority: 0 });
       observed.sentinels[2]!.replicas.slice(1).forEach((each) => Object.assign(each, { runId: null }));
     });
-    expect(decision).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+    expect(decision).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
   });
 
   it("uses only the prepared Sentinel, and skips if it is down", () => {
@@ -160,9 +160,9 @@ describe("fast failover after the master's process exits", () => {
     Object.assign(snapshot.nodes[0]!, { state: "down", role: null });
     const decideWithPrepared = () =>
       decideFastFailover(topology, { ...MASTER_EXIT, epoch: snapshot.epoch }, snapshot, "redis-sentinel-2");
-    expect(decideWithPrepared()).toEqual({ do: "ask", sentinel: "redis-sentinel-2" });
+    expect(decideWithPrepared()).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
     Object.assign(snapshot.sentinels[1]!, { up: false });
-    expect(decideWithPrepared()).toMatchObject({ do: "skip" });
+    expect(decideWithPrepared()).toMatchObject({ action: "skip" });
   });
 
   it("proceeds only if the available Sentinels reach the effective quorum", () => {
@@ -170,8 +170,11 @@ describe("fast failover after the master's process exits", () => {
       Object.assign(observed.sentinels[0]!, { up: false });
       observed.sentinels.slice(1).forEach((each) => Object.assign(each, { quorum }));
     };
-    expect(decide({}, withQuorumAndOneDown(2)).do).toBe("ask");
-    expect(decide({}, withQuorumAndOneDown(3))).toEqual({ do: "skip", why: "only 2 Sentinels can act" });
+    expect(decide({}, withQuorumAndOneDown(2)).action).toBe("ask");
+    expect(decide({}, withQuorumAndOneDown(3))).toEqual({
+      action: "skip",
+      reason: "only 2 Sentinels can act",
+    });
   });
 
   const decideConfirmed = (change: Parameters<typeof decide>[1]) => decide({}, change, true, "confirmed");
@@ -179,9 +182,9 @@ describe("fast failover after the master's process exits", () => {
   const unreachable = { state: "unreachable", role: null, offset: null };
 
   it("proceeds with confirmed durability if a visible replica must have every write", () => {
-    expect(decideConfirmed(() => {})).toMatchObject({ do: "ask" });
+    expect(decideConfirmed(() => {})).toMatchObject({ action: "ask" });
     expect(decideConfirmed((observed) => Object.assign(observed.nodes[1]!, unreachable))).toMatchObject({
-      do: "ask",
+      action: "ask",
     });
   });
 
@@ -189,8 +192,8 @@ describe("fast failover after the master's process exits", () => {
     const hideTwoReplicas = (observed: TestSnapshot) =>
       observed.nodes.slice(1, 3).forEach((node) => Object.assign(node, unreachable));
     const reason = "durability is confirmed, and only 1 of 2 replicas show what they have";
-    expect(decideConfirmed(hideTwoReplicas)).toEqual({ do: "skip", why: reason });
-    expect(decide({}, hideTwoReplicas)).toMatchObject({ do: "ask" });
+    expect(decideConfirmed(hideTwoReplicas)).toEqual({ action: "skip", reason });
+    expect(decide({}, hideTwoReplicas)).toMatchObject({ action: "ask" });
   });
 });
 
@@ -218,13 +221,13 @@ describe("fast failover when a master exits right after its promotion", () => {
         { state: "down" },
       );
       for (const each of observed.sentinels)
-        Object.assign(each, { masterNode: master, watches: master, epoch: 5 });
+        Object.assign(each, { masterNode: master, monitoredNode: master, epoch: 5 });
       const flags = ["master", "disconnected", "failover_in_progress", "force_failover"];
       const replicas = observed.nodes
         .filter(({ node }) => node !== "redis-master")
         .map(({ node, host, port }) => ({ host, port, flags: ["slave", replicaFlags[node] ?? "slave"] }));
       Object.assign(observed.sentinels[2]!, {
-        watches: "redis-master",
+        monitoredNode: "redis-master",
         flags,
         replicas,
         parallelSyncs,
@@ -239,7 +242,7 @@ describe("fast failover when a master exits right after its promotion", () => {
 
   const promotion = { masterNode: "redis-master", epoch: 4 };
   const reconfiguration = { masterNode: master, epoch: 5 };
-  const usesSecondSentinel = { do: "ask", sentinel: "redis-sentinel-2" };
+  const usesSecondSentinel = { action: "ask", sentinel: "redis-sentinel-2" };
 
   it("uses a Sentinel other than the current leader", () => {
     expect(decideDuringFailover(promotion, { [master]: "promoted" })).toEqual(usesSecondSentinel);
@@ -247,20 +250,22 @@ describe("fast failover when a master exits right after its promotion", () => {
 
   it("waits until the leader can no longer reconfigure a replica", () => {
     const reconfSent = { [master]: "promoted", "redis-slave-2": "reconf_sent" };
-    expect(decideDuringFailover(reconfiguration, { [master]: "promoted" })).toMatchObject({ do: "wait" });
+    expect(decideDuringFailover(reconfiguration, { [master]: "promoted" })).toMatchObject({ action: "wait" });
     expect(decideDuringFailover(reconfiguration, reconfSent)).toEqual(usesSecondSentinel);
-    expect(decideDuringFailover(reconfiguration, reconfSent, 2)).toMatchObject({ do: "wait" });
+    expect(decideDuringFailover(reconfiguration, reconfSent, 2)).toMatchObject({ action: "wait" });
     expect(
       decideDuringFailover(reconfiguration, { ...reconfSent, "redis-slave-3": "reconf_inprog" }, 2),
     ).toEqual(usesSecondSentinel);
     const done = { [master]: "promoted", "redis-slave-2": "reconf_done" };
-    expect(decideDuringFailover(reconfiguration, done)).toMatchObject({ do: "wait" });
+    expect(decideDuringFailover(reconfiguration, done)).toMatchObject({ action: "wait" });
     expect(decideDuringFailover(reconfiguration, { ...done, "redis-slave-3": "disconnected" })).toEqual(
       usesSecondSentinel,
     );
   });
 
   it("skips if a Sentinel has promoted a different node", () => {
-    expect(decideDuringFailover(promotion, { "redis-slave-2": "promoted" })).toMatchObject({ do: "skip" });
+    expect(decideDuringFailover(promotion, { "redis-slave-2": "promoted" })).toMatchObject({
+      action: "skip",
+    });
   });
 });

@@ -41,7 +41,9 @@ const MIN_TIME_TO_SDOWN_MS = 400;
  * Whether to force a failover, and through which Sentinel. `wait` means that it may become possible within a
  * few Sentinel ticks.
  */
-export type FastFailoverDecision = { do: "ask"; sentinel: NodeId } | { do: "wait" | "skip"; why: string };
+export type FastFailoverDecision =
+  | { action: "ask"; sentinel: NodeId }
+  | { action: "wait" | "skip"; reason: string };
 
 /**
  * Decides whether to force a failover after the master's process exited, based on a snapshot taken after the
@@ -62,20 +64,20 @@ export function decideFastFailover(
     findSentinelBlocker(topology, exit, snapshot) ??
     findPromotionBlocker(snapshot, exit.master) ??
     findDurabilityBlocker(topology, snapshot, exit.master);
-  if (reason !== null) return { do: "skip", why: reason };
+  if (reason !== null) return { action: "skip", reason };
   const busy = snapshot.sentinels.find((sentinel) => hasJustPromoted(topology, exit.master, sentinel));
   if (busy !== undefined && canStillReconfigureReplicas(topology, busy))
-    return { do: "wait", why: `${busy.node} still has the replicas follow ${exit.master}` };
+    return { action: "wait", reason: `${busy.node} still has the replicas follow ${exit.master}` };
   const free = snapshot.sentinels.filter(
     (sentinel) =>
       canAct(sentinel) && sentinel !== busy && sentinel.node === (preparedSentinel ?? sentinel.node),
   );
-  if (free.length === 0) return { do: "skip", why: "no Sentinel is free to lead" };
+  if (free.length === 0) return { action: "skip", reason: "no Sentinel is free to lead" };
   // Clients query the Sentinels in order, so give the failover to the one that they reach last.
   const leader = free.findLast((sentinel) => hasPolledCandidate(topology, sentinel, snapshot));
   return leader === undefined
-    ? { do: "wait", why: "no Sentinel that is free to lead has polled a replica that may be promoted" }
-    : { do: "ask", sentinel: leader.node };
+    ? { action: "wait", reason: "no Sentinel that is free to lead has polled a replica that may be promoted" }
+    : { action: "ask", sentinel: leader.node };
 }
 
 function findSupervisorBlocker(topology: Topology, exit: MasterExit): string | null {
@@ -102,7 +104,7 @@ function findSentinelBlocker(topology: Topology, exit: MasterExit, snapshot: Sna
     const [foreignReplica] = listPromotableForeignReplicas(topology, sentinel);
     if (foreignReplica !== undefined)
       return `${foreignReplica.host}:${foreignReplica.port}, which is not ours, might be promoted`;
-    if ((sentinel.downAfterMs ?? Infinity) - (sentinel.silentMs ?? 0) < MIN_TIME_TO_SDOWN_MS)
+    if ((sentinel.downAfterMs ?? Infinity) - (sentinel.lastPingReplyMs ?? 0) < MIN_TIME_TO_SDOWN_MS)
       return `it was silent before: ${sentinel.node} takes it for down any moment`;
   }
   return null;
@@ -144,9 +146,9 @@ function isPromotable({ state, role, priority }: RedisStatus): boolean {
 function hasJustPromoted(
   topology: Topology,
   master: NodeId,
-  { flags, watches, replicas }: SentinelStatus,
+  { flags, monitoredNode, replicas }: SentinelStatus,
 ): boolean {
-  if (!flags.includes("failover_in_progress") || watches === master) return false;
+  if (!flags.includes("failover_in_progress") || monitoredNode === master) return false;
   const promoted = replicas.find((replica) => replica.flags.includes("promoted"));
   return promoted !== undefined && findNodeByAddress(topology, promoted.host, promoted.port)?.id === master;
 }
@@ -160,9 +162,9 @@ function hasJustPromoted(
  */
 function canStillReconfigureReplicas(
   topology: Topology,
-  { masterNode, watches, replicas, parallelSyncs }: SentinelStatus,
+  { masterNode, monitoredNode, replicas, parallelSyncs }: SentinelStatus,
 ): boolean {
-  if (masterNode === watches) return false;
+  if (masterNode === monitoredNode) return false;
   const countWithFlags = (...flags: string[]) =>
     replicas.filter((replica) => replica.flags.some((flag) => flags.includes(flag))).length;
   const reconfiguring = countWithFlags("reconf_sent", "reconf_inprog");

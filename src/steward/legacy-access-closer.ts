@@ -28,13 +28,13 @@ export class LegacyAccessCloser {
    */
   async onSnapshot(snapshot: Snapshot): Promise<void> {
     const { ctx } = this;
-    if (!snapshot.oldWay?.isClosing || snapshot.operation !== null || snapshot.pause !== null) return;
+    if (!snapshot.legacyAccess?.isClosing || snapshot.operation !== null || snapshot.pause !== null) return;
     if (ctx.clock.monotonic() - this.lastAttempt < RETRY_INTERVAL_MS) return;
     this.lastAttempt = ctx.clock.monotonic();
     await this.task.run(() =>
       withLease(ctx, "disable legacy access", "repair", async () => {
         // A command may have finished it, or started another migration, since the snapshot.
-        if ((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.over)
+        if ((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.isClosing)
           await disableLegacyAccess(ctx, listUnavailableNodes(snapshot));
       }),
     );

@@ -59,7 +59,7 @@ export class LostWritesRecorder {
             master: recorded.master,
             replId: last.replId,
             checkpoints: [
-              { at: last.at, offset: last.offset, appended: last.appended ?? null, changed: null },
+              { at: last.at, offset: last.offset, appended: last.aofSize ?? null, changed: null },
             ],
           };
   }
@@ -96,14 +96,14 @@ export class LostWritesRecorder {
           .slice(index + 1)
           .some(({ from, to }) => from === divergence.from || to === divergence.from);
         const status = isLast ? nodes.find(({ node }) => node === divergence.from) : undefined;
-        return { ...divergence, copied: hasFullyResynced(divergence, status) };
+        return { ...divergence, didFullResync: hasFullyResynced(divergence, status) };
       });
     this.awaitingRejoin = false; // clear first, so that a concurrently recorded divergence sets it again
     const divergences = await readDivergencePoints(store);
     const next = withResyncResults(divergences);
-    if (next.some(({ copied }, index) => copied !== divergences[index]?.copied))
+    if (next.some(({ didFullResync }, index) => didFullResync !== divergences[index]?.didFullResync))
       await updateDivergencePoints(store, withResyncResults);
-    this.awaitingRejoin ||= next.some(({ copied }) => copied === null);
+    this.awaitingRejoin ||= next.some(({ didFullResync }) => didFullResync === null);
   }
 
   /**

@@ -90,7 +90,7 @@ export class MasterWatcher {
   findExitedMaster(processes: readonly NodeProcess[]): NodeProcess | null {
     const process = processes.find((each) => each.node === this.knownMaster?.master);
     if (process === undefined || this.handledPid === this.knownMaster?.pid) return null;
-    const replaced = this.ctx.runtime.restartsByItself && process.pid !== this.knownMaster?.pid;
+    const replaced = this.ctx.runtime.autoRestarts && process.pid !== this.knownMaster?.pid;
     return process.state === "stopped" || replaced ? process : null;
   }
 
@@ -118,14 +118,14 @@ export class MasterWatcher {
     this.handledPid = knownMaster.pid;
     const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
     const { runtime, topology } = this.ctx;
-    const holdEarly = runtime.restartsByItself && topology.failover.fast && operation === null;
+    const holdEarly = runtime.autoRestarts && topology.failover.fast && operation === null;
     // The runtime is already restarting the node, which would become master again before the decision is
     // made.
     if (holdEarly) await this.holdRestart(knownMaster.master);
     const exit: MasterExit = {
       master: knownMaster.master,
       epoch: knownMaster.epoch,
-      desired: process.wanted,
+      desired: process.shouldRun,
       // A drill kills the master to test the cluster's response, which includes fast failover.
       operation: operation === null || operation.kind === "practise" ? null : operation.name,
       tilted,
@@ -151,22 +151,24 @@ export class MasterWatcher {
   }
 
   private async attemptFailover(exit: MasterExit, isLeaseHeld: boolean): Promise<MasterExitReaction> {
-    const { decision, now: snapshot } = await this.pollDecision(exit);
-    if (decision.do !== "ask")
-      return { from: exit.master, skipReason: decision.why, failoverRequested: false };
+    const { decision, snapshot } = await this.pollDecision(exit);
+    if (decision.action !== "ask")
+      return { from: exit.master, skipReason: decision.reason, failoverRequested: false };
     const ready = await this.prepareSentinel(exit, decision.sentinel, snapshot);
     if ("skipReason" in ready)
       return { from: exit.master, skipReason: ready.skipReason, failoverRequested: false };
     return this.forceFailover(exit.master, decision.sentinel, ready, isLeaseHeld);
   }
 
-  private async pollDecision(exit: MasterExit): Promise<{ decision: FastFailoverDecision; now: Snapshot }> {
+  private async pollDecision(
+    exit: MasterExit,
+  ): Promise<{ decision: FastFailoverDecision; snapshot: Snapshot }> {
     const { clock, topology } = this.ctx;
     const deadline = clock.monotonic() + SENTINEL_READY_TIMEOUT_MS;
     for (;;) {
       const snapshot = await observeWithoutLogs(this.ctx);
       const decision = decideFastFailover(topology, exit, snapshot);
-      if (decision.do !== "wait" || clock.monotonic() > deadline) return { decision, now: snapshot };
+      if (decision.action !== "wait" || clock.monotonic() > deadline) return { decision, snapshot };
       await clock.sleep(20);
     }
   }
@@ -187,7 +189,7 @@ export class MasterWatcher {
       return { skipReason: "durability is confirmed, and the Sentinel does not know who has the most data" };
     const later = await observeWithoutLogs(this.ctx);
     const decision = decideFastFailover(topology, exit, later, sentinel);
-    return decision.do === "ask" ? later : { skipReason: decision.why };
+    return decision.action === "ask" ? later : { skipReason: decision.reason };
   }
 
   private async forceFailover(

@@ -60,9 +60,9 @@ describe("supervisor metrics", () => {
     const getDesiredSeries = async (desired: boolean) => {
       const metrics = new SupervisorMetrics("1.0.0", "local");
       const { snapshot } = createClusterBuilder()
-        .master("a", { wanted: desired })
-        .down("b", { wanted: false })
-        .sentinel("s", { wanted: desired });
+        .master("a", { shouldRun: desired })
+        .down("b", { shouldRun: false })
+        .sentinel("s", { shouldRun: desired });
       metrics.recordSnapshot(snapshot, []);
       return (await metrics.registry.metrics()).match(/^vedette_node_wanted\{.*$/gm);
     };

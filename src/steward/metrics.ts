@@ -125,11 +125,11 @@ export class SupervisorMetrics {
     this.lastObservationTime.set(snapshot.observedAt / 1000);
     this.recordDesiredState(snapshot);
     this.recordCertificates(snapshot);
-    for (const { node, role, maxClients, lastSlowId } of snapshot.nodes) {
+    for (const { node, role, maxClients, lastSlowLogId } of snapshot.nodes) {
       if (role !== null) this.recordRole(node, role);
       if (maxClients !== null) this.maxClients.set({ node }, maxClients);
       // Slow log IDs start at 0, so -1 stands for an empty log.
-      if (role !== null) this.lastSlowId.set({ node }, lastSlowId ?? -1);
+      if (role !== null) this.lastSlowId.set({ node }, lastSlowLogId ?? -1);
     }
   }
 
@@ -194,14 +194,14 @@ export class SupervisorMetrics {
   }
 
   private recordCertificates({ nodes, sentinels }: Snapshot): void {
-    for (const { node, certificateUntil } of [...nodes, ...sentinels]) {
-      if (certificateUntil === null) continue;
+    for (const { node, certificateExpiresAt } of [...nodes, ...sentinels]) {
+      if (certificateExpiresAt === null) continue;
       this.certificateExpiry ??= this.gauge(
         "certificate_expiry_timestamp_seconds",
         "Until when the certificate is valid that the node showed",
         ["node"],
       );
-      this.certificateExpiry.set({ node }, certificateUntil / 1000);
+      this.certificateExpiry.set({ node }, certificateExpiresAt / 1000);
     }
   }
 

@@ -25,7 +25,7 @@ async function setUpBlocker(restrictApplication = true) {
     if (command.toUpperCase() === "ACL") aclCommands.push(args.join(" "));
     return "OK";
   });
-  const nodes = defaults.redis.nodes.map((node) => ({ ...node, reach: server.address }));
+  const nodes = defaults.redis.nodes.map((node) => ({ ...node, connectAddress: server.address }));
   const topology = {
     ...defaults,
     redis: { ...defaults.redis, nodes },
@@ -42,52 +42,52 @@ async function setUpBlocker(restrictApplication = true) {
     report: () => {},
   } as unknown as Context;
   return {
-    gate: new ApplicationBlocker(ctx, new OverloadRecorder(ctx)),
+    blocker: new ApplicationBlocker(ctx, new OverloadRecorder(ctx)),
     store,
-    asked: aclCommands,
-    end: () => server.stop(),
+    aclCommands,
+    stop: () => server.stop(),
   };
 }
 
 it("blocks the application on nodes killed while there was no master, until a master accepts writes", async () => {
-  const { gate, store, asked: aclCommands, end } = await setUpBlocker();
-  await gate.onNodesKilled(["redis-master"], unreachable);
-  await gate.onNodesKilled(["redis-slave-1"], unreachable);
+  const { blocker, store, aclCommands, stop } = await setUpBlocker();
+  await blocker.onNodesKilled(["redis-master"], unreachable);
+  await blocker.onNodesKilled(["redis-slave-1"], unreachable);
   expect(await store.read(DATA_NODE_BLOCK_RECORD)).toEqual({
     since: 1,
     nodes: ["redis-master", "redis-slave-1"],
   });
   expect(await store.readHistory()).toHaveLength(1);
-  await gate.onSnapshot(unreachable);
-  await gate.onSnapshot(fenced);
+  await blocker.onSnapshot(unreachable);
+  await blocker.onSnapshot(fenced);
   expect(aclCommands).toEqual([]);
-  await gate.onSnapshot(healthy);
+  await blocker.onSnapshot(healthy);
   expect(aclCommands).toEqual(["SETUSER app on", "SETUSER app on"]);
   expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
-  await end();
+  await stop();
 });
 
 it("does not block the application if there is a master", async () => {
-  const { gate, store, end } = await setUpBlocker();
-  await gate.onNodesKilled(["redis-slave-1"], healthy);
+  const { blocker, store, stop } = await setUpBlocker();
+  await blocker.onNodesKilled(["redis-slave-1"], healthy);
   expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
-  await end();
+  await stop();
 });
 
 it("records the overload and does not block the application when restrictApplication is off", async () => {
-  const { gate, store, end } = await setUpBlocker(false);
-  await gate.onNodesKilled(["redis-master"], unreachable);
+  const { blocker, store, stop } = await setUpBlocker(false);
+  await blocker.onNodesKilled(["redis-master"], unreachable);
   expect(await store.read(DATA_NODE_BLOCK_RECORD)).toBeNull();
   expect(await store.read(APPLICATION_OVERLOAD_RECORD)).toEqual([
     { cause: "blocked-nodes", node: null, at: 1 },
   ]);
-  await end();
+  await stop();
 });
 
 it("lifts an existing block after restrictApplication is turned off", async () => {
-  const { gate, store, asked: aclCommands, end } = await setUpBlocker(false);
+  const { blocker, store, aclCommands, stop } = await setUpBlocker(false);
   await store.write(DATA_NODE_BLOCK_RECORD, { since: 1, nodes: ["redis-master"] });
-  await gate.onSnapshot(healthy);
+  await blocker.onSnapshot(healthy);
   expect(aclCommands).toEqual(["SETUSER app on"]);
-  await end();
+  await stop();
 });

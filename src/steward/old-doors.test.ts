@@ -13,7 +13,7 @@ import { parseTopology } from "../topology/load.ts";
 import { LegacyAccessTracker } from "./old-doors.ts";
 
 const { topology } = parseTopology("redis: { port: 17000 }", "/srv/app/vedette.yaml", "vedette.yaml");
-const forwarders = [{ node: "redis-master", host: "127.0.0.1", port: 6379, plain: true }];
+const forwarders = [{ node: "redis-master", host: "127.0.0.1", port: 6379, isPlaintext: true }];
 const bulkStrings = (...values: string[]) =>
   values.map((value) => `$${value.length}\r\n${value}\r\n`).join("");
 
@@ -62,14 +62,15 @@ it("records clients that connect between two observations, and rejects connectio
   const legacyAccess = {
     since: 1,
     clients: [],
-    last: 1,
+    lastUsedAt: 1,
     hasUsers: false,
     hasAnonymousUser: false,
     isClosing: false,
   };
-  const forwarder = { node: "redis-master", host: "127.0.0.1", port: port ?? 0, plain: false };
+  const forwarder = { node: "redis-master", host: "127.0.0.1", port: port ?? 0, isPlaintext: false };
   const { snapshot } = buildDefaultCluster();
-  const observe = () => tracker.onSnapshot({ ...snapshot, oldWay: { ...legacyAccess, doors: [forwarder] } });
+  const observe = () =>
+    tracker.onSnapshot({ ...snapshot, legacyAccess: { ...legacyAccess, endpoints: [forwarder] } });
   const readClients = async () => (await store.read(LEGACY_CLIENTS_RECORD))?.clients;
   const connectClient = async () => {
     const client = connect({ host: "127.0.0.1", port: forwarder.port });
@@ -94,6 +95,6 @@ it("records clients that connect between two observations, and rejects connectio
     intervalMs: 5,
   });
   expect(await readClients()).toEqual([]);
-  await tracker.onSnapshot({ ...snapshot, oldWay: null });
+  await tracker.onSnapshot({ ...snapshot, legacyAccess: null });
   node.close();
 });

@@ -33,8 +33,8 @@ export class LegacyAccessTracker {
     this.forwarders = new PortForwarders(ctx, maxClients);
   }
 
-  async onSnapshot({ oldWay: legacyAccess }: Snapshot): Promise<void> {
-    await this.forwarders.reconcile(legacyAccess?.doors ?? []);
+  async onSnapshot({ legacyAccess }: Snapshot): Promise<void> {
+    await this.forwarders.reconcile(legacyAccess?.endpoints ?? []);
     if (legacyAccess) await this.recordClients(legacyAccess);
   }
 
@@ -45,7 +45,9 @@ export class LegacyAccessTracker {
       this.legacyUserClients = await listLegacyUserClients(this.ctx);
     }
     const proxyClients =
-      topology.proxy !== null && legacyAccess.doors.some(needsTlsTranslation) ? [PROXY_CLIENTS_LABEL] : [];
+      topology.proxy !== null && legacyAccess.endpoints.some(needsTlsTranslation)
+        ? [PROXY_CLIENTS_LABEL]
+        : [];
     const clients = [
       ...new Set([...proxyClients, ...this.forwarders.collectClients(), ...this.legacyUserClients]),
     ]
@@ -55,6 +57,6 @@ export class LegacyAccessTracker {
     if (current === this.lastRecorded) return;
     // Write an empty list too, because its time shows when the last client was seen.
     this.lastRecorded = current;
-    await runtime.store.write(LEGACY_CLIENTS_RECORD, { clients, last: clock.now() }, { synced: false });
+    await runtime.store.write(LEGACY_CLIENTS_RECORD, { clients, lastUsedAt: clock.now() }, { synced: false });
   }
 }

@@ -27,18 +27,18 @@ const before: ReplicationPositions = {
 describe("updatePositions", () => {
   it("records the master's AOF position, so that a later supervisor can find its last writes", () => {
     const { snapshot } = buildDefaultCluster();
-    const appended = { bytes: 7, rewritten: 5 };
+    const appended = { bytes: 7, baseBytes: 5 };
     const persistence = {
       aofEnabled: true,
       lastSaveOk: true,
       lastAofWriteOk: true,
       lastAofRewriteOk: true,
-      appended,
+      aofSize: appended,
     };
     const nodes = snapshot.nodes.map((status) => ({ ...status, persistence }));
     const positions = updatePositions(null, { ...snapshot, nodes }, {});
-    expect(positions.nodes["redis-master"]).toMatchObject({ appended });
-    expect(positions.nodes["redis-slave-1"]).not.toHaveProperty("appended");
+    expect(positions.nodes["redis-master"]).toMatchObject({ aofSize: appended });
+    expect(positions.nodes["redis-slave-1"]).not.toHaveProperty("aofSize");
   });
 
   it("records the master and the synced replicas with their data IDs", () => {
@@ -150,10 +150,10 @@ function createRecords(
   return {
     redis: all.map((node) => ({
       node,
-      known: true,
-      follows: null,
+      hasConfig: true,
+      replicaOf: null,
       hasData: true,
-      unread: null,
+      orphanedData: null,
       format: null,
       dataId: "data",
       epoch: 0,

@@ -45,9 +45,17 @@ function getPosition(
     return null;
   const keys = Object.values(status.keys ?? {}).reduce((sum, count) => sum + count, 0);
   const role = isMaster ? "master" : "replica";
-  const appended = isMaster ? status.persistence?.appended : null;
+  const appended = isMaster ? status.persistence?.aofSize : null;
   const { replId, offset } = status;
-  return { at: snapshot.observedAt, role, replId, offset, keys, dataId, ...(appended && { appended }) };
+  return {
+    at: snapshot.observedAt,
+    role,
+    replId,
+    offset,
+    keys,
+    dataId,
+    ...(appended && { aofSize: appended }),
+  };
 }
 
 function serializeWithoutTimes(positions: ReplicationPositions): string {

@@ -34,14 +34,14 @@ async function setUp(yaml: string, clientUser = "app") {
   const pool = new ConnectionPool();
   const { topology } = parseTopology(`security: { auth: acl }\n${yaml}`, "/srv/vedette.yaml", "vedette.yaml");
   for (const node of [...topology.redis.nodes, ...topology.sentinel.nodes])
-    Object.assign(node, { reach: server.address });
+    Object.assign(node, { connectAddress: server.address });
   const store = createMemoryStore();
   const clock = { time: 1, monotonic: () => 0, now: () => clock.time, sleep: async () => {} };
   const runtime = { store, getUsage: async () => ({ memoryBytes: 2 ** 30 }) };
   const ctx = { topology, clock, access: NO_CREDENTIALS, runtime, report: () => {} } as unknown as Context;
   const blocker = new SentinelAccessBlocker(ctx);
   onTestFinished(() => (blocker.close(), pool.close(), server.stop()));
-  return { ctx, pool, gate: blocker, store, clock, changes };
+  return { ctx, pool, blocker, store, clock, changes };
 }
 
 type Fixture = Awaited<ReturnType<typeof setUp>>;
@@ -70,7 +70,7 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
     "CLIENT KILL TYPE pubsub USER app",
     ({ ctx }) => new SentinelMemoryGuard(ctx, new OverloadRecorder(ctx)).onSnapshot(),
   ],
-  ["flooded Sentinels", "ACL SETUSER app off", ({ gate }) => gate.onSnapshot(flooded)],
+  ["flooded Sentinels", "ACL SETUSER app off", ({ blocker }) => blocker.onSnapshot(flooded)],
   [
     "a full node",
     "CLIENT KILL ID 99",
@@ -92,9 +92,9 @@ describe.each<[string, string, (fixture: Fixture) => Promise<void>]>([
 });
 
 it("lifts an existing block at the Sentinels after restrictApplication is turned off", async () => {
-  const { gate, store, changes } = await setUp("");
+  const { blocker, store, changes } = await setUp("");
   await store.write(SENTINEL_BLOCK_RECORD, { since: 1, sentinels: ["redis-sentinel-1"] });
-  await gate.onSnapshot(healthy);
+  await blocker.onSnapshot(healthy);
   expect(changes).toEqual(["ACL SETUSER app on"]);
 });
 
@@ -103,10 +103,10 @@ it("closes unauthenticated connections by default, except while the application 
   const guard = new ConnectionSlotGuard(ctx, pool);
   await guard.onSnapshot({
     ...full,
-    oldWay: {
+    legacyAccess: {
       since: 1,
-      last: 1,
-      doors: [],
+      lastUsedAt: 1,
+      endpoints: [],
       clients: [],
       hasUsers: true,
       hasAnonymousUser: true,

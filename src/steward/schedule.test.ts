@@ -43,26 +43,26 @@ describe("a cron schedule", () => {
     const yesterday = createScheduleRecord(nightly(), parseTime("2026-03-09T12:00:00Z"));
     expect(planScheduledRun(nightly(), yesterday, due + jitter - 1)).toBeNull();
     const today = planScheduledRun(nightly(), yesterday, due + jitter);
-    expect(today).toEqual({ handled: due, at: due + jitter, running: true, tries: 1, failed: null });
-    expect(planScheduledRun(nightly(), { ...yesterday, handled: due }, due + jitter + 1_000)).toBeNull();
+    expect(today).toEqual({ lastDueAt: due, at: due + jitter, running: true, attempts: 1, error: null });
+    expect(planScheduledRun(nightly(), { ...yesterday, lastDueAt: due }, due + jitter + 1_000)).toBeNull();
     const later = parseTime("2026-03-12T09:00:00Z");
-    expect(planScheduledRun(nightly(), yesterday, later)?.handled).toBe(parseTime("2026-03-12T02:00:00Z"));
+    expect(planScheduledRun(nightly(), yesterday, later)?.lastDueAt).toBe(parseTime("2026-03-12T02:00:00Z"));
   });
 
   it("retries a failed or interrupted run with backoff, up to the attempt limit", () => {
     const due = parseTime("2026-03-10T02:00:00Z");
-    let record = { handled: due, at: due, running: false, tries: 1, failed: "no room" as string | null };
+    let record = { lastDueAt: due, at: due, running: false, attempts: 1, error: "no room" as string | null };
     const waits: number[] = [];
     for (let now = due; now < due + 12 * 3_600_000; now += 60_000) {
       const retry = planScheduledRun(nightly(), record, now);
       if (retry === null) continue;
-      expect(retry).toMatchObject({ handled: due, running: true, failed: "no room" });
+      expect(retry).toMatchObject({ lastDueAt: due, running: true, error: "no room" });
       waits.push((now - record.at) / 60_000);
       record = { ...retry, running: false };
     }
     expect(waits).toEqual([10, 20, 40]);
-    const killed = { handled: due, at: due, running: true, tries: 1, failed: null };
+    const killed = { lastDueAt: due, at: due, running: true, attempts: 1, error: null };
     expect(planScheduledRun(nightly(), killed, due + 599_999)).toBeNull();
-    expect(planScheduledRun(nightly(), killed, due + 600_000)?.failed).toBe("it was cut short");
+    expect(planScheduledRun(nightly(), killed, due + 600_000)?.error).toBe("it was cut short");
   });
 });

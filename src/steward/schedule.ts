@@ -49,12 +49,14 @@ export function planScheduledRun(
   now: number,
 ): ScheduledTaskStatus | null {
   const due = getLastScheduledTime(schedule, now);
-  const started = { at: now, running: true, failed: before.running ? "it was cut short" : before.failed };
-  if (due !== null && due > before.handled)
-    return now < due + getScheduleJitterMs(schedule, due) ? null : { ...started, handled: due, tries: 1 };
-  if ((before.failed === null && !before.running) || before.tries >= MAX_ATTEMPTS) return null;
-  if (now < before.at + FIRST_RETRY_DELAY_MS * 2 ** (before.tries - 1)) return null;
-  return { ...started, handled: before.handled, tries: before.tries + 1 };
+  const started = { at: now, running: true, error: before.running ? "it was cut short" : before.error };
+  if (due !== null && due > before.lastDueAt)
+    return now < due + getScheduleJitterMs(schedule, due)
+      ? null
+      : { ...started, lastDueAt: due, attempts: 1 };
+  if ((before.error === null && !before.running) || before.attempts >= MAX_ATTEMPTS) return null;
+  if (now < before.at + FIRST_RETRY_DELAY_MS * 2 ** (before.attempts - 1)) return null;
+  return { ...started, lastDueAt: before.lastDueAt, attempts: before.attempts + 1 };
 }
 
 /**
@@ -63,10 +65,10 @@ export function planScheduledRun(
  */
 export function createScheduleRecord(schedule: CronSchedule, now: number): ScheduledTaskStatus {
   return {
-    handled: getLastScheduledTime(schedule, now) ?? now,
+    lastDueAt: getLastScheduledTime(schedule, now) ?? now,
     at: now,
     running: false,
-    tries: 0,
-    failed: null,
+    attempts: 0,
+    error: null,
   };
 }

@@ -36,7 +36,7 @@ export interface PropagatedFailover {
   from: NodeId | null;
   to: NodeId;
   epoch: number;
-  durationsMs: { promoted: number; spread: number };
+  durationsMs: { promoted: number; propagated: number };
 }
 
 export interface FailoverPropagatorEvents {
@@ -153,7 +153,7 @@ export class FailoverPropagator {
       otherReplicas: others,
     });
     const from = findNodeByAddress(ctx.topology, decided.from.host, decided.from.port)?.id ?? null;
-    const durationsMs = { promoted: promotedMs, spread: elapsedMs() };
+    const durationsMs = { promoted: promotedMs, propagated: elapsedMs() };
     this.events.onPropagated({ leader: leader.id, from, to: to.id, epoch: decided.epoch, durationsMs });
     return null;
   }

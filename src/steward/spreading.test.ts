@@ -42,7 +42,7 @@ function decide(
   };
   const { failover } = topology;
   const decision = decidePropagation(
-    { ...topology, failover: { ...failover, spread: propagate } },
+    { ...topology, failover: { ...failover, propagate } },
     { ...DECIDED, ...decided },
     facts,
   );

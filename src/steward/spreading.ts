@@ -77,7 +77,7 @@ function findSupervisorBlocker(
   topology: Topology,
   { blockedReason, ageMs }: PropagationInput,
 ): string | null {
-  if (!topology.failover.spread) return "spreadDecision is off";
+  if (!topology.failover.propagate) return "spreadDecision is off";
   if (blockedReason !== null) return blockedReason;
   return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
 }

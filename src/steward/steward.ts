@@ -36,7 +36,7 @@ export interface SupervisorEnvironment {
   describeExit(node: NodeId, pid: number | null): string | null;
   readPositions(): ReplicationPositions | null;
   writePositions(positions: ReplicationPositions): void;
-  recordCrashLoop(node: NodeId, reason: string, nextTryAt: number | null): void;
+  recordCrashLoop(node: NodeId, reason: string, nextRetryAt: number | null): void;
   clearCrashLoop(node: NodeId): void;
   rotateLogs(): void;
   /** Called after each observation of the cluster. */
@@ -167,7 +167,8 @@ export class Supervisor {
       const canAct = (await reconcilePause(this.ctx)) === null && !tilted && this.snapshot !== null;
       await this.nodeRestarter.runPass(processes, this.snapshot, canAct);
       const auxServices =
-        this.snapshot?.companions.filter((each) => (each.missing ?? each.blocked) === null) ?? [];
+        this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
+        [];
       await this.auxServiceRestarter.runPass(auxServices, null, canAct);
       if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
         this.lastHousekeepingAt = now;
@@ -196,14 +197,14 @@ export class Supervisor {
       this.ctx.report(`the master ${from} has ended; left to Sentinel's own pace: ${reaction.skipReason}`);
       return;
     }
-    const { promoted: to, epoch, askedAt, durationsMs } = reaction.promotion;
+    const { promoted: to, epoch, requestedAt, durationsMs } = reaction.promotion;
     this.masterChanges.markRecorded(to, epoch);
     this.recordEvent({
       kind: "failover",
       from,
       to,
       epoch,
-      askedAt,
+      requestedAt,
       durationsMs,
       candidates: reaction.candidates,
       cause: "master process died; failover started immediately",
@@ -329,9 +330,9 @@ export class Supervisor {
     return {
       onDown: (node: NodeId, cause: string) => this.recordEvent({ kind: "node-down", node, cause }),
       onUp: (node: NodeId, pid: number) => this.recordEvent({ kind: "node-up", node, cause: `pid ${pid}` }),
-      onCrashLoop: (node: NodeId, reason: string, { nextTryAt, isFirstReport }: CrashLoopUpdate) => {
+      onCrashLoop: (node: NodeId, reason: string, { nextRetryAt, isFirstReport }: CrashLoopUpdate) => {
         if (isFirstReport) this.recordEvent({ kind: "gave-up", node, cause: reason });
-        this.environment.recordCrashLoop(node, reason, nextTryAt);
+        this.environment.recordCrashLoop(node, reason, nextRetryAt);
       },
       onRecovered: (node: NodeId) => this.environment.clearCrashLoop(node),
       onStartFailed: (node: NodeId, reason: string) =>

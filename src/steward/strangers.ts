@@ -33,11 +33,11 @@ export class ConnectionSlotGuard {
     private readonly pool: ConnectionPool,
   ) {}
 
-  async onSnapshot({ nodes, sentinels, oldWay: legacyAccess }: Snapshot): Promise<void> {
+  async onSnapshot({ nodes, sentinels, legacyAccess }: Snapshot): Promise<void> {
     // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
     if (this.ctx.topology.security.auth === "off" || legacyAccess) return;
     const crowded = [...nodes, ...sentinels].filter(
-      (each) => !each.open && areConnectionSlotsScarce(each) && !this.inProgress.has(each.node),
+      (each) => !each.allowsAnonymous && areConnectionSlotsScarce(each) && !this.inProgress.has(each.node),
     );
     await Promise.all(crowded.map((each) => this.freeSlots(each.node, each)));
   }
@@ -54,7 +54,7 @@ export class ConnectionSlotGuard {
         const before = this.queue;
         const round = before.then(() => this.killExcessClients(id, current));
         this.queue = round.catch(() => {});
-        const { clients, gone: killed } = await round;
+        const { clients, killed } = await round;
         totalKilled += killed;
         current = { ...slots, clients };
         if (killed === 0 || !areSlotsNearlyFull(current)) break;
@@ -71,7 +71,7 @@ export class ConnectionSlotGuard {
   private async killExcessClients(
     id: NodeId,
     slots: ConnectionSlots,
-  ): Promise<{ clients: number; gone: number }> {
+  ): Promise<{ clients: number; killed: number }> {
     const { topology, access } = this.ctx;
     const { auth, application } = topology.security;
     const options = {
@@ -91,7 +91,7 @@ export class ConnectionSlotGuard {
       await connection.callPipelined(
         ids.slice(offset, offset + KILL_BATCH_SIZE).map((each) => ["CLIENT", "KILL", "ID", each] as const),
       );
-    return { clients: list.trim().split("\n").length, gone: ids.length };
+    return { clients: list.trim().split("\n").length, killed: ids.length };
   }
 }
 

@@ -61,7 +61,7 @@ it("spares a node that responds, loads or saves data, is frozen, waits for the d
 
 it("spares a node that has the only copy of the data, and all nodes during an operation", async () => {
   expect(await observeForOneMinute({}, busy, { appendOnly: false })).toEqual([]);
-  expect(await observeForOneMinute({}, busy, { snapshot: { operation: { waits: false } as never } })).toEqual(
-    [],
-  );
+  expect(
+    await observeForOneMinute({}, busy, { snapshot: { operation: { isWaiting: false } as never } }),
+  ).toEqual([]);
 });

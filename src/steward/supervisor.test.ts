@@ -43,7 +43,7 @@ beforeEach(() => {
       getOperation: async () =>
         operation === null
           ? null
-          : { name: operation, kind: "change", pid: 1, since: 1, token: 1, waits: isWaiting },
+          : { name: operation, kind: "change", pid: 1, since: 1, token: 1, isWaiting },
     }),
     acquireLease: async (name, kind) => {
       if (operation !== null && !(kind === "repair" && isWaiting)) throw new Error(`${operation} is at work`);
@@ -54,7 +54,7 @@ beforeEach(() => {
     start: async (node) => {
       events.push(`start ${node}`);
       onStart(node);
-      return { pid: 1, already: false };
+      return { pid: 1, alreadyRunning: false };
     },
   };
   const ctx: Context = { ...createContext(topology, runtime as Runtime, NO_SECRETS), clock };
@@ -63,19 +63,19 @@ beforeEach(() => {
     {
       onDown: (node, cause) => events.push(`down ${node}: ${cause}`),
       onUp: (node, pid) => events.push(`up ${node} ${pid}`),
-      onCrashLoop: (node, reason, { nextTryAt, isFirstReport }) => {
-        const when = nextTryAt === null ? "runs" : `again after ${nextTryAt - now} ms`;
-        if (isFirstReport || nextTryAt !== null)
+      onCrashLoop: (node, reason, { nextRetryAt, isFirstReport }) => {
+        const when = nextRetryAt === null ? "runs" : `again after ${nextRetryAt - now} ms`;
+        if (isFirstReport || nextRetryAt !== null)
           events.push(`${isFirstReport ? "fails" : "still fails"} ${node}: ${reason}; ${when}`);
         // Simulate the supervisor storing the restart state.
         table.set(node, {
           ...(table.get(node) ?? createProcess(node, null)),
-          failing: { why: reason, nextTryAt },
+          crashLoop: { reason, nextRetryAt: nextRetryAt },
         });
       },
       onRecovered: (node) => {
         events.push(`holds ${node}`);
-        table.set(node, { ...(table.get(node) ?? createProcess(node, null)), failing: null });
+        table.set(node, { ...(table.get(node) ?? createProcess(node, null)), crashLoop: null });
       },
       onStartFailed: (node, reason) => events.push(`failed ${node}: ${reason}`),
     },
@@ -88,7 +88,16 @@ beforeEach(() => {
 
 function createProcess(node: string, pid: number | null, overrides: Partial<NodeProcess> = {}): NodeProcess {
   const state = pid === null ? "stopped" : "running";
-  return { node, state, pid, startedAt: null, reason: null, wanted: true, gaveUp: false, ...overrides };
+  return {
+    node,
+    state,
+    pid,
+    startedAt: null,
+    reason: null,
+    shouldRun: true,
+    isInBackoff: false,
+    ...overrides,
+  };
 }
 
 function simulateExit(node: string, overrides: Partial<NodeProcess> = {}): void {
@@ -137,7 +146,7 @@ describe("ProcessRestarter", () => {
 
   it("does not restart a node that was stopped on request", async () => {
     await runPass();
-    simulateExit("redis-slave-1", { wanted: false });
+    simulateExit("redis-slave-1", { shouldRun: false });
     expect(await runPass()).toEqual(["down redis-slave-1: stopped on request"]);
     expect(await runPass()).toEqual([]);
   });
@@ -180,7 +189,7 @@ describe("ProcessRestarter", () => {
   it("does not start a node that was stopped on request while waiting for the lease", async () => {
     await runPass();
     const staleStatus = createProcess("redis-slave-1", null);
-    simulateExit("redis-slave-1", { wanted: false });
+    simulateExit("redis-slave-1", { shouldRun: false });
     events = [];
     await restarter.runPass([staleStatus], null, true);
     expect(events).not.toContain("start redis-slave-1");
@@ -235,7 +244,7 @@ describe("ProcessRestarter", () => {
       .sentinels(1);
     table.set(
       "redis-slave-1",
-      createProcess("redis-slave-1", 77, { failing: { why: "x", nextTryAt: null } }),
+      createProcess("redis-slave-1", 77, { crashLoop: { reason: "x", nextRetryAt: null } }),
     );
     for (let i = 0; i < 10; i++)
       expect(await runPass({ after: 30_000, snapshot: loading.snapshot })).toEqual([]);
@@ -261,8 +270,8 @@ describe("ProcessRestarter", () => {
   });
 
   it("resets a crash loop after a manual start, even if the node exits again before the next pass", async () => {
-    const failing = { why: "x", nextTryAt: now + 60_000 };
-    simulateExit("redis-slave-1", { failing });
+    const failing = { reason: "x", nextRetryAt: now + 60_000 };
+    simulateExit("redis-slave-1", { crashLoop: failing });
     expect(await runPass()).toEqual([expect.stringContaining("still fails")]);
     simulateExit("redis-slave-1"); // `vedette start` cleared the restart state, and the server exited before this pass
     expect(await runPass()).toContain("start redis-slave-1");

@@ -25,7 +25,7 @@ export interface ProcessRestarterEvents {
 
 export interface CrashLoopUpdate {
   /** Time of the next restart, as Unix time in ms; null while the node runs. */
-  nextTryAt: number | null;
+  nextRetryAt: number | null;
   /** True for the first report of this crash loop. */
   isFirstReport: boolean;
 }
@@ -88,20 +88,20 @@ export class ProcessRestarter {
       // While restarts are suspended, keep resetting the exit time. The Sentinels were paused too and must
       // get their full time to decide first.
       if (!canAct && process.pid === null) watched.exitedAt = this.ctx.clock.monotonic();
-      const managesRestarts = this.ctx.runtime.restartsByItself !== "always"; // Kubernetes restarts it with its own backoff
-      if (process.state === "stopped" && process.wanted && canAct && managesRestarts) {
+      const managesRestarts = this.ctx.runtime.autoRestarts !== "always"; // Kubernetes restarts it with its own backoff
+      if (process.state === "stopped" && process.shouldRun && canAct && managesRestarts) {
         await this.restartIfDue(process.node, watched, snapshot);
       }
     }
   }
 
   /** Reports a process exit, with its exit status and the reason from its log. */
-  private async reportExit({ node, pid, wanted }: NodeProcess): Promise<void> {
+  private async reportExit({ node, pid, shouldRun }: NodeProcess): Promise<void> {
     const previousPid = this.watched.get(node)?.pid ?? null;
     // A changed PID also counts as an exit, because Docker can restart a container between two passes.
-    if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.restartsByItself))
+    if (previousPid === null || pid === previousPid || (pid !== null && !this.ctx.runtime.autoRestarts))
       return;
-    if (!wanted && pid === null) return this.events.onDown(node, "stopped on request");
+    if (!shouldRun && pid === null) return this.events.onDown(node, "stopped on request");
     const reason = await this.exitInfo.readExitReason(node);
     const exitStatus = this.exitInfo.describeExit(node, previousPid) ?? "its process is gone";
     this.events.onDown(node, reason === null ? exitStatus : `${exitStatus}: ${reason}`);
@@ -120,7 +120,7 @@ export class ProcessRestarter {
     const now = this.ctx.clock.monotonic();
     // A manual start deletes the restart state. That resets the failure history, even if the process has
     // exited again.
-    if (process.failing && watched.crashLoop !== null) watched.crashLoop.recordObserved = true;
+    if (process.crashLoop && watched.crashLoop !== null) watched.crashLoop.recordObserved = true;
     else if (watched.crashLoop?.recordObserved === true)
       Object.assign(watched, { crashLoop: null, restarts: [] });
     if (process.pid !== null && process.pid !== watched.pid) {
@@ -179,7 +179,7 @@ export class ProcessRestarter {
     if (lease === null) return; // an operation has just started; retry in the next pass
     try {
       const process = (await this.processes.inspect()).find((each) => each.node === node);
-      if (process?.wanted && process.state === "stopped") await work();
+      if (process?.shouldRun && process.state === "stopped") await work();
     } finally {
       await lease.release();
     }
@@ -196,12 +196,12 @@ export class ProcessRestarter {
     const { tries, recordObserved } = watched.crashLoop ?? { tries: 0, recordObserved: false };
     watched.crashLoop = { reason, tries, recordObserved, reportedExitAt: watched.exitedAt };
     this.events.onCrashLoop(node, reason, {
-      nextTryAt: clock.now() + restartAt - clock.monotonic(),
+      nextRetryAt: clock.now() + restartAt - clock.monotonic(),
       isFirstReport,
     });
     // Stop the runtime's own restarts. Each futile attempt loads all data and replies -LOADING, which
     // Sentinel treats as alive.
-    if (runtime.restartsByItself) await runtime.stop(node, "kill", KILL_TIMEOUT_MS);
+    if (runtime.autoRestarts) await runtime.stop(node, "kill", KILL_TIMEOUT_MS);
   }
 
   private async restart(node: NodeId, watched: WatchedProcess): Promise<void> {
@@ -216,14 +216,16 @@ export class ProcessRestarter {
       watched.exitedAt = null;
       // Starting a node deletes its restart state, so record it again: the crash loop is not over.
       if (crashLoop !== null)
-        this.events.onCrashLoop(node, crashLoop.reason, { nextTryAt: null, isFirstReport: false });
+        this.events.onCrashLoop(node, crashLoop.reason, { nextRetryAt: null, isFirstReport: false });
     }
   }
 }
 
 /** Restores the crash-loop state that a previous supervisor recorded. */
-function restoreCrashLoopState({ failing }: NodeProcess): WatchedProcess["crashLoop"] {
-  return failing ? { reason: failing.why, tries: 0, reportedExitAt: null, recordObserved: true } : null;
+function restoreCrashLoopState({ crashLoop }: NodeProcess): WatchedProcess["crashLoop"] {
+  return crashLoop
+    ? { reason: crashLoop.reason, tries: 0, reportedExitAt: null, recordObserved: true }
+    : null;
 }
 
 function isUp({ node, state }: NodeProcess, snapshot: Snapshot | null): boolean {

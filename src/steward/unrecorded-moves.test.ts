@@ -96,7 +96,7 @@ describe("detecting master changes", () => {
 
 it("marks a failover as requested if the old master was stopped on request, but not if it crashed", () => {
   const snapshotWithDownMaster = (desired: boolean) =>
-    createClusterBuilder().down(A, { wanted: desired }).replica(B).sentinels(1).snapshot;
+    createClusterBuilder().down(A, { shouldRun: desired }).replica(B).sentinels(1).snapshot;
   expect(getRequestedFailoverFlag({ kind: "failover", from: A }, snapshotWithDownMaster(false))).toEqual({
     onRequest: true,
   });

@@ -9,10 +9,10 @@ it("reports an outage once at the second failed observation, and once when write
   const started = trackWriteOutage(null, firstFailure, 2_000);
   expect(started).toEqual({
     events: [{ time: 1_000, kind: "writes-stopped", cause: firstFailure.reason }],
-    outage: { since: 1_000, seenAt: 2_000 },
+    outage: { since: 1_000, observedAt: 2_000 },
   });
   const later = trackWriteOutage(started.outage, firstFailure, 9_000);
-  expect(later).toEqual({ events: [], outage: { since: 1_000, seenAt: 9_000 } });
+  expect(later).toEqual({ events: [], outage: { since: 1_000, observedAt: 9_000 } });
   expect(trackWriteOutage(later.outage, null, 11_000)).toEqual({
     events: [{ time: 11_000, kind: "writes-again", cause: "after 10s" }],
     outage: null,
@@ -20,7 +20,7 @@ it("reports an outage once at the second failed observation, and once when write
 });
 
 it("ends a previous supervisor's outage at its last observation after a long gap", () => {
-  const inherited = { since: 1_000, seenAt: 5_000 };
+  const inherited = { since: 1_000, observedAt: 5_000 };
   const endEvent = {
     time: 5_000,
     kind: "writes-again",
@@ -34,6 +34,6 @@ it("ends a previous supervisor's outage at its last observation after a long gap
   // A supervisor that restarted immediately continues the same outage.
   expect(trackWriteOutage(inherited, { ...firstFailure, at: 8_000 }, 9_000)).toEqual({
     events: [],
-    outage: { since: 1_000, seenAt: 9_000 },
+    outage: { since: 1_000, observedAt: 9_000 },
   });
 });

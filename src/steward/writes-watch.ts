@@ -30,12 +30,12 @@ export function trackWriteOutage(
   firstFailure: { at: number; reason: string } | null,
   now: number,
 ): OutageUpdate {
-  const hasObservationGap = outage !== null && now - outage.seenAt > MAX_OBSERVATION_GAP_MS;
+  const hasObservationGap = outage !== null && now - outage.observedAt > MAX_OBSERVATION_GAP_MS;
   if (outage !== null && (firstFailure === null || hasObservationGap)) {
     const formatElapsed = (until: number) =>
       `after ${prettyMs(Math.max(0, until - outage.since), { compact: true })}`;
     const [time, cause] = hasObservationGap
-      ? [outage.seenAt, `${formatElapsed(outage.seenAt)} or later: nobody watched from then on`]
+      ? [outage.observedAt, `${formatElapsed(outage.observedAt)} or later: nobody watched from then on`]
       : [now, formatElapsed(now)];
     const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-again", cause };
     const next =
@@ -45,10 +45,10 @@ export function trackWriteOutage(
     return { ...next, events: [endEvent, ...next.events] };
   }
   if (firstFailure === null || firstFailure.at === now) return { events: [], outage };
-  if (outage !== null) return { events: [], outage: { ...outage, seenAt: now } };
+  if (outage !== null) return { events: [], outage: { ...outage, observedAt: now } };
   return {
     events: [{ time: firstFailure.at, kind: "writes-stopped", cause: firstFailure.reason }],
-    outage: { since: firstFailure.at, seenAt: now },
+    outage: { since: firstFailure.at, observedAt: now },
   };
 }
 

@@ -38,6 +38,6 @@ export function listConsoleCertificateNames(
 export function listNodeCertificateNames(topology: Topology, node: ClusterNode): string[] {
   const bound = node.bind.map(parseBindEntry).filter((address) => !isWildcardAddress(address));
   const containerNames = topology.runtime === "docker" ? [getContainerName(topology.name, node.id)] : [];
-  const all = [node.host, node.reach.host, ...bound, node.id, ...containerNames, ...LOOPBACK_NAMES];
+  const all = [node.host, node.connectAddress.host, ...bound, node.id, ...containerNames, ...LOOPBACK_NAMES];
   return [...new Set(all)];
 }

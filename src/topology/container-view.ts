@@ -34,7 +34,10 @@ export const CONTAINER_CONFIG_DIR = "/vedette";
  * directory is inside the container.
  */
 export function toContainerNetworkView(topology: Topology): Topology {
-  const direct = mapNodes(topology, (node) => ({ ...node, reach: { host: node.host, port: node.port } }));
+  const direct = mapNodes(topology, (node) => ({
+    ...node,
+    connectAddress: { host: node.host, port: node.port },
+  }));
   return { ...direct, stateDir: `${CONTAINER_STATE_DIR}/${topology.name}` };
 }
 
@@ -58,7 +61,7 @@ function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node:
   const unprotected: Directive = {
     name: "protected-mode",
     args: ["no"],
-    origin: { from: "derived", why: "in a network of its own" },
+    origin: { from: "derived", reason: "in a network of its own" },
   };
   const directives = node.directives.filter(
     ({ name, origin }) => name !== unprotected.name || origin.from === "file",
@@ -67,7 +70,7 @@ function bindToAllInterfaces<Node extends ClusterNode>(topology: Topology, node:
   return {
     ...node,
     bind: ["0.0.0.0"],
-    announced: { from: "derived", why: "in a network of its own" },
+    announceOrigin: { from: "derived", reason: "in a network of its own" },
     directives: isConfigured ? directives : [...directives, unprotected],
   };
 }
@@ -88,5 +91,5 @@ export function toPodSecuritySettings(
     tlsSecret === null
       ? ({ name: getKubernetesObjectName(name, "tls"), from: "vedette up" } as const)
       : ({ name: tlsSecret, from: "user" } as const);
-  return { ...security, tls: { ...tls, own: CONTAINER_TLS_FILES, clients, secret } };
+  return { ...security, tls: { ...tls, providedFiles: CONTAINER_TLS_FILES, clients, secret } };
 }

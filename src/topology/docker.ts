@@ -82,7 +82,7 @@ export const DOCKER_KEY: ConfigKey<DockerSettings> = {
     const parsed = dockerSection.read(raw, path, values);
     if (parsed.images.redis !== IMAGE_FROM_ENGINE) return parsed;
     const reason = `docker.engine ${parsed.engine}`;
-    values.origins.set(`${path}.images.redis`, { from: "derived", why: reason });
+    values.origins.set(`${path}.images.redis`, { from: "derived", reason });
     return { ...parsed, images: { ...parsed.images, redis: ENGINE_IMAGES[parsed.engine] } };
   },
 };

@@ -46,7 +46,7 @@ export function describeOrigin(origin: SettingOrigin, topology: Topology): strin
     case "durability":
       return `${origin.from} ${origin.name}`;
     case "derived":
-      return `derived: ${origin.why}`;
+      return `derived: ${origin.reason}`;
     case "file":
       break;
   }
@@ -74,7 +74,7 @@ function listSettingRows({
         ...(topology.runtime === "kubernetes" && { kubernetes }),
         failover: failover.profile,
         fastFailover: failover.fast,
-        spreadDecision: failover.spread,
+        spreadDecision: failover.propagate,
       },
       "",
     ),
@@ -146,11 +146,11 @@ function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[])
     const values: [string, string][] = [
       ["bind", node.bind.join(" ")],
       ["port", String(node.port)],
-      ...(node.announced ? [["announce", node.host] satisfies [string, string]] : []),
+      ...(node.announceOrigin ? [["announce", node.host] satisfies [string, string]] : []),
       ...(node.kind === "redis" ? [["dataDir", node.dataDir] satisfies [string, string]] : []),
     ];
     return values.map(([setting, value]) => {
-      const derived: SettingOrigin = { from: "derived", why: "nodes are on different addresses" };
+      const derived: SettingOrigin = { from: "derived", reason: "nodes are on different addresses" };
       const fallback: SettingOrigin = setting === "announce" ? derived : { from: "default" };
       const origin = origins.get(`${key}.${setting}`) ?? fallback;
       return { key: `${key}.${setting}`, value, origin: describeOrigin(origin, topology) };

@@ -188,5 +188,5 @@ export function applyKubernetesDefaults(hasSecurity: boolean, values: ValueResol
     console: "off",
     ...(!hasSecurity && { "security.auth": "acl" }),
   };
-  values.addPresets(presets, { from: "derived", why: "runtime kubernetes" });
+  values.addPresets(presets, { from: "derived", reason: "runtime kubernetes" });
 }

@@ -47,7 +47,7 @@ export function listBuiltInRedisLayers(
   const defaults = createBuiltInLayer(getRedisDefaults(replicas), { from: "default" });
   const maxSyncReplicas = defaults.get("repl-diskless-sync-max-replicas");
   if (maxSyncReplicas !== undefined)
-    maxSyncReplicas.origin = { from: "derived", why: "the number of replicas" };
+    maxSyncReplicas.origin = { from: "derived", reason: "the number of replicas" };
   return [
     defaults,
     ...(size === null ? [] : [createBuiltInLayer(SIZE_DIRECTIVES[size], { from: "size", name: size })]),
@@ -58,7 +58,7 @@ export function listBuiltInRedisLayers(
       from: "durability",
       name: durability,
     }),
-    createBuiltInLayer(getPointInTimeDirectives(backup), { from: "derived", why: "backup.pointInTime" }),
+    createBuiltInLayer(getPointInTimeDirectives(backup), { from: "derived", reason: "backup.pointInTime" }),
   ];
 }
 
@@ -116,7 +116,7 @@ export function preventHiddenPromotion(layer: DirectiveLayer, problems: ProblemC
     );
   layer.set("replica-priority", {
     lines: [["0"]],
-    origin: { from: "derived", why: "a hidden node is never promoted" },
+    origin: { from: "derived", reason: "a hidden node is never promoted" },
   });
 }
 
@@ -136,7 +136,7 @@ export function limitBacklog(layer: DirectiveLayer): void {
   if (maxMemory === 0 || layer.get(BACKLOG)?.origin.from === "file" || readSize(BACKLOG) <= limit) return;
   layer.set(BACKLOG, {
     lines: [[formatSize(limit)]],
-    origin: { from: "derived", why: "a quarter of maxmemory" },
+    origin: { from: "derived", reason: "a quarter of maxmemory" },
   });
 }
 
@@ -159,6 +159,6 @@ export function limitReplySize(layer: DirectiveLayer): void {
   const lines = [["normal", String(bytes), "0", "0"], ...(existing?.lines ?? [])];
   layer.set(OUTPUT_LIMIT, {
     lines,
-    origin: existing?.origin ?? { from: "derived", why: "maxmemory-clients" },
+    origin: existing?.origin ?? { from: "derived", reason: "maxmemory-clients" },
   });
 }

@@ -40,11 +40,11 @@ interface NodeBase {
    * The address at which this host connects to the node. On a Docker bridge network, this is the published
    * port.
    */
-  reach: { host: string; port: number };
+  connectAddress: { host: string; port: number };
   /**
    * The reason why the node must announce its address explicitly; null if its peers can detect the address.
    */
-  announced: SettingOrigin | null;
+  announceOrigin: SettingOrigin | null;
   directives: Directive[];
 }
 
@@ -107,7 +107,7 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
      * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
      * next poll.
      */
-    spread: boolean;
+    propagate: boolean;
   };
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
@@ -129,12 +129,12 @@ export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
     startDownAfterMs: number;
   };
   /** The data nodes that the proxy checks during an adoption: the managed nodes and the external master. */
-  proxied?: Pick<Topology, "redis">;
+  proxyBackends?: Pick<Topology, "redis">;
   /**
    * If set, the proxy accepts both plaintext and TLS with these settings. Used while legacy access is
    * enabled.
    */
-  proxiesBothWays?: SecuritySettings["tls"];
+  dualModeProxyTls?: SecuritySettings["tls"];
 }
 
 /** A topology with the origin of each setting, indexed by dotted key such as `redis.port`. */
@@ -198,20 +198,20 @@ export function findNodeByAddress(topology: Topology, host: string, port: number
     listAllNodes(topology).find(
       (node) =>
         (node.port === port && (node.host === host || node.bind.includes(host))) ||
-        (node.reach.port === port && node.reach.host === host),
+        (node.connectAddress.port === port && node.connectAddress.host === host),
     ) ?? null
   );
 }
 
 /** The fields needed to connect to a server. */
-export type ServerEndpoint = Pick<ClusterNode, "host" | "port" | "reach">;
+export type ServerEndpoint = Pick<ClusterNode, "host" | "port" | "connectAddress">;
 
 /**
  * Returns a node's connection target: the address that identifies it and, as `via`, the address to connect
  * to.
  */
-export function getConnectTarget({ host, port, reach }: ServerEndpoint) {
-  return { host, port, via: reach };
+export function getConnectTarget({ host, port, connectAddress }: ServerEndpoint) {
+  return { host, port, via: connectAddress };
 }
 
 /**
@@ -219,7 +219,7 @@ export function getConnectTarget({ host, port, reach }: ServerEndpoint) {
  * to the one that this host can reach.
  */
 export function resolveConnectTarget(topology: Topology, { host, port }: { host: string; port: number }) {
-  return { host, port, via: findNodeByAddress(topology, host, port)?.reach ?? { host, port } };
+  return { host, port, via: findNodeByAddress(topology, host, port)?.connectAddress ?? { host, port } };
 }
 
 /**
@@ -228,9 +228,11 @@ export function resolveConnectTarget(topology: Topology, { host, port }: { host:
  */
 export function createNatMap(topology: Topology): Record<string, { host: string; port: number }> {
   const translated = listAllNodes(topology).filter(
-    ({ host, port, reach }) => reach.host !== host || reach.port !== port,
+    ({ host, port, connectAddress }) => connectAddress.host !== host || connectAddress.port !== port,
   );
-  return Object.fromEntries(translated.map(({ host, port, reach }) => [`${host}:${port}`, reach]));
+  return Object.fromEntries(
+    translated.map(({ host, port, connectAddress }) => [`${host}:${port}`, connectAddress]),
+  );
 }
 
 /** Returns whether the nodes run on a Docker bridge network, whose addresses other hosts cannot reach. */
@@ -249,8 +251,8 @@ export function getSentinelMajority(topology: Topology): number {
 }
 
 /** Returns the TLS settings for the proxy's clients, or null if the proxy accepts only plaintext. */
-export function getProxyTls({ security, proxiesBothWays }: Topology): SecuritySettings["tls"] {
-  return security.tls ?? proxiesBothWays ?? null;
+export function getProxyTls({ security, dualModeProxyTls }: Topology): SecuritySettings["tls"] {
+  return security.tls ?? dualModeProxyTls ?? null;
 }
 
 /** Returns the smallest number that is more than half of `count`. */

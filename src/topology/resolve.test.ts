@@ -170,10 +170,13 @@ describe("addresses", () => {
 
   it("uses the announce address, otherwise the first bind address, and normalizes localhost", () => {
     const text = "security: { passwordFile: p }\nbind: [10.0.0.1, 127.0.0.1]\n";
-    expect(getRedisNode(load(text), "redis-master")).toMatchObject({ host: "10.0.0.1", announced: null });
+    expect(getRedisNode(load(text), "redis-master")).toMatchObject({
+      host: "10.0.0.1",
+      announceOrigin: null,
+    });
     expect(getRedisNode(load(`${text}announce: db.example\n`), "redis-master")).toMatchObject({
       host: "db.example",
-      announced: { from: "file", key: "announce" },
+      announceOrigin: { from: "file", key: "announce" },
       bind: ["10.0.0.1", "127.0.0.1"],
     });
     expect(getRedisNode(load("bind: localhost -::1"), "redis-master")).toMatchObject({
@@ -184,9 +187,9 @@ describe("addresses", () => {
 
   it("makes all nodes announce their address if addresses differ or peers would see another source address", () => {
     const topology = load("redis: { nodes: { redis-slave-1: { bind: 127.0.0.2 } } }");
-    expect(listAllNodes(topology).every((node) => node.announced !== null)).toBe(true);
-    expect(listAllNodes(load("")).every((node) => node.announced === null)).toBe(true);
-    expect(listAllNodes(load("bind: 127.0.0.2")).every((node) => node.announced !== null)).toBe(true);
+    expect(listAllNodes(topology).every((node) => node.announceOrigin !== null)).toBe(true);
+    expect(listAllNodes(load("")).every((node) => node.announceOrigin === null)).toBe(true);
+    expect(listAllNodes(load("bind: 127.0.0.2")).every((node) => node.announceOrigin !== null)).toBe(true);
   });
 
   it("enables host name support on the Sentinels if an address is a host name", () => {
@@ -247,7 +250,7 @@ describe("Sentinels", () => {
 describe("the fast failover profile", () => {
   it("sets short but valid timers and a safe down-after for startup", () => {
     const { sentinel, failover } = load("failover: fast\nredis: { replicas: 4 }");
-    expect(failover).toEqual({ profile: "fast", fast: true, spread: true });
+    expect(failover).toEqual({ profile: "fast", fast: true, propagate: true });
     expect(sentinel).toMatchObject({
       downAfterMs: 1000,
       startDownAfterMs: 1500,

@@ -107,7 +107,7 @@ class TopologyResolver {
     if (runtime !== undefined && runtime !== this.#settings.runtime) {
       this.#settings.runtime = runtime;
       const reason = "asked for, or as the cluster was started";
-      this.#values.origins.set("runtime", { from: "derived", why: reason });
+      this.#values.origins.set("runtime", { from: "derived", reason });
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
     this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
@@ -130,7 +130,7 @@ class TopologyResolver {
       kubernetes: settings.kubernetes,
       production: settings.production,
       durability: settings.durability,
-      failover: { profile: failover, fast: fastFailover, spread: spreadDecision },
+      failover: { profile: failover, fast: fastFailover, propagate: spreadDecision },
       file: this.#file,
       baseDir: this.#sources.baseDir,
       stateDir: this.#stateDir,
@@ -216,7 +216,7 @@ class TopologyResolver {
       };
     });
     if (quorum === null)
-      this.#values.origins.set("sentinel.quorum", { from: "derived", why: `a majority of ${count}` });
+      this.#values.origins.set("sentinel.quorum", { from: "derived", reason: `a majority of ${count}` });
     return {
       nodes: requireNonEmpty(nodes),
       quorum: quorum ?? getMajority(count),
@@ -266,8 +266,11 @@ class TopologyResolver {
       bind,
       host,
       port,
-      reach: { host: bridged ? (isWildcardAddress(firstBind) ? "127.0.0.1" : firstBind) : host, port },
-      announced: announceOrigin,
+      connectAddress: {
+        host: bridged ? (isWildcardAddress(firstBind) ? "127.0.0.1" : firstBind) : host,
+        port,
+      },
+      announceOrigin,
     };
   }
 
@@ -285,7 +288,7 @@ class TopologyResolver {
     if (override !== undefined) return this.#values.resolvePath(`${key}.dataDir`, override, "");
     const common = this.#redis.dataDir;
     const reason = common === null ? "within stateDir" : "redis.dataDir and the node's name";
-    this.#values.origins.set(`${key}.dataDir`, { from: "derived", why: reason });
+    this.#values.origins.set(`${key}.dataDir`, { from: "derived", reason });
     return common === null ? path.join(this.#stateDir, "redis", id, "data") : path.join(common, id);
   }
 }

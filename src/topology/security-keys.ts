@@ -174,7 +174,7 @@ function resolveTlsSettings(
   if (isEnabled)
     return {
       clients: resolveClientCertMode(settings.clientCertificates, providedFiles, problems),
-      own: providedFiles,
+      providedFiles,
       dir: "tls",
     };
   for (const key of ["clientCertificates", "certificates"] as const)
@@ -192,7 +192,7 @@ function resolveTlsSettings(
  */
 function resolveClientCertMode(
   configured: ClientCertMode | null,
-  providedFiles: TlsSettings["own"],
+  providedFiles: TlsSettings["providedFiles"],
   problems: ProblemCollector,
 ): ClientCertMode {
   if (providedFiles === null) return configured ?? "optional";
@@ -206,7 +206,7 @@ function resolveClientCertMode(
 function resolveProvidedFiles(
   { certificates }: SecurityInput,
   problems: ProblemCollector,
-): TlsSettings["own"] {
+): TlsSettings["providedFiles"] {
   if (certificates === null) return null;
   const { ca, cert, key } = certificates;
   if (ca !== null && cert !== null && key !== null) return { ca, cert, key };
@@ -219,7 +219,7 @@ function resolveProvidedFiles(
 
 /** Returns the `vedette config show` rows for authentication and TLS. */
 function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): SettingRow[] {
-  const providedFiles = Object.entries(tls?.own ?? {});
+  const providedFiles = Object.entries(tls?.providedFiles ?? {});
   return [
     ["security.auth", auth],
     [getPasswordKey(password), describeSecretSource(password)],

@@ -30,7 +30,7 @@ export interface TlsSettings {
    * The user-provided certificate, shared by all nodes and Vedette's own clients; null if each gets a
    * generated certificate.
    */
-  own: TlsFiles | null;
+  providedFiles: TlsFiles | null;
   /** The Kubernetes Secret from which pods mount the certificate. Absent with other runtimes. */
   secret?: { name: string; from: "user" | "vedette up" };
   /** The absolute path of the directory for generated certificates. */
@@ -52,9 +52,13 @@ export interface SecuritySettings {
 /**
  * Returns the paths of the TLS files for a node ID, or for `client`, which is Vedette's own client identity.
  */
-export function getTlsFiles({ own, dir }: TlsSettings, identity: string): TlsFiles {
+export function getTlsFiles({ providedFiles, dir }: TlsSettings, identity: string): TlsFiles {
   return (
-    own ?? { ca: join(dir, "ca.crt"), cert: join(dir, `${identity}.crt`), key: join(dir, `${identity}.key`) }
+    providedFiles ?? {
+      ca: join(dir, "ca.crt"),
+      cert: join(dir, `${identity}.crt`),
+      key: join(dir, `${identity}.key`),
+    }
   );
 }
 

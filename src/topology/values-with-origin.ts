@@ -6,7 +6,7 @@ import { parseDuration, parseSize } from "./units.ts";
 export type SettingOrigin =
   | { from: "default" }
   | { from: "size" | "profile" | "failover" | "durability"; name: string }
-  | { from: "derived"; why: string }
+  | { from: "derived"; reason: string }
   /**
    * If the value comes from an included file, `key` is the `include` key and `included` is the file and line.
    */
@@ -82,6 +82,6 @@ export class ValueResolver {
    */
   getInheritedOrigin(key: string, reason: string): SettingOrigin {
     const origin = this.origins.get(key);
-    return origin?.from === "file" ? origin : { from: "derived", why: reason };
+    return origin?.from === "file" ? origin : { from: "derived", reason };
   }
 }

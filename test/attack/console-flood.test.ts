@@ -25,7 +25,7 @@ afterEach(() => closeRawClients(clients));
 async function expectConsoleToServe(): Promise<void> {
   const probe = await fetch(`http://127.0.0.1:${getConsolePort()}/primary/${await shared().getMaster()}`);
   expect(probe.status).toBe(200);
-  const auxServices = await shared().runtime.companions.inspect();
+  const auxServices = await shared().runtime.auxServices.inspect();
   expect(auxServices.find(({ node }) => node === CONSOLE_ID)?.pid).toBeTypeOf("number");
 }
 

@@ -23,7 +23,10 @@ async function startStandaloneSentinel(): Promise<{ path: string; operator: Redi
   const settings = listSentinelConfLines(topology, node).filter(
     ({ name }) => !["bind", "port", "dir"].includes(name),
   );
-  const users = renderAuthLines(topology, node, { passwords: createUniformPasswords(SECRET), also: {} });
+  const users = renderAuthLines(topology, node, {
+    passwords: createUniformPasswords(SECRET),
+    alternatePasswords: {},
+  });
   const lines = [...settings, ...users].map(formatConfLine);
   writeFileSync(join(dir, "conf"), ["port 0", "unixsocket s", ...lines, ""].join("\n"));
   const server = spawn("redis-server", ["conf", "--sentinel"], { cwd: dir, stdio: "ignore" });

@@ -29,7 +29,7 @@ it.runIf(process.platform === "linux")(
         clients.push(client.on("data", () => resolve(true)).on("close", () => resolve(false)));
       });
     try {
-      await forwarders.reconcile([{ node: "redis-master", host: "127.0.0.1", port, plain: false }]);
+      await forwarders.reconcile([{ node: "redis-master", host: "127.0.0.1", port, isPlaintext: false }]);
       expect(await pollUntil(() => isForwarded(0), { timeoutMs: 5_000 })).toBe(true);
       let forwarded = 1;
       for (let number = 1; number < ATTEMPTS; number++) if (await isForwarded(number)) forwarded++;

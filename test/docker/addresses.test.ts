@@ -57,7 +57,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       "set -- $(redis-cli $S sentinel get-master-addr-by-name $NAME) && redis-cli -h $1 -p $2";
     const createHostClient = () =>
       new Redis({
-        sentinels: cluster.topology.sentinel.nodes.map(({ reach }) => reach),
+        sentinels: cluster.topology.sentinel.nodes.map(({ connectAddress }) => connectAddress),
         name: cluster.topology.name,
         sentinelRetryStrategy: () => 50,
         maxRetriesPerRequest: null,
@@ -90,9 +90,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       expect(result.out).toMatch(/A client on this machine reaches every address/);
       const addressList = await probeAdvertisedAddresses(cluster.ctx);
       expect(addressList.addresses).toHaveLength(6);
-      expect(
-        addressList.addresses.every(({ node, answeredMs }) => node !== null && answeredMs !== null),
-      ).toBe(true);
+      expect(addressList.addresses.every(({ node, pingMs }) => node !== null && pingMs !== null)).toBe(true);
     });
 
     it("reports ADDRESS_UNREACHABLE when a node is reachable only through its published port", async () => {
@@ -177,7 +175,9 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       const after = LiveCluster.open(before.dir, "docker");
       expect((await after.waitForConvergence()).nodes.map(({ port }) => port)).toEqual([base, base + 1]);
       const added = { host: "127.0.0.2", port: base };
-      expect(await tryNodeCommand({ ...added, reach: added }, after.ctx.access, ["GET", "kept"])).toBe("1");
+      expect(
+        await tryNodeCommand({ ...added, connectAddress: added }, after.ctx.access, ["GET", "kept"]),
+      ).toBe("1");
     },
   );
 
@@ -275,11 +275,9 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       try {
         const snapshot = await cluster.waitForConvergence();
         expect(snapshot.nodes.every(({ host }) => host === lanAddress)).toBe(true);
-        expect(snapshot.nodes.filter(({ follows }) => follows?.host === lanAddress)).toHaveLength(1);
+        expect(snapshot.nodes.filter(({ replicaOf }) => replicaOf?.host === lanAddress)).toHaveLength(1);
         const { addresses } = await probeAdvertisedAddresses(cluster.ctx);
-        expect(addresses.every(({ host, answeredMs }) => host === lanAddress && answeredMs !== null)).toBe(
-          true,
-        );
+        expect(addresses.every(({ host, pingMs }) => host === lanAddress && pingMs !== null)).toBe(true);
       } finally {
         await cluster.destroy();
         rmSync(dir, { recursive: true, force: true });

@@ -43,7 +43,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
   afterAll(async () => cluster?.destroy());
 
   it("runs all auxiliary services in containers, and Prometheus scrapes every target including the supervisor", async () => {
-    const services = await cluster.runtime.companions.inspect();
+    const services = await cluster.runtime.auxServices.inspect();
     expect(services.map(({ node, state, reason }) => `${node} ${state} ${reason ?? ""}`.trim())).toEqual(
       services.map(({ node }) => `${node} running`),
     );
@@ -65,7 +65,7 @@ security: { passwordFile: ${passwordFile}, tls: on }
 
   it("reports no auxiliary service as a dropped node or as having pending changes", async () => {
     expect(await cluster.runtime.listOrphanedNodes()).toEqual([]);
-    expect(await cluster.runtime.companions.getPendingChanges()).toEqual([]);
+    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([]);
   });
 
   it("fires the failover alert and then reports the new master", async () => {

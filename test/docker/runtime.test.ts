@@ -40,9 +40,9 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect(snapshot.master?.node).toBe("redis-master");
     const prefix = cluster.topology.docker.subnet.replace(".0/24", "");
     expect(snapshot.nodes.map(({ host }) => host)).toEqual([10, 11, 12].map((n) => `${prefix}.${n}`));
-    expect(snapshot.nodes.every(({ follows }) => follows === null || follows.host === `${prefix}.10`)).toBe(
-      true,
-    );
+    expect(
+      snapshot.nodes.every(({ replicaOf }) => replicaOf === null || replicaOf.host === `${prefix}.10`),
+    ).toBe(true);
   });
 
   it("runs containers as the server user, without capabilities, on a read-only file system", async () => {
@@ -160,7 +160,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
         (await readLostWrites(cluster.runtime.store)).find(({ node }) => node === oldMaster);
       expect(await pollUntil(findLostWrites, { timeoutMs: 60_000 })).toMatchObject({
         commands: 1,
-        missing: null,
+        incompleteReason: null,
       });
       await runSuccessfully("lost-writes", "--apply", "--yes");
       expect(await cluster.call(await cluster.getMaster(), "GET", fault)).toBe("alone");
@@ -226,7 +226,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     expect(await readTestKey()).toBe("1");
     await runSuccessfully("restore", "--rollback", "--yes");
     expect(await readTestKey()).toBe("2");
-    expect((await cluster.runtime.data.getDiskUsage("redis-master")).aside).toEqual([]);
+    expect((await cluster.runtime.data.getDiskUsage("redis-master")).asideLocations).toEqual([]);
   });
 
   /**
@@ -240,7 +240,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     await dockerEnv.engine().docker("kill", name);
     await dockerEnv.engine().docker("start", name);
     const hasGivenUp = (snapshot: Snapshot) =>
-      snapshot.nodes.some((status) => status.node === node && status.gaveUp);
+      snapshot.nodes.some((status) => status.node === node && status.isInBackoff);
     const snapshot = await testCluster.waitFor(`${node} is given up`, hasGivenUp);
     expect(await dockerEnv.engine().docker("inspect", "-f", "{{.State.Status}}", name)).toBe("exited");
     return evaluateFindings(testCluster.topology, snapshot).find(({ code }) => code === "NODE_GAVE_UP");
@@ -257,7 +257,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       const result = await runVedetteInProcess(cluster.dir, "reinit", target, "--yes");
       expect(result.err).toMatch(/is in aside-\d+ of volume/);
       expect(result.code).toBe(0);
-      expect((await cluster.runtime.data.getDiskUsage(target)).aside).toEqual([]);
+      expect((await cluster.runtime.data.getDiskUsage(target)).asideLocations).toEqual([]);
     },
   );
 

@@ -120,8 +120,8 @@ describe.skipIf(dockerSkipReason !== null)(
         );
         expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
       }
-      for (const { who, notAfter: end, servedUntil } of await buildCertificateReports(cluster.ctx))
-        if (who !== "authority" && who !== "client") expect([who, servedUntil]).toEqual([who, end]);
+      for (const { owner, notAfter: end, servedUntil } of await buildCertificateReports(cluster.ctx))
+        if (owner !== "authority" && owner !== "client") expect([owner, servedUntil]).toEqual([owner, end]);
       const failover = runCli("test-failover", "--yes");
       expect(failover.code, failover.out + failover.err).toBe(0);
       await cluster.waitForConvergence();

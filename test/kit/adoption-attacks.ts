@@ -18,7 +18,7 @@ const INJECTED_LOGINS: LoginAttempt[] = [
  */
 async function startClusterAndServer(
   mode: SecurityModeName,
-): Promise<{ cluster: LiveCluster; old: ExternalServer }> {
+): Promise<{ cluster: LiveCluster; external: ExternalServer }> {
   const cluster = await LiveCluster.createAndStart(`security: ${SECURITY_MODES[mode]}\n`);
   onTestFinished(() => cluster.destroy());
   await cluster.waitForConvergence();
@@ -28,7 +28,7 @@ async function startClusterAndServer(
     acl: "old-admin",
     "acl and tls": "old-admin",
   };
-  return { cluster, old: await ExternalServer.startNode(passwords[mode]) };
+  return { cluster, external: await ExternalServer.startNode(passwords[mode]) };
 }
 
 /**
@@ -36,7 +36,7 @@ async function startClusterAndServer(
  * before `adopt --yes` runs.
  */
 export async function attackWithForgedSentinel(mode: SecurityModeName): Promise<AttackerPrivilege[]> {
-  const { cluster, old: external } = await startClusterAndServer(mode);
+  const { cluster, external } = await startClusterAndServer(mode);
   const forged = await startFakeSentinel(external, cluster.topology.name);
   const { code } = await runCliWithPassword(cluster.dir, external.password, "adopt", external.name);
   expect(forged.received()).not.toContain("AUTH");
@@ -53,7 +53,7 @@ export async function attackAsAdoptedServer(
   mode: SecurityModeName,
   when: "during" | "after",
 ): Promise<AttackerPrivilege[]> {
-  const { cluster, old: external } = await startClusterAndServer(mode);
+  const { cluster, external } = await startClusterAndServer(mode);
   const adopted = await runCliWithPassword(cluster.dir, external.password, "adopt", external.name);
   if (cluster.topology.security.tls !== null) {
     expect(adopted).toMatchObject({ code: 1, err: expect.stringContaining("TLS") });

@@ -20,7 +20,7 @@ export interface ReconfigSoakResult {
    * writes for a Sentinel-aware client and for a client of the proxy, and the time for which
    * `vedette health --serving` would have failed.
    */
-  changes: { description: string; gapMs: number; proxiedMs: number; redMs: number }[];
+  changes: { description: string; gapMs: number; proxyGapMs: number; notServingMs: number }[];
   acknowledged: number;
 }
 
@@ -140,7 +140,7 @@ class ReconfigSoak {
     await this.runCommand(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxyGapMs = 0] = writers.map((writer) => writer.getLongestGapMs(startedAt));
     const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed on its way" : ""}`;
-    this.result.changes.push({ description, gapMs, proxiedMs: proxyGapMs, redMs: notServingMs });
+    this.result.changes.push({ description, gapMs, proxyGapMs, notServingMs });
     return `${roundIndex + 1}. ${description}: no write for ${gapMs} ms, through the proxy ${proxyGapMs} ms, not serving for ${notServingMs} ms`;
   }
 

@@ -93,8 +93,8 @@ class ClusterBuilder {
       bind: [HOST],
       host: HOST,
       port,
-      reach: { host: HOST, port },
-      announced: null,
+      connectAddress: { host: HOST, port },
+      announceOrigin: null,
       directives: [],
     };
     this.sentinelEntries.push({ node, status });
@@ -108,19 +108,19 @@ class ClusterBuilder {
       reason: null,
       master: null,
       masterNode: null,
-      watches: null,
+      monitoredNode: null,
       epoch: null,
       flags: [],
       quorumOk: null,
       quorumMessage: null,
       replicas: [],
       otherSentinels: null,
-      silentMs: null,
-      pendingMs: null,
+      lastPingReplyMs: null,
+      pendingPingMs: null,
       downAfterMs: null,
       clients: null,
       maxClients: null,
-      certificateUntil: null,
+      certificateExpiresAt: null,
       periods: null,
       pid: null,
       runId: null,
@@ -148,7 +148,7 @@ class ClusterBuilder {
   }
 
   operation(name: string, kind: OperationKind = "change"): this {
-    this.operationStatus = { name, kind, pid: 901, since: FIXTURE_NOW - 2000, token: 1, waits: false };
+    this.operationStatus = { name, kind, pid: 901, since: FIXTURE_NOW - 2000, token: 1, isWaiting: false };
     return this;
   }
 
@@ -185,7 +185,7 @@ class ClusterBuilder {
       runtime: "local",
       production: false,
       durability: "async",
-      failover: { profile: "standard", fast: true, spread: true },
+      failover: { profile: "standard", fast: true, propagate: true },
       docker: {
         network: "bridge",
         subnet: "172.28.0.0/24",
@@ -269,24 +269,24 @@ class ClusterBuilder {
       quorum: { ok: reachable >= needed && !hasQuorumError, needed, reachable },
       nodes: this.redis.map(({ status }) => this.withReplicationDefaults(status)),
       sentinels,
-      steward: this.supervisorStatus,
+      supervisor: this.supervisorStatus,
       operation: this.operationStatus,
       pause: this.pauseStatus,
-      companions: [],
+      auxServices: [],
     };
   }
 
   /** The process states that the runtime would report for this snapshot. */
   get processes(): NodeProcess[] {
     const { nodes, sentinels } = this.snapshot;
-    return [...nodes, ...sentinels].map(({ node, pid, wanted, gaveUp }) => ({
+    return [...nodes, ...sentinels].map(({ node, pid, shouldRun, isInBackoff }) => ({
       node,
       state: pid === null ? "stopped" : "running",
       pid,
       startedAt: null,
       reason: null,
-      wanted,
-      gaveUp,
+      shouldRun,
+      isInBackoff,
     }));
   }
 
@@ -304,8 +304,8 @@ class ClusterBuilder {
       bind: [host],
       host,
       port,
-      reach: { host, port },
-      announced: null,
+      connectAddress: { host, port },
+      announceOrigin: null,
       directives,
       dataDir: `/srv/app/.vedette/mymaster/redis/${id}`,
       priority: settings.configuredPriority ?? 100,
@@ -329,7 +329,7 @@ class ClusterBuilder {
   private withReplicationDefaults(status: RedisStatus): RedisStatus {
     const { host, port } = this.getInitialMaster();
     const online = this.redis.filter((other) => other.status.link === "up").length;
-    if (status.role === "replica") return { ...status, follows: status.follows ?? { host, port } };
+    if (status.role === "replica") return { ...status, replicaOf: status.replicaOf ?? { host, port } };
     if (status.role === "master") return { ...status, connectedReplicas: status.connectedReplicas ?? online };
     return status;
   }
@@ -342,13 +342,13 @@ class ClusterBuilder {
       port: node.port,
       up: true,
       reason: null,
-      complaints: {},
+      logErrors: {},
       authError: false,
-      open: false,
-      foreign: null,
+      allowsAnonymous: false,
+      foreignListener: null,
       master: { host: master.host, port: master.port },
       masterNode: master.node,
-      watches: master.node,
+      monitoredNode: master.node,
       epoch: 0,
       flags: ["master"],
       quorumOk: true,
@@ -369,13 +369,13 @@ class ClusterBuilder {
       otherSentinels: this.sentinelEntries.length - 1,
       peers: this.sentinelEntries
         .filter((other) => other.node.id !== node.id)
-        .map((other) => ({ host: other.node.host, port: other.node.port, up: true, silentMs: 400 })),
-      silentMs: 400,
-      pendingMs: 0,
+        .map((other) => ({ host: other.node.host, port: other.node.port, up: true, lastPingReplyMs: 400 })),
+      lastPingReplyMs: 400,
+      pendingPingMs: 0,
       downAfterMs: this.topology.sentinel.downAfterMs,
       clients: 12,
       maxClients: 10_000,
-      certificateUntil: null,
+      certificateExpiresAt: null,
       periods: this.topology.sentinel.periods,
       runId: `run-${node.id}`,
       product: "Redis",
@@ -383,8 +383,8 @@ class ClusterBuilder {
       build: "a1",
       uptimeSeconds: 3600,
       pid: 800 + node.port - 26379,
-      gaveUp: false,
-      wanted: true,
+      isInBackoff: false,
+      shouldRun: true,
     };
   }
 
@@ -409,13 +409,13 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
     port,
     state: "up",
     reason: null,
-    complaints: {},
+    logErrors: {},
     authError: false,
-    open: false,
-    foreign: null,
+    allowsAnonymous: false,
+    foreignListener: null,
     role: null,
     link: null,
-    follows: null,
+    replicaOf: null,
     offset: 1_234_567,
     replId: "5f1c",
     lagBytes: null,
@@ -429,8 +429,8 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
     evictionPolicy: "allkeys-lru",
     clients: 7,
     maxClients: 10_000,
-    lastSlowId: null,
-    certificateUntil: null,
+    lastSlowLogId: null,
+    certificateExpiresAt: null,
     opsPerSecond: 4,
     evictedKeys: 0,
     keys: { db0: 10 },
@@ -442,8 +442,8 @@ function createHealthyStatus(id: string, host: string, port: number, index: numb
     build: "a1",
     uptimeSeconds: 3600,
     pid: 700 + index,
-    gaveUp: false,
-    wanted: true,
+    isInBackoff: false,
+    shouldRun: true,
   };
 }
 
@@ -457,7 +457,7 @@ export function createUnreachableStatus(
     reason,
     role: null,
     link: null,
-    follows: null,
+    replicaOf: null,
     offset: null,
     replId: null,
     lagBytes: null,
@@ -469,7 +469,7 @@ export function createUnreachableStatus(
     maxMemoryBytes: null,
     clients: null,
     maxClients: null,
-    certificateUntil: null,
+    certificateExpiresAt: null,
     opsPerSecond: null,
     evictedKeys: null,
     keys: null,
@@ -494,10 +494,10 @@ export function createAuxServiceStatus(overrides: Partial<AuxServiceStatus> = {}
     pid: 7,
     startedAt: null,
     reason: null,
-    wanted: true,
-    gaveUp: false,
-    missing: null,
-    blocked: null,
+    shouldRun: true,
+    isInBackoff: false,
+    unavailableReason: null,
+    portConflict: null,
     ...overrides,
   };
 }

@@ -65,7 +65,7 @@ export const createNodeRates = (overrides: Partial<NonNullable<NodeDiagnostics["
   connections: 0,
   evicted: 0,
   readOnlyErrors: 0,
-  written: 14,
+  writtenBytes: 14,
   ...overrides,
 });
 /** Returns the `CONFIG GET` values of a healthy node, with overrides. */
@@ -108,5 +108,5 @@ export const createAclOverride = (topology: Topology): Partial<Topology> => ({
 });
 /** Returns the topology override that enables TLS with optional client certificates. */
 export const createTlsOverride = (topology: Topology): Partial<Topology> => ({
-  security: { ...topology.security, tls: { clients: "optional", own: null, dir: "/srv/app/tls" } },
+  security: { ...topology.security, tls: { clients: "optional", providedFiles: null, dir: "/srv/app/tls" } },
 });

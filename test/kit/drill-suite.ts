@@ -15,8 +15,8 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
     before: { master: "redis-master", epoch: 0 },
     after: { master: "redis-slave-2", epoch: 1 },
     promoted: ["redis-slave-2"],
-    promotedUnhealed: [],
-    marks: {
+    promotedDuringFault: [],
+    timings: {
       detectedMs: null,
       agreedMs: null,
       electedMs: 107,
@@ -24,7 +24,7 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
       firstWriteMs: 273,
       switchedMs: 274,
       reconfiguredMs: 276,
-      backMs: 2_868,
+      rejoinedMs: 2_868,
     },
     writes: {
       writers: 4,
@@ -45,14 +45,14 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
     checks: [
       {
         id: "lostWrites",
-        what: "acknowledged writes lost",
+        description: "acknowledged writes lost",
         expected: "none",
         measured: "0 of 1125",
         ok: true,
       },
       {
         id: "secondMaster",
-        what: "writes of a second master",
+        description: "writes of a second master",
         expected: "not judged: why",
         measured: "3",
         ok: null,
@@ -73,11 +73,11 @@ export function createDrillRunFixture(overrides: Partial<DrillRun> = {}): DrillR
       lost: [0, 3, 0, 0, 0],
       failed: [0, 0, 9, 9, 0],
     },
-    lanes: [
+    roleTimelines: [
       {
         node: "redis-master",
         kind: "redis",
-        stretches: [
+        periods: [
           { fromMs: -200, toMs: 0, state: "master" },
           { fromMs: 0, toMs: 300, state: "down" },
         ],
@@ -95,14 +95,14 @@ export function createDrillSuiteFixture(runs: DrillRun[], skipReason: string | n
   const killScenario = {
     id: "kill" as const,
     title: "The master is killed",
-    shows: "A crash.",
+    description: "A crash.",
     skipped: null,
     failed: null,
   };
   const skippedScenario = {
     id: "restore" as const,
     title: "Restored",
-    shows: "",
+    description: "",
     ok: null,
     skipped: skipReason,
     failed: null,

@@ -130,7 +130,8 @@ class FailoverSoakRunner {
       if (kind !== "failover") continue;
       const causeName = cause.replace(/ \(.*\)/, "");
       this.result.causes[causeName] = (this.result.causes[causeName] ?? 0) + 1;
-      if (durationsMs?.["spread"] !== undefined) this.result.propagationMs.push(durationsMs["spread"]);
+      if (durationsMs?.["propagated"] !== undefined)
+        this.result.propagationMs.push(durationsMs["propagated"]);
     }
     this.result.propagationMs.sort((a, b) => b - a);
     return this.result;

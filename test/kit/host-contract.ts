@@ -39,7 +39,9 @@ export function defineNodeHostContract(
     const all = [...cluster.listDataNodeIds(), ...cluster.listSentinelIds()];
     const states = Object.fromEntries((await host.inspect()).map(({ node, state }) => [node, state]));
     expect(states).toEqual(Object.fromEntries(all.map((node) => [node, "stopped"])));
-    expect((await host.readRecords()).redis.filter(({ known, hasData }) => known || hasData)).toEqual([]);
+    expect((await host.readRecords()).redis.filter(({ hasConfig, hasData }) => hasConfig || hasData)).toEqual(
+      [],
+    );
     expect(await host.findStartBlockers(all)).toEqual([]);
     expect(await host.listOrphanedNodes()).toEqual([]);
   });
@@ -48,7 +50,7 @@ export function defineNodeHostContract(
     await start();
     await cluster.writeReplicated("kept", "1");
     const { pid } = (await findProcess("redis-master")) ?? {};
-    expect(await host.start("redis-master")).toEqual({ pid, already: true });
+    expect(await host.start("redis-master")).toEqual({ pid, alreadyRunning: true });
     expect(await host.getPendingChanges("redis-master")).toEqual([]);
     expect(await ctx.runtime.startsFromAof("redis-master")).toBe(true);
     expect((await host.getUsage("redis-master"))?.memoryBytes).toBeGreaterThan(2 ** 20);
@@ -68,7 +70,7 @@ export function defineNodeHostContract(
     expect(await host.stop(node, "kill", 30_000)).toMatchObject({ node, outcome: "already" });
     expect(await host.getUsage(node)).toBeNull();
     await expect(host.injectFault(node, "hang")).rejects.toThrow(node);
-    expect(await host.start(node)).toMatchObject({ already: false });
+    expect(await host.start(node)).toMatchObject({ alreadyRunning: false });
     await cluster.speedUpSentinels();
     await cluster.waitForConvergence();
   });
@@ -89,7 +91,7 @@ export function defineNodeHostContract(
     await bringClusterDown(ctx, false);
     const { redis, sentinels } = await host.readRecords();
     expect(redis.map(({ hasData }) => hasData)).toEqual([true, true, true]);
-    expect(redis.filter(({ follows }) => follows === null).map(({ node }) => node)).toEqual([master]);
+    expect(redis.filter(({ replicaOf }) => replicaOf === null).map(({ node }) => node)).toEqual([master]);
     expect(sentinels.map(({ epoch }) => epoch)).toEqual([1, 1, 1]);
     await start();
     expect(await cluster.getMaster()).toBe(master);

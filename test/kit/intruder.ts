@@ -50,7 +50,7 @@ export async function probeAccess(
 ): Promise<AttackerPrivilege[]> {
   const accessSets = await Promise.all(
     listAllNodes(topology).flatMap((node) => {
-      const via = { ...node.reach, ...(host !== undefined && { host }) };
+      const via = { ...node.connectAddress, ...(host !== undefined && { host }) };
       return logins.map((login) => probeNodeAccess(node, { ...login, via }));
     }),
   );

@@ -21,8 +21,8 @@ interface ChainOptions {
 /** A certificate chain with a root CA, an intermediate CA and a leaf certificate, all in PEM format. */
 export interface CertificateChain {
   root: string;
-  issuing: string;
-  own: PemKeyPair;
+  intermediate: string;
+  leaf: PemKeyPair;
   /** Issues a new leaf certificate from the same CAs. */
   renew(options?: ChainOptions): Promise<CertificateChain>;
 }
@@ -59,8 +59,8 @@ async function issueLeaf(
   const key = `${x509.PemConverter.encode(der, "PRIVATE KEY")}\n`;
   return {
     root: toPem(root),
-    issuing: toPem(intermediate),
-    own: { cert: toPem(leaf), key },
+    intermediate: toPem(intermediate),
+    leaf: { cert: toPem(leaf), key },
     renew: (next = {}) => issueLeaf(root, intermediate, next),
   };
 }

@@ -107,7 +107,7 @@ class DurabilitySoak {
   async collectLogs(): Promise<string> {
     const { topology, runtime } = this.cluster;
     const divergencePoints = (await readDivergencePoints(runtime.store)).map((point) =>
-      JSON.stringify({ ...point, ending: point.ending.length }),
+      JSON.stringify({ ...point, lastSharedCommands: point.lastSharedCommands.length }),
     );
     const lostWrites = (await readLostWrites(runtime.store)).map((entry) => JSON.stringify(entry));
     const logFile = join(runtime.paths.logs, "lost-writes.log");
@@ -320,8 +320,8 @@ class DurabilitySoak {
     const { store } = this.cluster.runtime;
     const captured = new Set<number>();
     for (const entry of await readLostWrites(store))
-      for await (const { words } of readStoredCommands(store, entry, 64))
-        captured.add(Number(String(words[1]).slice(2)));
+      for await (const { argv } of readStoredCommands(store, entry, 64))
+        captured.add(Number(String(argv[1]).slice(2)));
     return captured;
   }
 

@@ -228,7 +228,9 @@ export class KubernetesCluster {
    * Ensures that the master runs on the same Kubernetes node as the supervisor, or on a different one, with a
    * switchover if needed. Returns the master and its Kubernetes node.
    */
-  async placeMaster(placement: "with the steward" | "apart"): Promise<{ node: string; machine: string }> {
+  async placeMaster(
+    placement: "with the steward" | "apart",
+  ): Promise<{ node: string; kubernetesNode: string }> {
     const supervisorNode = await this.getKubernetesNode("steward-0");
     const currentMaster = await this.getMaster();
     for (const node of [currentMaster, ...this.topology.redis.nodes.map(({ id }) => id)]) {
@@ -237,7 +239,7 @@ export class KubernetesCluster {
       // Retry, because the Sentinels must first poll a node that has just restarted.
       if (node !== currentMaster)
         await retryUntilResolved(() => this.vedette("switchover", "--to", node, "--yes"), 60_000);
-      return { node, machine: kubernetesNode };
+      return { node, kubernetesNode };
     }
     throw new Error(`no data node is ${placement}`);
   }

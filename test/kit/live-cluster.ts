@@ -292,7 +292,7 @@ export class LiveCluster {
   call(node: NodeId, command: string, ...args: string[]): Promise<unknown> {
     // Skip the port ownership check: a test knows which process listens there, and the check costs as much as
     // the rest of the call.
-    const { owners: _, ...access } = this.ctx.access;
+    const { trustedUids: _, ...access } = this.ctx.access;
     return withNode({ ...this.ctx, access }, node, (redis) => redis.call(command, ...args), 3_000);
   }
 
@@ -348,7 +348,7 @@ export class LiveCluster {
   async destroy(): Promise<void> {
     this.pool.close();
     await this.runtime.stopSupervisor(5_000);
-    const auxServices = await this.runtime.companions.inspect();
+    const auxServices = await this.runtime.auxServices.inspect();
     await this.kill(...auxServices.map(({ node }) => node), ...(await this.runtime.listOrphanedNodes()));
     await this.killAll();
     for (const resource of await this.runtime.listOwnedResources()) await this.runtime.delete(resource);

@@ -9,7 +9,7 @@ import type { LiveCluster } from "./live-cluster.ts";
  */
 export async function captureNodeTraffic({ topology, ctx }: LiveCluster): Promise<string> {
   const [node] = topology.redis.nodes;
-  const proxy = await RecordingProxy.open(node.reach);
+  const proxy = await RecordingProxy.open(node.connectAddress);
   try {
     const redis = await connect({
       ...getConnectTarget(node),

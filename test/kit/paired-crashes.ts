@@ -129,8 +129,8 @@ function formatTimeline(
   cluster: LiveCluster,
 ): string {
   const views = before.sentinels.map(
-    ({ node, masterNode, watches, epoch, flags, replicas }) =>
-      `${node}: tells ${masterNode}, watches ${watches}, epoch ${epoch}, ${flags.join()}; ${replicas.map((replica) => `${replica.port} ${replica.flags.join("+")}`).join("; ")}`,
+    ({ node, masterNode, monitoredNode, epoch, flags, replicas }) =>
+      `${node}: tells ${masterNode}, watches ${monitoredNode}, epoch ${epoch}, ${flags.join()}; ${replicas.map((replica) => `${replica.port} ${replica.flags.join("+")}`).join("; ")}`,
   );
   const eventLines = events.map(
     ({ at, sentinel, event }) => `${Math.round(at)} ${sentinel} ${event.channel} ${event.raw}`,

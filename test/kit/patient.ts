@@ -95,9 +95,9 @@ export class DoctorHarness {
   }
 
   /** Applies the finding's remedy, as `doctor --fix` would. Throws if the finding has none. */
-  async applyRemedy({ remedy }: Diagnosis): Promise<void> {
-    if (remedy === null) throw new Error("there is nothing that mends it by itself");
-    await applyRemedies(this.cluster.ctx, [remedy]);
+  async applyRemedy({ fix }: Diagnosis): Promise<void> {
+    if (fix === null) throw new Error("there is nothing that mends it by itself");
+    await applyRemedies(this.cluster.ctx, [fix]);
   }
 
   /**

@@ -34,9 +34,9 @@ export async function tryNodeCommand(
  * Sends PING and INFO to a node without TLS and returns everything received until the connection closes or is
  * idle for 2 s. Returns "" if the node sends nothing.
  */
-export function sendPlaintextProbe({ reach }: ClusterNode): Promise<string> {
+export function sendPlaintextProbe({ connectAddress }: ClusterNode): Promise<string> {
   return new Promise((resolve) => {
-    const socket = connectTcp(reach.port, reach.host);
+    const socket = connectTcp(connectAddress.port, connectAddress.host);
     let received = "";
     socket.setEncoding("latin1").on("data", (text: string) => (received += text));
     socket.on("error", () => resolve(received));
@@ -61,11 +61,11 @@ export function listClusterSecrets({ topology }: LiveCluster): string[] {
 
 /** Returns the master address that the given Sentinel reports. */
 export async function queryMasterAddress(
-  { reach }: ServerEndpoint,
+  { connectAddress }: ServerEndpoint,
   name: string,
   access = NO_CREDENTIALS,
 ): Promise<{ host: string; port: number }> {
-  const sentinel = await connect({ ...access, ...reach, timeoutMs: 3_000 });
+  const sentinel = await connect({ ...access, ...connectAddress, timeoutMs: 3_000 });
   const reply = await sentinel
     .call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", name)
     .finally(() => sentinel.close());

@@ -41,7 +41,8 @@ export function createClockJumpFault(
     },
     // Wait for TILT mode to end, or the Sentinels would not fail over at the next fault.
     heal: async () => {
-      const hasRecovered = ({ tilt, up, silentMs }: SentinelStatus) => up && !tilt && (silentMs ?? 0) >= 0;
+      const hasRecovered = ({ tilt, up, lastPingReplyMs }: SentinelStatus) =>
+        up && !tilt && (lastPingReplyMs ?? 0) >= 0;
       await cluster.waitFor("the Sentinels have recovered from the clock jump", ({ sentinels }) =>
         sentinels.every(hasRecovered),
       );

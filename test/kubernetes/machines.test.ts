@@ -24,17 +24,17 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
   afterAll(() => cluster.destroy());
 
   it("switches over when the master's Kubernetes node is drained, even if the supervisor and a Sentinel are evicted too", async () => {
-    const { machine } = await cluster.placeMaster("with the steward");
-    const { lost, longestGapMs } = await measureWritesInNodeOutage(cluster, machine, "drain");
+    const { kubernetesNode } = await cluster.placeMaster("with the steward");
+    const { lost, longestGapMs } = await measureWritesInNodeOutage(cluster, kubernetesNode, "drain");
     expect(lost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   });
 
   it("loses no confirmed write and routes the master Service to the new master when the master's Kubernetes node stops", async () => {
-    const { node: oldMaster, machine } = await cluster.placeMaster("with the steward");
+    const { node: oldMaster, kubernetesNode } = await cluster.placeMaster("with the steward");
     const { confirmedLost, longestGapMs } = await measureWritesInNodeOutage(
       cluster,
-      machine,
+      kubernetesNode,
       "stop",
       async () => {
         const status = await runVedetteAsync(cluster.dir, "status", "--json");

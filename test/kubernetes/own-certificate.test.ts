@@ -28,8 +28,8 @@ async function createTestCertificate(days: number): Promise<string> {
 /** Returns the distinct expiry times (ms since the epoch) of the certificates that the nodes present. */
 async function listServedExpiries(): Promise<number[]> {
   const output = await cluster.vedette("certs", "show", "--json");
-  const { certificates } = JSON.parse(output) as { certificates: { shownUntil: string | null }[] };
-  return [...new Set(certificates.flatMap(({ shownUntil }) => shownUntil ?? []).map(Date.parse))];
+  const { certificates } = JSON.parse(output) as { certificates: { servedUntil: string | null }[] };
+  return [...new Set(certificates.flatMap(({ servedUntil }) => servedUntil ?? []).map(Date.parse))];
 }
 
 beforeAll(async () => {

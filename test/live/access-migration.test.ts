@@ -152,7 +152,7 @@ it("fails health and the security checks after an interrupted up --finish, until
   expect(await checkSecurity(cluster)).toEqual(["fail", "fail"]);
 
   await cluster.runtime.startSupervisor();
-  await cluster.waitFor("legacy access is disabled", ({ oldWay }) => oldWay === null);
+  await cluster.waitFor("legacy access is disabled", ({ legacyAccess }) => legacyAccess === null);
   for (const node of listAllNodes(cluster.topology))
     expect(await tryNodeCommand(node, anonymous)).toMatch(/NOAUTH/);
   expect(await checkSecurity(cluster)).toEqual(["pass", "pass"]);

@@ -338,7 +338,7 @@ itExtended(
     // simulates a crash before the last step
     await store.write(EXTERNAL_MASTER_RECORD, {
       ...(await store.read(EXTERNAL_MASTER_RECORD))!,
-      copied: false,
+      isSynced: false,
     });
     const replica = await old.startReplica("replica-priority 42");
     const sentinel = await old.startSentinel(cluster.topology.name);

@@ -77,7 +77,9 @@ it.each<AdoptionCase>([
   ]);
   const proxied = { host: "127.0.0.1", port };
   const application = running.ctx.getAccess("application");
-  expect(await tryNodeCommand({ ...proxied, reach: proxied }, application, ["GET", "from"])).toBe("before");
+  expect(await tryNodeCommand({ ...proxied, connectAddress: proxied }, application, ["GET", "from"])).toBe(
+    "before",
+  );
   // The adoption must survive a full shutdown.
   await runCommand("down");
   await runCommand("up");
@@ -170,9 +172,9 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
   expect(await listReportedMasterPorts()).toEqual([external.port, external.port]);
   // The Sentinels must be able to authenticate to each other, or they cannot form a majority for a failover.
   for (const address of externalSentinels)
-    expect(await tryNodeCommand({ ...address, reach: address }, running.ctx.getAccess("sentinel"))).toBe(
-      "PONG",
-    );
+    expect(
+      await tryNodeCommand({ ...address, connectAddress: address }, running.ctx.getAccess("sentinel")),
+    ).toBe("PONG");
   await runCommand("switchover");
   const { master } = await running.waitForConvergence();
   const reportsNewMaster = async () =>

@@ -273,6 +273,6 @@ describe("a single node without replicas", () => {
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => truncateSync(file, 60));
     await runRecommendedAction(cluster, await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master"));
     expect(await readTestKey()).toBe("1");
-    expect((await cluster.runtime.data.getDiskUsage("redis-master")).aside).not.toEqual([]);
+    expect((await cluster.runtime.data.getDiskUsage("redis-master")).asideLocations).not.toEqual([]);
   });
 });

@@ -305,7 +305,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         ["VedetteBackupFailed"],
         async () => {
           writeFileSync(backupDir, "a file where a directory is meant to be");
-          const missed = { handled: 0, at: 0, running: false, tries: 0, failed: null };
+          const missed = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
           await cluster.runtime.store.write(getScheduledRunRecord("backup"), missed);
         },
         async () => {
@@ -341,8 +341,23 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         });
       await clearLostWrites(); // failovers in other tests may have lost writes
       // Uses a synthetic record. `lost-writes.test.ts` covers how real records are created.
-      const dropped = { at, from: at, until: at, epoch: 1, node: id, to: id, commands: 1, gone: 0, bytes: 1 };
-      const details = { doubtful: 0, missing: null, cause: "its process ended", advice: "a test" };
+      const dropped = {
+        at,
+        from: at,
+        until: at,
+        epoch: 1,
+        node: id,
+        to: id,
+        commands: 1,
+        unrecoverable: 0,
+        bytes: 1,
+      };
+      const details = {
+        uncertainCount: 0,
+        incompleteReason: null,
+        cause: "its process ended",
+        advice: "a test",
+      };
       await verifyAlertCycle(
         ["VedetteWritesDropped"],
         async () =>
@@ -359,12 +374,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
     itExtended("fires VedetteKeysFell when the key count drops", async () => {
       const keyCountRecord = {
         id: "dump-1",
-        place: "",
+        location: "",
         time: Date.now(),
         keys: { db7: 1000 },
         expires: {},
-        ends: [],
-        fell: null,
+        sampledExpiryTimes: [],
+        drop: null,
       };
       await verifyAlertCycle(
         ["VedetteKeysFell"],
@@ -421,8 +436,8 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         // Wait for the exporters first: after a certificate renewal, the supervisor restarts them one at a
         // time.
         const areAuxServicesRunning = async () =>
-          (await cluster.observe()).companions.every(
-            ({ state, missing }) => state === "running" || missing !== null,
+          (await cluster.observe()).auxServices.every(
+            ({ state, unavailableReason }) => state === "running" || unavailableReason !== null,
           );
         expect(await pollUntil(areAuxServicesRunning, { timeoutMs: 60_000 })).toBe(true);
         await cluster.runtime.stopSupervisor(10_000);

@@ -63,5 +63,5 @@ it("does not read the backlog after a lossless switchover", async () => {
     timeoutMs: 20_000,
   });
   expect(await countPartialResyncs()).toBe(before);
-  expect(recorded).toMatchObject({ to: snapshot.master?.node, copied: false });
+  expect(recorded).toMatchObject({ to: snapshot.master?.node, didFullResync: false });
 });

@@ -396,7 +396,7 @@ describe("verification without a redis-server binary", () => {
         path,
         args: [],
         tlsArgs: [],
-        getAddress: ({ reach }: Parameters<BinaryInvocation["getAddress"]>[0]) => reach,
+        getAddress: ({ connectAddress }: Parameters<BinaryInvocation["getAddress"]>[0]) => connectAddress,
       };
     };
     return withRuntime({ resolveBinary: findBinary });

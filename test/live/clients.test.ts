@@ -17,7 +17,7 @@ import { LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
 
 /** The fields of `vedette connect-info --json` that the tests use. */
 interface ConnectInfoJson {
-  answering: number;
+  reachableSentinels: number;
   clients: { name: string; code: string }[];
 }
 
@@ -151,8 +151,8 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
     const connectInfo = await runVedetteInProcess(cluster.dir, "connect-info", "--json");
     expect([connectInfo.code, connectInfo.err]).toEqual([0, ""]);
     expect(connectInfo.out).not.toContain(password);
-    const { clients, answering } = JSON.parse(connectInfo.out) as ConnectInfoJson;
-    expect(answering).toBe(3);
+    const { clients, reachableSentinels } = JSON.parse(connectInfo.out) as ConnectInfoJson;
+    expect(reachableSentinels).toBe(3);
     for (const guide of runnableGuides) {
       const code = clients.find(({ name }) => name === guide)?.code ?? "";
       const script = `${code}\n${renderGuideDriver(guide, `${guide}:`, WRITE_INTERVAL_MS[guide])}`;
@@ -164,7 +164,7 @@ it("connects to a cluster with ACL users, TLS and client certificates using the 
       for (const { host, port } of redis.nodes) {
         const forwarder = await RecordingProxy.open({ host, port });
         forwarders.push(forwarder);
-        nat.push({ told: { host, port }, use: forwarder.address });
+        nat.push({ advertised: { host, port }, reachable: forwarder.address });
       }
       const translated = buildClientConnectionConfig(cluster.topology, {
         ...getInitialClientAddresses(cluster.topology),

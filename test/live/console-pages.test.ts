@@ -53,15 +53,15 @@ describe.skipIf(shouldSkipBrowserTests())("console page layout", () => {
     const status = {
       snapshot,
       findings: evaluateFindings(topology, snapshot),
-      writes: { ok: isUp, reason: isUp ? null : "the master is down", since: null, tookMs: null },
-      answerMs: null,
+      writes: { ok: isUp, reason: isUp ? null : "the master is down", since: null, latencyMs: null },
+      writeLatencyMs: null,
       history: [{ time: snapshot.observedAt - 600_000, kind: "steward", by: "steward" } as const],
-      late: [],
+      unresponsive: [],
       failovers: null,
       clients: null,
       backups: null,
-      figures: () => null,
-      readings: 0,
+      getMetrics: () => null,
+      loadCount: 0,
     };
     const text = String(
       await drawPage(topology.name, "all", raw(String(await getPageRenderer("all")(topology, status)))),

@@ -25,7 +25,7 @@ const getCluster = useSharedCluster(async () =>
 const POLL_OPTIONS = { timeoutMs: 20_000, intervalMs: 50 };
 
 const inspectConsole = async () =>
-  (await getCluster().runtime.companions.inspect()).find(({ node }) => node === CONSOLE_ID) ?? null;
+  (await getCluster().runtime.auxServices.inspect()).find(({ node }) => node === CONSOLE_ID) ?? null;
 const getConsoleUrl = () => `http://127.0.0.1:${getCluster().topology.console?.port}`;
 const fetchStatusCode = async (path: string) => (await fetch(`${getConsoleUrl()}${path}`)).status;
 
@@ -140,9 +140,9 @@ it("records an outage when the master is running but does not accept writes", as
   await getCluster().call(master, "CLIENT", "UNPAUSE");
   expect(await waitForHistoryEvent("writes-again")).toBe(true);
   const { out } = await runVedetteInProcess(getCluster().dir, "report", "--json");
-  const { gaps } = JSON.parse(out) as { gaps: { from: string; why: string }[] };
+  const { gaps } = JSON.parse(out) as { gaps: { from: string; reason: string }[] };
   const recentGaps = gaps.filter(({ from }) => Date.parse(from) >= startedAt);
-  expect(recentGaps.map(({ why }) => why)).toEqual([`the master ${master} does not answer`]);
+  expect(recentGaps.map(({ reason }) => reason)).toEqual([`the master ${master} does not answer`]);
 });
 
 it("rejects an unknown Host header to prevent DNS rebinding", async () => {

@@ -84,7 +84,7 @@ describe("vedette doctor with ACL users and TLS", () => {
       "USERS_DIFFER redis-slave-2",
       /guest in without a password/,
     );
-    expect(passwordless).toMatchObject({ severity: "error", remedy: null });
+    expect(passwordless).toMatchObject({ severity: "error", fix: null });
     await cluster.call("redis-slave-2", "ACL", "DELUSER", "guest");
     await harness.waitForBaseline();
   });

@@ -98,7 +98,7 @@ describe("configuration drift", () => {
       /as all other nodes do: timeout is 90/,
     );
     expect(finding).toMatchObject({
-      remedy: null,
+      fix: null,
       action: expect.stringContaining("what is right of timeout"),
     });
     await cluster.call("redis-slave-1", "CONFIG", "SET", "timeout", "0");

@@ -70,7 +70,7 @@ describe("running a drill", () => {
     const charted = run.throughput.acknowledged.reduce((sum, count) => sum + count, 0);
     expect(charted).toBeLessThanOrEqual(run.writes.acknowledged);
     expect(charted).toBeGreaterThan(run.writes.acknowledged * 0.8);
-    expect(run.lanes.map((series) => series.node)).toEqual([
+    expect(run.roleTimelines.map((series) => series.node)).toEqual([
       ...cluster.listDataNodeIds(),
       ...cluster.listSentinelIds(),
     ]);

@@ -119,11 +119,13 @@ it("reports writes as unavailable if the reported master is a replica or has pau
   const paused = await StandaloneServer.start();
   onTestFinished(() => paused.stop());
   const { port } = paused;
-  const externalMaster = { host: master.host, port, copied: true } as NonNullable<Snapshot["guest"]>;
+  const externalMaster = { host: master.host, port, isSynced: true } as NonNullable<
+    Snapshot["externalMaster"]
+  >;
   const probeExternalMaster = () =>
     probeWriteAvailability(cluster.ctx, {
       ...snapshot,
-      guest: externalMaster,
+      externalMaster,
       master: { ...snapshot.master!, node: null, port },
     });
   expect(await probeExternalMaster()).toMatchObject({ ok: true });
@@ -191,7 +193,7 @@ describe("master findings", () => {
     await runCommand("restart", other?.id ?? "");
     await cluster.waitFor(
       "the node replicates from the master again",
-      ({ nodes }) => nodes[1]?.follows?.port === port,
+      ({ nodes }) => nodes[1]?.replicaOf?.port === port,
     );
     await harness.waitForBaseline();
   });
@@ -245,7 +247,7 @@ ${NO_AUTH_YAML}`,
     afterAll(() => small?.destroy());
 
     const inspectAuxService = async (id: string) =>
-      (await small.runtime.companions.inspect()).find(({ node }) => node === id);
+      (await small.runtime.auxServices.inspect()).find(({ node }) => node === id);
     const startSmallCluster = async () => {
       const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-steward");
       expect(code, err).toBe(0);

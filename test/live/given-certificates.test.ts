@@ -11,10 +11,10 @@ const SECURITY =
 let cluster: LiveCluster;
 const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 
-function writeCertificates(dir: string, { root, issuing, own }: CertificateChain): void {
+function writeCertificates(dir: string, { root, intermediate, leaf }: CertificateChain): void {
   writeFileSync(join(dir, "ca.crt"), root);
-  writeFileSync(join(dir, "redis.crt"), own.cert + issuing);
-  writeFileSync(join(dir, "redis.key"), own.key);
+  writeFileSync(join(dir, "redis.crt"), leaf.cert + intermediate);
+  writeFileSync(join(dir, "redis.key"), leaf.key);
 }
 
 const initialChain = await issueCertificateChain();
@@ -27,7 +27,7 @@ beforeAll(async () => {
 afterAll(async () => cluster?.destroy());
 
 it("accepts a certificate chain with only its root CA, and refuses to start without the root", async () => {
-  writeFileSync(join(cluster.dir, "ca.crt"), initialChain.issuing);
+  writeFileSync(join(cluster.dir, "ca.crt"), initialChain.intermediate);
   const expectedError = /ca\.crt: Example Issuing was signed by Example Root.*in neither file/;
   expect(await run("validate")).toMatchObject({ code: 2, out: expect.stringMatching(expectedError) });
   expect(await run("up")).toMatchObject({ code: 2, err: expect.stringMatching(expectedError) });

@@ -47,7 +47,7 @@ it("switches over before the master shuts down, without losing acknowledged writ
  */
 async function runShutdownSwitchover(
   env: Record<string, string> = {},
-): Promise<{ told: string[]; pointed: number }> {
+): Promise<{ events: string[]; reconfiguredCount: number }> {
   const from = await cluster.getMaster();
   const others = cluster.listDataNodeIds().filter((node) => node !== from);
   await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
@@ -60,28 +60,28 @@ async function runShutdownSwitchover(
   const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
   // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
   return {
-    told: events,
-    pointed: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
+    events,
+    reconfiguredCount: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
   };
 }
 
 it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
   // Retry, because the leader occasionally polls right after the promotion and announces it first.
   const isScriptFirst = async () => {
-    const { told, pointed } = await runShutdownSwitchover();
-    expect(told.filter((channel) => channel === "+try-failover")).toHaveLength(1);
+    const { events, reconfiguredCount } = await runShutdownSwitchover();
+    expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
     // the hello carries the leader's ID and address
-    expect(told.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
-    const first = told.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
-    return first === "+config-update-from" && pointed === cluster.listDataNodeIds().length - 2;
+    expect(events.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
+    const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
+    return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
   };
   expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
 });
 
 it("leaves propagation to the leader with spreadDecision: off", async () => {
-  const { told, pointed } = await runShutdownSwitchover({ SPREAD_DECISION: "off" });
-  expect(told).toContain("+promoted-slave");
-  expect(pointed).toBe(0);
+  const { events, reconfiguredCount } = await runShutdownSwitchover({ SPREAD_DECISION: "off" });
+  expect(events).toContain("+promoted-slave");
+  expect(reconfiguredCount).toBe(0);
 });
 
 it("leaves propagation to the leader if an unmanaged replica is connected", async () => {

@@ -53,13 +53,13 @@ describe("vedette history", () => {
       kind: "failover",
       from: unsupervised.from,
       to: unsupervised.to,
-      askedBy: "sentinel",
-      countedFrom: "fault",
+      initiator: "sentinel",
+      timeOrigin: "fault",
     });
     expect(Math.abs(Date.parse(String(first?.time)) - unsupervised.at)).toBeLessThan(1_000);
     expectPhasesInOrder(first, ["detected", "agreed", "elected", "promoted", "switched", "reconfigured"]);
-    expect(first?.durationsMs.back).toBeGreaterThan(0);
-    expect(first?.chosen.candidates?.map(({ offset }) => typeof offset)).toContain("number");
+    expect(first?.durationsMs.rejoined).toBeGreaterThan(0);
+    expect(first?.promotion.candidates?.map(({ offset }) => typeof offset)).toContain("number");
 
     await cluster.up({ supervisor: true });
     await cluster.waitForConvergence();
@@ -69,14 +69,14 @@ describe("vedette history", () => {
     const supervised = await killMaster(false);
     const [, second, ...more] = readFailovers();
     expect(more).toEqual([]);
-    expect(second).toMatchObject({ from: supervised.from, to: supervised.to, askedBy: "steward" });
+    expect(second).toMatchObject({ from: supervised.from, to: supervised.to, initiator: "steward" });
     expectPhasesInOrder(second, ["detected", "promoted", "switched"]);
-    expect(second?.chosen.candidates).toHaveLength(2);
+    expect(second?.promotion.candidates).toHaveLength(2);
     // A Sentinel hello message that is still being replicated during the last observation makes one replica
     // appear to be ahead.
-    const offsetsMayHaveMoved = second?.chosen.why?.includes("offsets may have moved since") ?? false;
-    if (!offsetsMayHaveMoved) expect(["priority", "offset", "run-id"]).toContain(second?.chosen.rule);
-    expect(second?.chosen.behindBytes).toBeGreaterThanOrEqual(0);
+    const offsetsMayHaveMoved = second?.promotion.reason?.includes("offsets may have moved since") ?? false;
+    if (!offsetsMayHaveMoved) expect(["priority", "offset", "run-id"]).toContain(second?.promotion.rule);
+    expect(second?.promotion.behindBytes).toBeGreaterThanOrEqual(0);
 
     const test = runVedetteSync(cluster.dir, "test-failover", "--yes");
     expect(test.code, test.err).toBe(0);
@@ -86,7 +86,7 @@ describe("vedette history", () => {
     const epochs = all.map(({ epoch }) => epoch ?? 0);
     expect(epochs).toEqual([...new Set(epochs)].toSorted((a, b) => a - b));
     const third = all[2];
-    expect(third).toMatchObject({ countedFrom: "fault", from: supervised.to });
+    expect(third).toMatchObject({ timeOrigin: "fault", from: supervised.to });
     expect(third?.sources).toContain("vedette test-failover");
     expect(third?.cause).toContain("acknowledged writes lost");
     expectPhasesInOrder(third, ["promoted", "firstWrite"]);

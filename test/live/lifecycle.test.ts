@@ -389,7 +389,7 @@ describe("nodes with individual settings", () => {
       expect(health.out).toMatch(new RegExp(`${node}.*OPEN_TO_ALL`));
       expect((await runVedetteInProcess(cluster.dir, "restart", node)).code).toBe(0);
       await cluster.waitFor(`${node} asks again`, ({ nodes, sentinels }) =>
-        [...nodes, ...sentinels].every(({ open, pid }) => pid !== null && !open),
+        [...nodes, ...sentinels].every(({ allowsAnonymous, pid }) => pid !== null && !allowsAnonymous),
       );
     }
 

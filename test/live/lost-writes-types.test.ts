@@ -46,7 +46,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
     if (beforeCollection !== undefined) await withMaster(beforeCollection);
     await cluster.runtime.injectFault(oldMaster, "continue");
     const findEntry = async () => (await readLostWrites(cluster.runtime.store))[0];
-    expect(await pollUntil(findEntry, { timeoutMs: 60_000 })).toMatchObject({ missing: null });
+    expect(await pollUntil(findEntry, { timeoutMs: 60_000 })).toMatchObject({ incompleteReason: null });
     await cluster.waitForConvergence();
     return result;
   }

@@ -121,8 +121,8 @@ describe("lost writes with the AOF enabled", () => {
     writeFileSync(join(dir, `${id}.aof`), "*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n");
     const mentionsRecord = expect.stringContaining(`${id}.json`);
     expect(await run("lost-writes")).toEqual({ code: 1, out: "", err: mentionsRecord });
-    expect(JSON.parse((await run("lost-writes", "--json")).out).unread).toMatchObject([
-      { id, why: mentionsRecord },
+    expect(JSON.parse((await run("lost-writes", "--json")).out).unreadable).toMatchObject([
+      { id, reason: mentionsRecord },
     ]);
     expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
@@ -157,7 +157,7 @@ describe("lost writes with the AOF enabled", () => {
     await getCluster().runtime.injectFault(oldMaster, "hang");
     await getCluster().waitForNewMaster(oldMaster);
     await getCluster().runtime.injectFault(oldMaster, "continue");
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 7, missing: null });
+    expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 7, incompleteReason: null });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
     expect(await readKey("same")).toBe("57");
   });
@@ -178,7 +178,7 @@ describe("lost writes with the AOF enabled", () => {
       }
       const areAllResynced = ({ nodes }: Snapshot) =>
         nodes.every(
-          ({ node, follows, link }) => node === master || (follows?.port === port && link === "up"),
+          ({ node, replicaOf, link }) => node === master || (replicaOf?.port === port && link === "up"),
         );
       await getCluster().waitFor("the replicas have completed a full resync", areAllResynced);
       for (const id of getCluster().listDataNodeIds())
@@ -190,8 +190,8 @@ describe("lost writes with the AOF enabled", () => {
     } finally {
       process.kill(pid ?? NaN, "SIGCONT");
     }
-    const { id, commands, missing } = await waitForLostWrites(master);
-    expect(missing).toBeNull();
+    const { id, commands, incompleteReason } = await waitForLostWrites(master);
+    expect(incompleteReason).toBeNull();
     expect(commands).toBeGreaterThanOrEqual(2);
     // The divergence point is uncertain: the new master may already have the first write, and reapplying it
     // would count it twice.
@@ -323,7 +323,7 @@ describe("lost writes with the AOF disabled", () => {
     await getCluster().runtime.injectFault(oldMaster, "continue");
     expect(await waitForLostWrites(oldMaster)).toMatchObject({
       commands: 2,
-      missing: null,
+      incompleteReason: null,
       to: master?.node,
     });
     expect((await run("lost-writes", "--apply", "--yes")).code).toBe(0);
@@ -347,7 +347,10 @@ describe("lost writes with the AOF disabled", () => {
     await runtime.injectFault(oldMaster, "continue");
     await expect(writeLoop).rejects.toThrow();
     client.close();
-    expect(await waitForLostWrites(oldMaster)).toMatchObject({ commands: 1 + acceptedCount, missing: null });
+    expect(await waitForLostWrites(oldMaster)).toMatchObject({
+      commands: 1 + acceptedCount,
+      incompleteReason: null,
+    });
     expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
   });
 
@@ -367,8 +370,8 @@ describe("lost writes with the AOF disabled", () => {
     await getCluster().runtime.injectFault(oldMaster, "kill");
     expect(await waitForLostWrites(oldMaster)).toMatchObject({
       commands: null,
-      gone: 2,
-      missing: expect.stringContaining("no append-only file"),
+      unrecoverable: 2,
+      incompleteReason: expect.stringContaining("no append-only file"),
     });
     const status = JSON.parse((await run("status", "--json")).out);
     expect(status.findings).toContainEqual(

@@ -58,7 +58,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     );
 
   it("runs all exporters and Prometheus, and scrapes every target", async () => {
-    const auxServices = await cluster.runtime.companions.inspect();
+    const auxServices = await cluster.runtime.auxServices.inspect();
     expect(auxServices.map(({ kind, state }) => `${kind} ${state}`)).toEqual([
       ...Array.from({ length: 6 }, () => "exporter running"),
       "prometheus running",
@@ -189,7 +189,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     expect(metrics.nodes.map(({ node, role }) => [node, role])).toEqual(
       snapshot.nodes.map(({ node, role }) => [node, role]),
     );
-    expect(metrics.whole).toMatchObject({ masters: 1, replicas: 2, quorum: true });
+    expect(metrics.totals).toMatchObject({ masters: 1, replicas: 2, quorum: true });
   });
 
   it("shows the same values on the overview dashboard as vedette status", async () => {
@@ -280,7 +280,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const api = await requirePrometheus(cluster.ctx);
     const findPrometheusPid = (all: readonly AuxServiceStatus[]) =>
       all.find(({ kind }) => kind === "prometheus")?.pid;
-    const pid = findPrometheusPid(await cluster.runtime.companions.inspect());
+    const pid = findPrometheusPid(await cluster.runtime.auxServices.inspect());
     const earlier = Date.now() / 1000 - 2;
     const earlierSamples = await api.query("count(up)", earlier);
     expect(earlierSamples).toHaveLength(1);
@@ -288,8 +288,8 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("pace: 0.03 }", "pace: 0.03, alerts: { RedisEvicting: off } }"));
     cluster = LiveCluster.open(cluster.dir);
-    expect(await cluster.runtime.companions.getPendingChanges()).toEqual([
-      { id: "redis-prometheus", how: "reload" },
+    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([
+      { id: "redis-prometheus", action: "reload" },
     ]);
     await cluster.up({ supervisor: true });
     const fetchRules = async () => (await fetch(`${api.url}/api/v1/rules`)).text();
@@ -299,15 +299,15 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     });
     expect(reloaded).toBe(true);
     expect(await fetchRules()).toContain('"RedisMemoryHigh"');
-    const after = await cluster.runtime.companions.inspect();
+    const after = await cluster.runtime.auxServices.inspect();
     expect(findPrometheusPid(after)).toBe(pid);
     expect(await api.query("count(up)", earlier)).toEqual(earlierSamples);
-    expect(await cluster.runtime.companions.getPendingChanges()).toEqual([]);
+    expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([]);
   });
 
   it("restarts Prometheus after it is killed", async () => {
     const getPrometheusPid = async () =>
-      (await cluster.runtime.companions.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
+      (await cluster.runtime.auxServices.inspect()).find(({ kind }) => kind === "prometheus")?.pid ?? null;
     const before = await getPrometheusPid();
     if (before === null) throw new Error("Prometheus does not run");
     execFileSync("kill", ["-9", String(before)]);

@@ -135,9 +135,9 @@ describe("a foreign replica of the cluster's master", () => {
     expect(await cluster.getMaster()).toBe("redis-slave-2");
     expect(await cluster.call("redis-slave-2", "GET", "taken")).toBe("1");
     expect(callForeignReplica("ROLE")).toMatch(/^master/); // the foreign server was not changed
-    const { aside } = await cluster.runtime.data.getDiskUsage("redis-slave-1");
+    const { asideLocations } = await cluster.runtime.data.getDiskUsage("redis-slave-1");
     expect(
-      aside.map((dir) => readdirSync(dir)),
+      asideLocations.map((dir) => readdirSync(dir)),
       "its data from before the resync with the forced master",
     ).toEqual([expect.arrayContaining(["appendonlydir"])]);
   });

@@ -98,7 +98,7 @@ it("changes ports without client errors and forwards the old ports until up --fi
   });
   await migrated.waitFor(
     "the legacy client is reported",
-    ({ oldWay }) => oldWay?.clients[0] === "127.0.0.1 at redis-master",
+    ({ legacyAccess }) => legacyAccess?.clients[0] === "127.0.0.1 at redis-master",
   );
   expect(await runOk("status")).toMatch(/OLD_WAY_OPEN[^]*at the old addresses[^]*127.0.0.1 at redis-master/);
   legacyClient.close();
@@ -162,7 +162,7 @@ it.each([
     const migrated = openCurrentCluster();
     await migrated.waitFor(
       "the migration is complete",
-      ({ steward, operation }) => steward.running && operation === null,
+      ({ supervisor, operation }) => supervisor.running && operation === null,
     );
     await migrated.waitForConvergence();
     await waitForPortForwarding(before.topology.sentinel.nodes[0]);
@@ -173,7 +173,7 @@ it.each([
 it("enables and disables ACL and TLS online, and directs legacy clients to ports with their previous settings", async () => {
   const proxy = { host: "127.0.0.1", port: await reserveTestPorts(2) };
   const queryProxy = (access: ConnectionCredentials) =>
-    tryNodeCommand({ ...proxy, reach: proxy }, access, ["GET", "stays"]);
+    tryNodeCommand({ ...proxy, connectAddress: proxy }, access, ["GET", "stays"]);
   editConfigFile((text) => `${text}\nproxy: { writePort: ${proxy.port}, readPort: ${proxy.port + 1} }\n`);
   await runOk("up");
   const before = openCurrentCluster();
@@ -210,8 +210,8 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
     "1",
     "1",
   ]);
-  await secured.waitFor("the proxy is reported as a legacy client", ({ oldWay }) =>
-    /the proxy/.test(String(oldWay?.clients)),
+  await secured.waitFor("the proxy is reported as a legacy client", ({ legacyAccess }) =>
+    /the proxy/.test(String(legacyAccess?.clients)),
   );
 
   // A node that restarts during the migration also accepts legacy clients.
@@ -232,7 +232,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   await last.waitForConvergence();
   for (const node of last.topology.redis.nodes)
     expect(await tryNodeCommand(node, anonymousAccess)).toMatch(/NOAUTH/);
-  expect((await last.observe()).oldWay).toBeNull();
+  expect((await last.observe()).legacyAccess).toBeNull();
   const application = last.ctx.getAccess("application");
   expect(await queryProxy(application)).toBe("1");
   expect(await queryProxy({ ...application, tls: null })).toMatch(/^refused/);
@@ -247,8 +247,12 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   const [oldSentinel] = last.topology.sentinel.nodes;
   await waitForPortForwarding(oldSentinel, application);
   const forwarder = await queryMasterAddress(oldSentinel, unsecured.topology.name, application);
-  expect(await tryNodeCommand({ ...forwarder, reach: forwarder }, application, ["GET", "stays"])).toBe("1");
-  expect(await tryNodeCommand({ ...forwarder, reach: forwarder }, NO_CREDENTIALS)).toMatch(/^refused/);
+  expect(
+    await tryNodeCommand({ ...forwarder, connectAddress: forwarder }, application, ["GET", "stays"]),
+  ).toBe("1");
+  expect(await tryNodeCommand({ ...forwarder, connectAddress: forwarder }, NO_CREDENTIALS)).toMatch(
+    /^refused/,
+  );
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual(["1", "1"]);
   expect(await runOk("status")).toContain("may still come in with TLS");
   await runOk("up", "--finish");

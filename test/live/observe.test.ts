@@ -83,7 +83,7 @@ function createTopology(
 ): Topology {
   const { topology } = builder;
   const setPort = (node: ClusterNode, port: number) =>
-    Object.assign(node, { port, reach: { host: HOST, port } });
+    Object.assign(node, { port, connectAddress: { host: HOST, port } });
   for (const node of topology.redis.nodes) setPort(node, ports[node.id] ?? node.port);
   for (const [index, node] of topology.sentinel.nodes.entries()) setPort(node, SENTINEL_PORT + index);
   // Match the settings that the test's servers are started with.
@@ -99,15 +99,15 @@ function getRuntimeFacts(): RuntimeStatus {
     pid: child.pid ?? null,
     startedAt: null,
     reason: null,
-    wanted: true,
-    gaveUp: false,
+    shouldRun: true,
+    isInBackoff: false,
   }));
   return {
     processes,
-    steward: { running: true, pid: 1, startedAt: null },
+    supervisor: { running: true, pid: 1, startedAt: null },
     operation: null,
     pause: null,
-    companions: [],
+    auxServices: [],
   };
 }
 
@@ -183,7 +183,7 @@ describe("snapshot of a master, a replica and three Sentinels", () => {
     expect(getNodeStatus(snapshot, "redis-slave-1")).toMatchObject({
       role: "replica",
       link: "up",
-      follows: { host: HOST, port: PORTS["redis-master"] },
+      replicaOf: { host: HOST, port: PORTS["redis-master"] },
       lagBytes: 0,
       priority: 100,
     });
@@ -253,7 +253,7 @@ describe("snapshot of a single node", () => {
   const topology = createTopology(createClusterBuilder().master("alone").sentinel("redis-sentinel-1"), PORTS);
   Object.assign(topology.sentinel.nodes[0], {
     port: PORTS.closed,
-    reach: { host: HOST, port: PORTS.closed },
+    connectAddress: { host: HOST, port: PORTS.closed },
   });
 
   it("distinguishes a missing or wrong password from a node that is down", async () => {

@@ -97,7 +97,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
       reason: "",
       since: 0,
       until: Date.now() + 600_000,
-      previous: {},
+      previousDownAfterMs: {},
     });
     expect((await runVedetteInProcess(otherDir, "resume")).err).toContain(`in ${cluster.dir}`);
     expect((await runVedetteInProcess(otherDir, "clean", "--yes")).code).toBe(0);

@@ -63,7 +63,7 @@ describe("master failure during a pause", () => {
     expect(later.master?.node).toBe("redis-master");
     expect(later.epoch).toBe(0);
     expect(later.nodes[0]).toMatchObject({ node: "redis-master", state: "down" });
-    expect(later.nodes[3]).toMatchObject({ node: "redis-slave-3", state: "down", wanted: true });
+    expect(later.nodes[3]).toMatchObject({ node: "redis-slave-3", state: "down", shouldRun: true });
     expect(later.pause).toMatchObject({ by: "ann", reason: "a test" });
 
     await resumeFailover(cluster.ctx);
@@ -138,8 +138,8 @@ describe("pause without a supervisor", () => {
 
   it("applies to Sentinels that restart during the pause, and ends for a Sentinel that was down at resume", async () => {
     await cluster.kill("redis-sentinel-1");
-    const { down } = await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
-    expect(down).toEqual(["redis-sentinel-1"]);
+    const { downSentinels } = await pauseFailover(cluster.ctx, createPauseRequest(HALF_HOUR_MS));
+    expect(downSentinels).toEqual(["redis-sentinel-1"]);
     await cluster.start("redis-sentinel-1");
     await cluster.waitFor("all paused", hasDownAfter(HALF_HOUR_MS));
     await cluster.kill("redis-sentinel-2");
@@ -275,6 +275,6 @@ async function recordPauseWithoutTimer(forMs: number): Promise<void> {
     reason: "",
     since: now,
     until: now + forMs,
-    previous: {},
+    previousDownAfterMs: {},
   });
 }

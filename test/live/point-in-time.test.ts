@@ -45,7 +45,7 @@ describe("archiving by the supervisor", () => {
 
   const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
   const getArchiveEnd = async () =>
-    Math.floor(((await cluster.runtime.store.read(ARCHIVE_RECORD))?.until ?? 0) / 1000);
+    Math.floor(((await cluster.runtime.store.read(ARCHIVE_RECORD))?.restorableUntil ?? 0) / 1000);
   const waitUntilArchived = (time: number) =>
     pollUntil(async () => (await getArchiveEnd()) >= time, { timeoutMs: 30_000 });
   const listReplicatedKeys = async () => {
@@ -153,7 +153,15 @@ describe("AOF archive", () => {
   });
 
   const restore = (time: number, ...extraArgs: string[]) =>
-    runVedetteSync(cluster.dir, "restore", "--to", store.place, "--to-time", formatTime(time), ...extraArgs);
+    runVedetteSync(
+      cluster.dir,
+      "restore",
+      "--to",
+      store.location,
+      "--to-time",
+      formatTime(time),
+      ...extraArgs,
+    );
 
   /** Returns the keys that existed at `time` (Unix time), using only the archive. */
   function listKeysAt(time: number): string[] {
@@ -212,11 +220,11 @@ describe("AOF archive", () => {
 
   it("starts from a new base file on a replica, appends new writes, and continues across an AOF rewrite", async () => {
     const first = await runArchiver();
-    expect(first).toMatchObject({ began: "there was none before" });
+    expect(first).toMatchObject({ newChainReason: "there was none before" });
     expect((await cluster.observe()).master?.node).not.toBe(first.node);
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
-    expect(await runArchiver()).toMatchObject({ chain: first.chain, began: null });
+    expect(await runArchiver()).toMatchObject({ chain: first.chain, newChainReason: null });
     const two = await writeKeyAndGetTime("two");
     await rewriteAof(first.node);
     const three = await writeKeyAndGetTime("three");
@@ -229,9 +237,11 @@ describe("AOF archive", () => {
       ["one", "two"],
       ["one", "three", "two"],
     ]);
-    const stored = readdirSync(store.place).filter((name) => !name.endsWith(".json"));
+    const stored = readdirSync(store.location).filter((name) => !name.endsWith(".json"));
     for (const name of stored)
-      expect(readFileSync(join(store.place, name)).subarray(0, 21).toString()).toBe("age-encryption.org/v1");
+      expect(readFileSync(join(store.location, name)).subarray(0, 21).toString()).toBe(
+        "age-encryption.org/v1",
+      );
     const nodesWithHardLinks = cluster
       .listDataNodeIds()
       .filter((node) => existsSync(join(getDataDir(node), getPinnedFilesDir("archive"))));
@@ -250,13 +260,13 @@ describe("AOF archive", () => {
       ended: "x",
       base: { ...manifest?.base, file: "../theirs" },
     };
-    writeFileSync(join(store.place, "chain-1.json"), JSON.stringify({ ...manifest, ...forgedFields }));
-    rmSync(join(store.place, `${chain}.json`));
-    symlinkSync(outsideFile, join(store.place, `${chain}.json`));
+    writeFileSync(join(store.location, "chain-1.json"), JSON.stringify({ ...manifest, ...forgedFields }));
+    rmSync(join(store.location, `${chain}.json`));
+    symlinkSync(outsideFile, join(store.location, `${chain}.json`));
     expect((await runArchiver()).chain).not.toBe(chain);
     expect(readFileSync(outsideFile, "utf8")).toBe("theirs");
-    const { unread } = await readChainCatalog(store, await loadBackupOwner(cluster.ctx));
-    expect(unread).toEqual([{ id: "chain-1", why: "its manifest names a file that is not its own" }]);
+    const { unreadable } = await readChainCatalog(store, await loadBackupOwner(cluster.ctx));
+    expect(unreadable).toEqual([{ id: "chain-1", reason: "its manifest names a file that is not its own" }]);
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     expect(listKeysAt(one)).toEqual(["one"]);
@@ -284,7 +294,7 @@ describe("AOF archive", () => {
     const { chain } = await runArchiver();
     const manifest = (await listChains()).find(({ id }) => id === chain);
     const number = String((manifest?.segments.length ?? 0) + 1).padStart(6, "0");
-    writeFileSync(join(store.place, `${chain}.${number}.aof.gz.age`), "half of it");
+    writeFileSync(join(store.location, `${chain}.${number}.aof.gz.age`), "half of it");
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     expect(listKeysAt(one)).toEqual(["one"]);
@@ -312,7 +322,7 @@ describe("AOF archive", () => {
     await cluster.waitForConvergence();
     await cluster.call(master, "CONFIG", "SET", "client-output-buffer-limit", limits[1] ?? "");
     const next = await runArchiver();
-    expect(next.began).toMatch(/copied its master anew/);
+    expect(next.newChainReason).toMatch(/copied its master anew/);
     expect(next.chain).not.toBe(chain);
     // The new base file holds the data from the full resync, and the new chain holds the writes after it.
     const one = await writeKeyAndGetTime("one");
@@ -323,7 +333,7 @@ describe("AOF archive", () => {
     await cluster.kill(last.node);
     await cluster.start(last.node);
     await cluster.waitForConvergence();
-    expect((await runArchiver()).began).toMatch(/was started again/);
+    expect((await runArchiver()).newChainReason).toMatch(/was started again/);
     const two = await writeKeyAndGetTime("two");
     await archiveUpTo(two);
     expect(listKeysAt(two)).toEqual(["big", "one", "two"]);
@@ -369,12 +379,12 @@ describe("AOF archive", () => {
     await setSaveDelay("2000000");
     const pendingBackup = createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
     const hasBackupStarted = async () =>
-      existsSync(store.place) && readdirSync(store.place).some((name) => name.startsWith(".tmp-"));
+      existsSync(store.location) && readdirSync(store.location).some((name) => name.startsWith(".tmp-"));
     expect(await pollUntil(hasBackupStarted, { timeoutMs: 10_000 })).toBe(true);
     const archiving = runArchiver();
     await setSaveDelay("0");
     expect((await pendingBackup).verified).toMatchObject({ ok: true, problems: [] });
-    expect((await archiving).began).toBe("there was none before");
+    expect((await archiving).newChainReason).toBe("there was none before");
   });
 
   it("refuses to restore from a corrupted file or with the wrong decryption key", async () => {
@@ -382,7 +392,7 @@ describe("AOF archive", () => {
     const one = await writeKeyAndGetTime("one");
     await archiveUpTo(one);
     const manifest = (await listChains()).find(({ id }) => id === chain);
-    const file = join(store.place, manifest?.base.file ?? "");
+    const file = join(store.location, manifest?.base.file ?? "");
     const original = readFileSync(file);
     for (const damaged of [original.subarray(0, -20), flipOneBit(original)]) {
       writeFileSync(file, damaged);

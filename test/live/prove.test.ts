@@ -84,7 +84,7 @@ beforeEach(async () => {
 describe("test-replication", () => {
   it("finds the test key on every replica, reports the latency, and deletes the key", async () => {
     const test = await testReplication(cluster.ctx);
-    expect(test).toMatchObject({ ok: true, deleted: true, wait: { asked: 3, acknowledged: 3 } });
+    expect(test).toMatchObject({ ok: true, deleted: true, wait: { requested: 3, acknowledged: 3 } });
     expect(test.replicas.map((read) => read.node).toSorted()).toEqual(
       cluster
         .listDataNodeIds()
@@ -104,7 +104,7 @@ describe("test-replication", () => {
     );
     const test = await testReplication(cluster.ctx);
     await cluster.start(dead);
-    expect(test).toMatchObject({ ok: false, deleted: true, wait: { asked: 2, acknowledged: 2 } });
+    expect(test).toMatchObject({ ok: false, deleted: true, wait: { requested: 2, acknowledged: 2 } });
     expect(test.replicas.find((read) => read.node === dead)).toMatchObject({ ok: false, ms: null });
     expect(test.replicas.find((read) => read.node === dead)?.reason).toMatch(/refused/);
     expect(
@@ -158,9 +158,9 @@ describe("test-failover", () => {
         firstWriteMs,
         switchedMs,
         reconfiguredMs,
-        backMs,
+        rejoinedMs,
       } = test.timings;
-      const inOrder = [detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, backMs].map(Number);
+      const inOrder = [detectedMs, agreedMs, electedMs, promotedMs, reconfiguredMs, rejoinedMs].map(Number);
       expect(inOrder).toEqual(inOrder.toSorted((a, b) => a - b));
       expect(detectedMs).toBeGreaterThan(0);
       expect(firstWriteMs).toBeGreaterThan(electedMs ?? Infinity);
@@ -173,7 +173,7 @@ describe("test-failover", () => {
       expect(snapshot.master?.node).toBe(test.after);
       expect(snapshot.nodes.find((node) => node.node === master)?.role).toBe("replica");
       expect(snapshot.operation).toBeNull();
-      expect(snapshot.nodes.every((node) => node.wanted)).toBe(true);
+      expect(snapshot.nodes.every((node) => node.shouldRun)).toBe(true);
       expect(existsSync(cluster.runtime.paths.hold(master))).toBe(false);
       await expectOnlyUserKeys(10);
       const last = readHistoryFile(cluster.runtime.paths.history).at(-1);
@@ -183,7 +183,7 @@ describe("test-failover", () => {
         to: test.after,
         by: "vedette test-failover",
       });
-      expect(last?.durationsMs).toMatchObject({ detected: detectedMs, back: backMs });
+      expect(last?.durationsMs).toMatchObject({ detected: detectedMs, rejoined: rejoinedMs });
       await expectPeriodsRestored();
     },
   );
@@ -294,7 +294,7 @@ describe("benchmark", () => {
     expect(getResultsForRole("master").map((each) => each.test)).toEqual(tests.split(","));
     expect(getResultsForRole("replica").map((each) => each.test)).toEqual(["get", "get", "get"]);
     expect(result.results.every((each) => each.requestsPerSecond > 100 && (each.maxMs ?? 0) > 0)).toBe(true);
-    expect(result.cleaned).toBeGreaterThan(2_000);
+    expect(result.deletedKeys).toBeGreaterThan(2_000);
     await expectOnlyUserKeys(10);
     for (const node of cluster.listDataNodeIds())
       expect(await cluster.call(node, "ACL", "USERS")).toEqual(["default"]);

@@ -87,7 +87,7 @@ async function waitForClose(redis: RedisConnection): Promise<boolean> {
 }
 
 async function getProxyPid(): Promise<number> {
-  const status = (await cluster.runtime.companions.inspect()).find(({ node }) => node === PROXY_ID);
+  const status = (await cluster.runtime.auxServices.inspect()).find(({ node }) => node === PROXY_ID);
   return status?.pid ?? 0;
 }
 
@@ -439,7 +439,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     // Make the proxy's first health check find no replica, which can happen when both start at the same time.
     await cluster.kill("redis-slave-1");
     await cluster.kill(PROXY_ID);
-    await cluster.runtime.companions.start(PROXY_ID);
+    await cluster.runtime.auxServices.start(PROXY_ID);
     expect(await pollUntil(() => isProxyRoutingToMaster(cluster.ctx), POLL_OPTIONS)).toBe(true);
     await cluster.start("redis-slave-1");
     await cluster.waitForConvergence();
@@ -460,10 +460,10 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     const cluster = await LiveCluster.create(
       `proxy: { writePort: ${await reserveTestPorts(1)}, readPort: off }\n`,
     );
-    const { companions } = cluster.runtime;
+    const { auxServices } = cluster.runtime;
     onTestFinished(() => cluster.destroy());
-    await companions.prepare();
-    const started = await Promise.all([companions.start(PROXY_ID), companions.start(PROXY_ID)]);
-    expect(started.map(({ already }) => already)).toEqual([false, true]);
+    await auxServices.prepare();
+    const started = await Promise.all([auxServices.start(PROXY_ID), auxServices.start(PROXY_ID)]);
+    expect(started.map(({ alreadyRunning }) => alreadyRunning)).toEqual([false, true]);
   },
 );

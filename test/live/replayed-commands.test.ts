@@ -49,7 +49,13 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   async function plantLostWrites(aof: Buffer, absentKeys: string[]): Promise<void> {
     const [id, at, node] = ["20260101-000000-redis-master", Date.now(), "redis-master"];
     const times = { at, from: at, until: at };
-    const counts = { commands: 1, doubtful: 0, gone: 0, bytes: aof.length, missing: null };
+    const counts = {
+      commands: 1,
+      uncertainCount: 0,
+      unrecoverable: 0,
+      bytes: aof.length,
+      incompleteReason: null,
+    };
     const entry = {
       schema: 1 as const,
       id,
@@ -156,7 +162,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     if (chain === undefined) throw new Error("the archive has no chain");
     const content = toAof(SCRIPT);
     const [file, bytes] = [`${chain.id}.999999.aof`, content.length];
-    writeFileSync(join(store.place, file), content);
+    writeFileSync(join(store.location, file), content);
     const sha256 = createHash("sha256").update(content).digest("hex");
     const segment = { file, aof: "x", start: 0, end: bytes, bytes, sha256, firstTime: null, lastTime: null };
     await writeChain(store, { ...chain, segments: [segment], until: chain.from + 1_000 });

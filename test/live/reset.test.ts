@@ -47,7 +47,7 @@ describe("reset", () => {
       reset: ["redis-sentinel-1"],
     };
     const first = await resetOperation.run(cluster.ctx, request, confirmedPlan, new AbortController().signal);
-    expect(first.left.map(({ node }) => node)).toEqual(
+    expect(first.remaining.map(({ node }) => node)).toEqual(
       expect.arrayContaining(["redis-sentinel-2", "redis-sentinel-3"]),
     );
 

@@ -47,7 +47,7 @@ it("restarts every node without losing writes, and restarts the master last, aft
   const [before, oldMaster] = [await listPids(), await cluster.getMaster()];
   const planned = await runVedetteInProcess(cluster.dir, "restart", "--dry-run", "--json");
   expect(JSON.parse(planned.out).order).toHaveLength(before.length);
-  expect(JSON.parse(planned.out)).toMatchObject({ way: "one-by-one", handsOver: oldMaster });
+  expect(JSON.parse(planned.out)).toMatchObject({ strategy: "one-by-one", switchoverFrom: oldMaster });
   expect(JSON.parse(planned.out).order.at(-1)).toBe(oldMaster);
   expect(await listPids()).toEqual(before);
 
@@ -132,7 +132,7 @@ it("uses the current master when a switchover happened after the restart was pla
     plans.set(node, (await restartOperation.propose(cluster.ctx, createRequest(node), true)).plan);
   const runPlannedRestart = (node: string) =>
     restartOperation.run(cluster.ctx, createRequest(node), plans.get(node)!, signal);
-  expect(plans.get(oldMaster)?.handsOver).toBe(oldMaster);
+  expect(plans.get(oldMaster)?.switchoverFrom).toBe(oldMaster);
   await switchOverBeforeRestart(cluster.ctx, oldMaster, signal);
   const [master, before] = [await cluster.getMaster(), await listPids()];
   await expect(runPlannedRestart(master)).rejects.toThrow(

@@ -81,7 +81,7 @@ async function listSetAsideData(): Promise<string[]> {
   const diskUsages = await Promise.all(
     cluster.listDataNodeIds().map((node) => cluster.runtime.data.getDiskUsage(node)),
   );
-  return diskUsages.flatMap((usage) => usage.aside);
+  return diskUsages.flatMap((usage) => usage.asideLocations);
 }
 
 const neverAborted = new AbortController().signal;
@@ -124,7 +124,7 @@ describe("restore", () => {
     const epochBefore = (await cluster.observe()).epoch ?? 0;
     const { out } = await runSuccessfully("restore", "latest", "--yes", "--json");
     expect(JSON.parse(out)).toMatchObject({
-      what: backupId,
+      source: backupId,
       keys: { db0: 200 },
       expected: { db0: 200 },
       problems: [],
@@ -178,7 +178,7 @@ describe("restore", () => {
     // Replicas that sync at the same time would share a single fork.
     const info = String(await cluster.call(node, "INFO", "stats"));
     expect(Number(/total_forks:(\d+)/.exec(info)?.[1])).toBeGreaterThanOrEqual(2);
-    expect((await cluster.runtime.inspect()).filter(({ wanted }) => !wanted)).toEqual([]);
+    expect((await cluster.runtime.inspect()).filter(({ shouldRun }) => !shouldRun)).toEqual([]);
     const { plan } = await rollBackRestoreOperation.propose(cluster.ctx, null, true);
     await runSuccessfully("restore", "--commit", "--yes");
     expect(await listSetAsideData()).toEqual([]);
@@ -208,8 +208,8 @@ describe("restore", () => {
       "far enough",
     );
     const record = await cluster.runtime.store.read(RESTORE_RECORD);
-    expect(record).toMatchObject({ master: plan.record.master, previous: await cluster.getMaster() });
-    expect(record?.previous).not.toBe(plan.record.previous);
+    expect(record).toMatchObject({ master: plan.record.master, previousMaster: await cluster.getMaster() });
+    expect(record?.previousMaster).not.toBe(plan.record.previousMaster);
     expect(record?.epoch).toBeGreaterThan(plan.record.epoch);
   });
 

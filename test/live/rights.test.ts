@@ -51,7 +51,10 @@ async function startServer(kind: CommandPermissions["serverKind"]): Promise<Redi
   if (node === undefined) throw new Error("a topology has nodes");
   const dir = mkdtempSync(join(tmpdir(), "rights-"));
   dirs.push(dir);
-  const users = renderAuthLines(topology, node, { passwords: createUniformPasswords(SECRET), also: {} });
+  const users = renderAuthLines(topology, node, {
+    passwords: createUniformPasswords(SECRET),
+    alternatePasswords: {},
+  });
   const lines = users.filter(({ name }) => name === "user").map(formatConfLine);
   writeFileSync(join(dir, "conf"), ["port 0", "unixsocket s", 'save ""', ...lines, ""].join("\n"));
   const args = ["conf", ...(kind === "sentinel" ? ["--sentinel"] : [])];

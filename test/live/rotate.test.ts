@@ -70,7 +70,7 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   // The supervisor started before the rotation. A node that it restarts now must accept both passwords, like
   // all other nodes.
   cluster = reopenCluster();
-  const { operator } = cluster.ctx.secrets.also;
+  const { operator } = cluster.ctx.secrets.alternatePasswords;
   await cluster.kill("redis-slave-1");
   await cluster.waitForConvergence();
   const restarted = listNodes().filter(({ id }) => id === "redis-slave-1");

@@ -61,7 +61,7 @@ describe.skipIf(shouldSkipSwiftTests())("S3 store on a Swift bucket", () => {
   test("stores, lists, reads, replaces and deletes files", async () => {
     await store.prepare("shop");
     await expectEmptyBucket();
-    expect([store.place, await store.getFreeBytes()]).toEqual([`s3://${TEST_BUCKET}/redis/shop`, null]);
+    expect([store.location, await store.getFreeBytes()]).toEqual([`s3://${TEST_BUCKET}/redis/shop`, null]);
 
     const content = randomBytes(20 * MIB + 7);
     const [before, after] = [content.subarray(0, 3), content.subarray(3)];

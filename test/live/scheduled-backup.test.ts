@@ -35,12 +35,12 @@ function listBackupIds(): string[] {
 
 it("does not run a backup that was due before the supervisor first loaded the schedule", async () => {
   const record = await pollUntil(readScheduleRecord, { timeoutMs: 20_000 });
-  expect(record).toMatchObject({ running: false, tries: 0, failed: null });
-  expect(record?.handled).toBeGreaterThan(Date.now() - 367 * 86_400_000);
+  expect(record).toMatchObject({ running: false, attempts: 0, error: null });
+  expect(record?.lastDueAt).toBeGreaterThan(Date.now() - 367 * 86_400_000);
   expect(existsSync(cluster.topology.backupDir)).toBe(false);
 });
 
-const missedRunRecord = { handled: 0, at: 0, running: false, tries: 0, failed: null };
+const missedRunRecord = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
 
 it("catches up on a missed backup, and completes it even if the supervisor is killed", async () => {
   for (const node of cluster.listDataNodeIds())
@@ -59,7 +59,7 @@ it("catches up on a missed backup, and completes it even if the supervisor is ki
   expect(
     await pollUntil(async () => (await readScheduleRecord())?.running === false, { timeoutMs: 10_000 }),
   ).toBe(true);
-  expect(await readScheduleRecord()).toMatchObject({ failed: null, tries: 1 });
+  expect(await readScheduleRecord()).toMatchObject({ error: null, attempts: 1 });
   for (const node of cluster.listDataNodeIds())
     await cluster.call(node, "CONFIG", "SET", "rdb-key-save-delay", "0");
 });
@@ -68,11 +68,11 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   const isFailureReported = async () =>
     (await runVedetteInProcess(cluster.dir, "status")).out.includes("BACKUP_FAILED");
   const failedRunRecord = {
-    handled: Date.now(),
+    lastDueAt: Date.now(),
     at: Date.now(),
     running: false,
-    tries: 4,
-    failed: "no credentials",
+    attempts: 4,
+    error: "no credentials",
   };
   await cluster.runtime.startSupervisor();
   await cluster.runtime.store.write(getScheduledRunRecord("backup"), failedRunRecord);
@@ -80,7 +80,7 @@ it("keeps BACKUP_FAILED after a manual backup, and clears it when backup --sched
   expect(await isFailureReported()).toBe(true);
   const retry = await runVedetteInProcess(cluster.dir, "backup", "--scheduled", "--json");
   expect(retry, retry.err).toMatchObject({ code: 0 });
-  expect(JSON.parse(retry.out)).toMatchObject({ failed: null });
+  expect(JSON.parse(retry.out)).toMatchObject({ error: null });
   expect(await isFailureReported()).toBe(false);
   expect(await runVedetteInProcess(cluster.dir, "backup", "--scheduled", "--full")).toMatchObject({
     code: 2,

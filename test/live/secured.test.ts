@@ -321,10 +321,10 @@ describe("cluster with ACL users and TLS", () => {
       await writer.stop();
       expect(writer.failureCount).toBe(failures);
       const after = await buildCertificateReports(LiveCluster.open(cluster.dir).ctx);
-      for (const [index, { who, notAfter, servedUntil }] of after.entries()) {
+      for (const [index, { owner, notAfter, servedUntil }] of after.entries()) {
         // These certificates do not belong to a node.
-        if (who === "authority" || who === "client" || who === CONSOLE_ID) continue;
-        expect([who, servedUntil]).toEqual([who, notAfter]);
+        if (owner === "authority" || owner === "client" || owner === CONSOLE_ID) continue;
+        expect([owner, servedUntil]).toEqual([owner, notAfter]);
         expect(notAfter).toBeGreaterThanOrEqual(before[index]?.notAfter ?? Infinity);
       }
       expect((await run("certs", "show")).code).toBe(0);

@@ -159,7 +159,7 @@ it.skipIf(lanAddress === undefined || shouldSkipForMissingBinary("exporter", "pr
         const externalNode = {
           ...node,
           host: lanAddress ?? "",
-          reach: { host: lanAddress ?? "", port: node.port },
+          connectAddress: { host: lanAddress ?? "", port: node.port },
         };
         expect(await sendPlaintextProbe(externalNode)).not.toMatch(/PONG|redis_version|NOAUTH/);
         expect(

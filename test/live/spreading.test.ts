@@ -36,7 +36,7 @@ async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
           (sentinel) => sentinel.up && sentinel.epoch === snapshot.epoch && sentinel.masterNode !== oldMaster,
         );
         const linked = snapshot.nodes.filter(
-          ({ follows, link }) => link === "up" && follows?.port === snapshot.master?.port,
+          ({ replicaOf, link }) => link === "up" && replicaOf?.port === snapshot.master?.port,
         );
         return agreeing.length === 3 && linked.length === 2;
       },

@@ -253,7 +253,7 @@ describe("supervisor on a new cluster for each test", () => {
     const findCrashLoopFinding = (snapshot: Snapshot) =>
       evaluateFindings(cluster.topology, snapshot).find((each) => each.code === "NODE_GAVE_UP");
     const crashLooping = await cluster.waitFor("the crash loop is reported", (now) =>
-      now.nodes.some((each) => each.gaveUp),
+      now.nodes.some((each) => each.isInBackoff),
     );
     expect(findCrashLoopFinding(crashLooping)).toMatchObject({ severity: "error", node: "redis-slave-1" });
     expect(findCrashLoopFinding(crashLooping)?.message).toMatch(

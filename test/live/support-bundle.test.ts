@@ -100,7 +100,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     expect(statSync(bundle.file)).toMatchObject({ mode: 0o100600, size: bundle.bytes });
     expect(readdirSync(outputDir)).toHaveLength(1);
     const names = [...files.keys()];
-    expect(new Set(names)).toEqual(new Set([...bundle.parts.map(({ name }) => name), "MANIFEST.json"]));
+    expect(new Set(names)).toEqual(new Set([...bundle.files.map(({ name }) => name), "MANIFEST.json"]));
     expect(names).toEqual(
       expect.arrayContaining([
         "README.txt",
@@ -135,15 +135,15 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
 
   it("reports the cluster's state and lists the parts that could not be collected", () => {
     const readJson = (name: string) => JSON.parse(files.get(name) ?? "null") as Record<string, unknown>;
-    const dead = bundle.missing.find(({ part }) => part === "nodes/redis-slave-2");
-    expect(dead?.why).toMatch(/refused/);
+    const dead = bundle.missing.find(({ path }) => path === "nodes/redis-slave-2");
+    expect(dead?.reason).toMatch(/refused/);
     expect(readJson("MANIFEST.json")["missing"]).toEqual(bundle.missing);
-    expect(bundle.missing.map(({ part }) => part)).toEqual([
+    expect(bundle.missing.map(({ path }) => path)).toEqual([
       "nodes/redis-slave-2",
       "nodes/redis-sentinel-3",
       "logs/steward.log",
     ]);
-    expect(bundle.missing[1]?.why).toMatch(/timed out/);
+    expect(bundle.missing[1]?.reason).toMatch(/timed out/);
     expect(readJson("findings.json")["findings"]).toContainEqual(
       expect.objectContaining({ node: "redis-slave-2", severity: expect.stringMatching(/error|warning/) }),
     );
@@ -179,7 +179,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     // Verify that the secrets planted in the log were collected and redacted.
     const log = files.get("logs/redis-slave-1.log") ?? "";
     expect(log.match(/tried \[redacted\], and went on/g)).toHaveLength(listClusterSecrets(cluster).length);
-    expect(bundle.redaction).toMatchObject({ short: 0, unread: [] });
+    expect(bundle.redaction).toMatchObject({ shortSecrets: 0, unreadable: [] });
   });
 
   it("contains no user data", () => {
@@ -202,7 +202,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     expect(aclLog.map(({ username }) => username)).toEqual(
       expect.arrayContaining([cluster.topology.security.application.name, "(no user of this server)"]),
     );
-    expect(bundle.parts.find(({ name }) => name === "logs/redis-slave-1.log")?.cut).toMatch(
+    expect(bundle.files.find(({ name }) => name === "logs/redis-slave-1.log")?.omitted).toMatch(
       /without 1 lines/,
     );
   });
@@ -266,12 +266,12 @@ monitoring: { alertmanager: { webhook: "${WEBHOOK}" } }
         );
         expect(result.code, result.err).toBe(0);
         const { file, missing, redaction } = JSON.parse(result.out) as BundleResult;
-        expect(redaction.unread).toEqual([
-          { part: "passwords in use", why: expect.stringMatching(/NEVER_SET/) },
+        expect(redaction.unreadable).toEqual([
+          { path: "passwords in use", reason: expect.stringMatching(/NEVER_SET/) },
         ]);
-        const parts = missing.map(({ part }) => part);
+        const parts = missing.map(({ path }) => path);
         expect(parts).toEqual(expect.arrayContaining(["nodes/redis-master", "nodes/redis-sentinel-1"]));
-        const reason = missing.find(({ part }) => part === "logs/redis-master.log")?.why;
+        const reason = missing.find(({ path }) => path === "logs/redis-master.log")?.reason;
         expect(reason).toMatch(runtime === "docker" ? /no Docker engine/ : /there is no log/);
         const files = unpackArchive(file, dir);
         const findings = JSON.parse(files.get("findings.json") ?? "{}") as { healthy: boolean };

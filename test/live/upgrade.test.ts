@@ -44,7 +44,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
     new RegExp(`UPGRADE_DUE +Redis ${nextVersion} is installed, redis-master and 5 more`),
   );
   const planned = JSON.parse((await runVedetteInProcess(cluster.dir, "upgrade", "--dry-run", "--json")).out);
-  expect(planned).toMatchObject({ to: { version: nextVersion }, handsOver: "redis-master" });
+  expect(planned).toMatchObject({ to: { version: nextVersion }, switchoverFrom: "redis-master" });
   expect(await getNodeVersions()).not.toContain(nextVersion);
 
   const writer = new TrackingWriter(cluster).start();
@@ -74,7 +74,7 @@ it("restarts only the outdated nodes on the installed version while clients writ
 
 it("does not restart a node that was down during planning and has since become master", async () => {
   const { plan } = await upgradeOperation.propose(cluster.ctx, { isRollback: true }, true);
-  const stale = { ...plan, away: [await cluster.getMaster()] };
+  const stale = { ...plan, failing: [await cluster.getMaster()] };
   await expect(
     upgradeOperation.run(cluster.ctx, { isRollback: true }, stale, new AbortController().signal),
   ).rejects.toThrow("it has become the master meanwhile");

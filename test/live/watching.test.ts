@@ -37,7 +37,7 @@ interface CommandJson {
     node: string;
     pid: number;
     state: string;
-    wanted: boolean;
+    shouldRun: boolean;
     rssBytes: number;
     uptimeSeconds: number;
   }[];
@@ -153,8 +153,8 @@ describe("ps", () => {
   it("lists every process with its PID, memory usage and uptime", async () => {
     const { processes } = parseJson((await runInline("ps", "--json")).out);
     expect(processes).toHaveLength(8);
-    for (const { node, pid, state, wanted, rssBytes, uptimeSeconds } of processes) {
-      expect({ node, state, wanted }).toEqual({ node, state: "running", wanted: true });
+    for (const { node, pid, state, shouldRun, rssBytes, uptimeSeconds } of processes) {
+      expect({ node, state, shouldRun }).toEqual({ node, state: "running", shouldRun: true });
       expect(readFileSync(`/proc/${pid}/cmdline`, "utf8")).toMatch(
         node === "steward" ? /steward\.js/ : /redis-server/,
       );
@@ -356,7 +356,7 @@ describe("stopped node", () => {
     ).toMatchObject({
       state: "stopped",
       pid: null,
-      wanted: false,
+      shouldRun: false,
     });
     expect(await runInline("info", "redis-slave-2")).toMatchObject({
       code: 1,

@@ -21,7 +21,7 @@ const CLIENTS = 8;
  */
 async function withStickyClients(
   work: (oldMaster: NodeId, mark: () => void) => Promise<void>,
-): Promise<{ taken: number }> {
+): Promise<{ acceptedWrites: number }> {
   const { ctx, topology } = cluster();
   await cluster().waitForConvergence();
   const oldMaster = await cluster().getMaster();
@@ -36,7 +36,8 @@ async function withStickyClients(
     await work(oldMaster, () => (since = performance.now()));
     await cluster().waitFor("the old master replicates from the new one", ({ nodes, master }) =>
       nodes.some(
-        ({ node: id, link, follows }) => id === oldMaster && link === "up" && follows?.port === master?.port,
+        ({ node: id, link, replicaOf }) =>
+          id === oldMaster && link === "up" && replicaOf?.port === master?.port,
       ),
     );
   } finally {
@@ -44,7 +45,7 @@ async function withStickyClients(
     await cluster().runtime.injectFault(oldMaster, "continue"); // resume it even on failure: later tests need it
     await writing;
   }
-  return { taken: clients.accepted.filter(({ at }) => at > since).length };
+  return { acceptedWrites: clients.accepted.filter(({ at }) => at > since).length };
 }
 
 /** Waits until the supervisor has sent the address of the current master to the frozen old master. */
@@ -57,7 +58,7 @@ async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
 }
 
 it("accepts no new writes on a frozen master that resumes after it was replaced", async () => {
-  const { taken } = await withStickyClients(async (oldMaster, mark) => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.injectFault(oldMaster, "hang");
     await waitForDemotionSent(oldMaster);
     // Kill the successor too. The old master must obey the most recent demotion that it was sent.
@@ -69,11 +70,11 @@ it("accepts no new writes on a frozen master that resumes after it was replaced"
     await cluster().runtime.injectFault(oldMaster, "continue");
   });
   // The master still executes the writes that it had already read when it froze: at most one per client.
-  expect(taken).toBeLessThanOrEqual(CLIENTS);
+  expect(acceptedWrites).toBeLessThanOrEqual(CLIENTS);
 });
 
 it("demotes a frozen old master even if the supervisor starts only after the failover", async () => {
-  const { taken } = await withStickyClients(async (oldMaster, mark) => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().runtime.killSupervisor();
     await cluster().runtime.injectFault(oldMaster, "hang");
     await cluster().waitForNewMaster(oldMaster);
@@ -84,11 +85,11 @@ it("demotes a frozen old master even if the supervisor starts only after the fai
   });
   // The supervisor connected too late for its command to be read together with the clients' pending writes.
   // One write per client may succeed first, and another one on a busy host.
-  expect(taken).toBeLessThanOrEqual(3 * CLIENTS);
+  expect(acceptedWrites).toBeLessThanOrEqual(3 * CLIENTS);
 });
 
 it("demotes a healthy master immediately after a manual SENTINEL FAILOVER", async () => {
-  const { taken } = await withStickyClients(async (oldMaster, mark) => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
     await cluster().call("redis-sentinel-2", "SENTINEL", "FAILOVER", cluster().topology.name);
     const isReplicaPromoted = async () => {
       const replicas = cluster()
@@ -107,5 +108,5 @@ it("demotes a healthy master immediately after a manual SENTINEL FAILOVER", asyn
     mark();
   });
   // With Sentinel alone, the old master would accept writes for 8 s or more, which is about 10,000 writes.
-  expect(taken).toBeLessThan(500);
+  expect(acceptedWrites).toBeLessThan(500);
 });

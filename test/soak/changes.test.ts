@@ -30,10 +30,10 @@ it.runIf(rounds > 0)(
       log,
       runtime,
     });
-    const getMax = (field: "gapMs" | "proxiedMs" | "redMs") =>
+    const getMax = (field: "gapMs" | "proxyGapMs" | "notServingMs") =>
       Math.max(...changes.map((each) => each[field]));
     log(
-      `${acknowledged} writes acknowledged and none lost; no write for ${getMax("gapMs")} ms, through the proxy ${getMax("proxiedMs")} ms; not serving for ${getMax("redMs")} ms`,
+      `${acknowledged} writes acknowledged and none lost; no write for ${getMax("gapMs")} ms, through the proxy ${getMax("proxyGapMs")} ms; not serving for ${getMax("notServingMs")} ms`,
     );
     expect(acknowledged).toBeGreaterThan(0);
   },

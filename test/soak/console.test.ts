@@ -41,7 +41,7 @@ it.runIf(minutes > 0)(
         await cluster.waitForConvergence();
         await inspector.send("HeapProfiler.collectGarbage");
         const { usedSize } = await inspector.send("Runtime.getHeapUsage");
-        const consoleProcess = (await cluster.runtime.companions.inspect()).find(
+        const consoleProcess = (await cluster.runtime.auxServices.inspect()).find(
           ({ node }) => node === CONSOLE_ID,
         );
         const status = readFileSync(`/proc/${consoleProcess?.pid}/status`, "utf8");

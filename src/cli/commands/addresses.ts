@@ -22,7 +22,7 @@ export async function runAddressesCommand({ io, options }: Invocation): Promise<
     });
   else io.out(renderAddresses(ctx.topology, addressList, io.colors));
   const allReachable = addressList.addresses.every(
-    ({ answeredMs, instead }) => answeredMs !== null || instead !== null,
+    ({ pingMs, fallbackAddress }) => pingMs !== null || fallbackAddress !== null,
   );
   return allReachable &&
     addressList.sentinels.every(({ error }) => error === null) &&

@@ -37,7 +37,7 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
     ctx,
     createInterruptSignal(io, `backing up ${ctx.topology.name}`),
   );
-  if (options.json) printJson(io, { schema: 1, at: result.at, failed: result.failed });
+  if (options.json) printJson(io, { schema: 1, at: result.at, error: result.error });
   else io.out("the scheduled backup is made, and old ones are gone: vedette backup list");
   return 0;
 }
@@ -66,7 +66,7 @@ export async function runBackupCommand(invocation: Invocation): Promise<number> 
     progressBar.clear();
     if (isStartedBySupervisor() && hasPassedVerification(manifest)) await recordScheduledBackupSuccess(ctx);
     if (options.json) printJson(io, manifest);
-    else io.out(renderBackupResult(manifest, toDisplayPath(store.place, process.cwd()), io.colors));
+    else io.out(renderBackupResult(manifest, toDisplayPath(store.location, process.cwd()), io.colors));
     return hasFailedVerification(manifest) ? 1 : 0;
   } finally {
     progressBar.clear();
@@ -88,8 +88,8 @@ export async function runBackupVerifyCommand({ io, args, options }: Invocation):
   const identities = readAgeIdentities(topology, options.identity ?? null);
   const request = { store, backups, identities, full: options.full === true };
   const verified = await verifyBackups(ctx, request, createInterruptSignal(io, "verifying backups"));
-  const unreadable = catalog?.unread ?? [];
-  if (options.json) printJson(io, { ...toBackupListJson(verified, store.place), unreadable });
-  else io.out(renderBackupTable(verified, store.place, ctx.clock.now(), io.colors, unreadable));
+  const unreadable = catalog?.unreadable ?? [];
+  if (options.json) printJson(io, { ...toBackupListJson(verified, store.location), unreadable });
+  else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
   return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
 }

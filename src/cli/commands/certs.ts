@@ -23,9 +23,9 @@ export async function runCertsShowCommand({ io, options }: Invocation): Promise<
   const toIso = (time: number) => new Date(time).toISOString();
   const certificates = reports.map(({ notBefore, notAfter, servedUntil, ...rest }) => ({
     ...rest,
-    from: toIso(notBefore),
-    until: toIso(notAfter),
-    shownUntil: servedUntil === null ? null : toIso(servedUntil),
+    notBefore: toIso(notBefore),
+    notAfter: toIso(notAfter),
+    servedUntil: servedUntil === null ? null : toIso(servedUntil),
   }));
   if (options.json) printJson(io, { schema: 1, cluster: ctx.topology.name, certificates });
   else io.out(renderCertificates(ctx.topology, reports, now, io.colors));
@@ -49,9 +49,9 @@ export async function runCertsRenewCommand(invocation: Invocation): Promise<numb
 }
 
 function describeServedCertificate({ security: { tls } }: Topology): string {
-  return tls?.own == null
+  return tls?.providedFiles == null
     ? "its new certificate"
-    : `what is in ${describeTlsFileLocation(tls, tls.own.cert)} now`;
+    : `what is in ${describeTlsFileLocation(tls, tls.providedFiles.cert)} now`;
 }
 
 /**
@@ -64,11 +64,11 @@ function renderCertificates(
   now: number,
   colors: Colors,
 ): string {
-  const rows = reports.map(({ who, notAfter, servedUntil, hosts }) => {
+  const rows = reports.map(({ owner, notAfter, servedUntil, hosts }) => {
     const days = Math.floor((notAfter - now) / DAY_MS);
     const daysLeft = notAfter - now > CERTIFICATE_EXPIRY_WARNING_MS ? `${days} d` : colors.red(`${days} d`);
     return [
-      who,
+      owner,
       new Date(notAfter).toISOString().slice(0, 10),
       daysLeft,
       formatServedState(notAfter, servedUntil),

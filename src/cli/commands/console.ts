@@ -26,7 +26,7 @@ export async function runConsoleCommand({ io, options }: Invocation): Promise<nu
     io.log("  all who were logged in have to do it again, and links to look are over");
   }
   const settings = topology.console ?? DEFAULT_CONSOLE_SETTINGS;
-  const service = (await runtime.companions.inspect()).find(
+  const service = (await runtime.auxServices.inspect()).find(
     ({ node, pid }) => node === CONSOLE_ID && pid !== null,
   );
   const identity = service?.pid == null ? null : getProcessIdentity(service.pid);

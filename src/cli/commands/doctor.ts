@@ -43,7 +43,7 @@ export async function runDoctorCommand(invocation: Invocation): Promise<number> 
 }
 
 async function runProductionChecklist(ctx: Context, io: Io, asJson: boolean): Promise<number> {
-  const { snapshot, examination: diagnostics } = await collectDiagnostics(ctx);
+  const { snapshot, diagnostics } = await collectDiagnostics(ctx);
   const { topology } = ctx;
   const lastTested = await findLastSuccessfulDrills(ctx.runtime.store);
   const items = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests: lastTested });

@@ -12,8 +12,8 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
   const request = { force: options.force === true };
   return runOperationInCli(invocation, ctx, downOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
-    result: ({ seconds, kept }) =>
-      `${ctx.topology.name} is down after ${seconds.toFixed(1)} s; ${kept}. Start it again: vedette up`,
+    result: ({ seconds, retainedData }) =>
+      `${ctx.topology.name} is down after ${seconds.toFixed(1)} s; ${retainedData}. Start it again: vedette up`,
   });
 }
 

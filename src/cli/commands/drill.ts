@@ -138,7 +138,7 @@ function listDrills(io: Io, { json: target }: CliOptions): number {
   const scenarios = DRILL_SCENARIOS.map(({ id, title, description, alert }) => ({
     id,
     title,
-    shows: description,
+    description,
     alert,
   }));
   if (target === undefined) io.out(renderScenarioList(DRILL_SCENARIOS, io.colors));

@@ -43,7 +43,7 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   const { ctx, owner, ...opened } = await openBackupContext(io, options);
   const store =
     options.skipHidden === true ? opened.store : await tryIncludeHidden(opened.store, "", ctx.report);
-  const { backups, others, unread, strays, hidden } = await readBackupCatalog(store, owner);
+  const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
   const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
   const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
   const { own, ...archiveCatalog } = await readChainCatalog(store, owner);
@@ -55,24 +55,31 @@ export async function runBackupListCommand({ io, options }: Invocation): Promise
   ]);
   if (options.json)
     printJson(io, {
-      ...toBackupListJson(visibleBackups, store.place),
+      ...toBackupListJson(visibleBackups, store.location),
       archive: toArchiveJson(chains),
-      hidden: toBackupListJson(hiddenBackups, store.place).backups,
+      hidden: toBackupListJson(hiddenBackups, store.location).backups,
       hiddenArchive: toArchiveJson(hiddenChains),
       others: toForeignBackupsJson(foreignBackups),
-      unreadable: [...unread, ...archiveCatalog.unread],
+      unreadable: [...unreadable, ...archiveCatalog.unreadable],
     });
   else {
     const now = ctx.clock.now();
     io.out(
-      renderBackupTable(backups, store.place, now, io.colors, [...unread, ...archiveCatalog.unread], hidden) +
+      renderBackupTable(
+        backups,
+        store.location,
+        now,
+        io.colors,
+        [...unreadable, ...archiveCatalog.unreadable],
+        hidden,
+      ) +
         renderArchiveRanges(chains) +
         renderArchiveRanges(hiddenChains, "behind delete markers") +
         renderForeignBackupsSection(foreignBackups, now),
     );
     if (hiddenBackups.length > 0)
       io.log("hidden: behind a delete marker; vedette restore ID works until the bucket expires the version");
-    if (strays.length > 0) io.log(`also there, and part of no backup: ${strays.join(", ")}`);
+    if (orphanedFiles.length > 0) io.log(`also there, and part of no backup: ${orphanedFiles.join(", ")}`);
   }
   return 0;
 }
@@ -86,7 +93,7 @@ export async function runBackupShowCommand({ io, args: [id = ""], options }: Inv
     `showing ${id}`,
   );
   if (options.json) printJson(io, manifest);
-  else io.out(renderBackupManifest(manifest, store.place, ctx.clock.now(), io.colors));
+  else io.out(renderBackupManifest(manifest, store.location, ctx.clock.now(), io.colors));
   return 0;
 }
 
@@ -97,10 +104,10 @@ export async function runBackupShowCommand({ io, args: [id = ""], options }: Inv
 export async function runBackupPruneCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const { ctx, store, owner } = await openBackupContext(io, options);
-  const { backups, unread } = await readBackupCatalog(store, owner);
+  const { backups, unreadable } = await readBackupCatalog(store, owner);
   const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner);
   if (options.json !== true)
-    io.out(renderRetentionTable(decisions, store.place, ctx.clock.now(), io.colors, unread));
+    io.out(renderRetentionTable(decisions, store.location, ctx.clock.now(), io.colors, unreadable));
   const request = { store, owner, decisions };
   if (options.apply === true)
     return runOperationInCli(invocation, ctx, pruneBackupsOperation, request, {
@@ -122,7 +129,7 @@ export async function runBackupDeleteCommand(invocation: Invocation): Promise<nu
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store, owner, ids: args, force: options.force === true };
   return runOperationInCli(invocation, ctx, deleteBackupsOperation, request, {
-    plan: ({ going }, colors) => renderBackupTable(going, store.place, ctx.clock.now(), colors),
+    plan: ({ toDelete }, colors) => renderBackupTable(toDelete, store.location, ctx.clock.now(), colors),
     result: ({ deleted, hidden }) =>
       `deleted ${deleted.map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
     afterResult: assertBackupsDeleted,
@@ -150,7 +157,7 @@ export async function runBackupAdoptCommand(invocation: Invocation): Promise<num
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store: await tryIncludeHidden(store, "", ctx.report), owner, name };
   return runOperationInCli(invocation, ctx, adoptBackupsOperation, request, {
-    plan: ({ left }) => renderForeignBackupsTable([left], ctx.clock.now()),
+    plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>
       `${ctx.topology.name} has adopted what ${group.name} has left: vedette backup list`,
   });

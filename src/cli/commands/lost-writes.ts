@@ -50,13 +50,14 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   const isComplete = await tryCollectLostWrites(io, ctx);
   // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
   if (isStartedBySupervisor()) return isComplete ? 0 : 1;
-  const { kept, unread } = await selectLostWrites(ctx, id);
-  if (id !== undefined && unread[0] !== undefined) return handleUnreadableEntry(invocation, ctx, unread[0]);
-  for (const { message, action } of unread.map(createUnreadableRecordFinding))
+  const { entries, unreadable } = await selectLostWrites(ctx, id);
+  if (id !== undefined && unreadable[0] !== undefined)
+    return handleUnreadableEntry(invocation, ctx, unreadable[0]);
+  for (const { message, action } of unreadable.map(createUnreadableRecordFinding))
     io.log(`${message}; ${action}`);
-  const code = await runSelectedAction(invocation, ctx, kept, unread);
+  const code = await runSelectedAction(invocation, ctx, entries, unreadable);
   const isList = !options.apply && !options.forget && options.export === undefined;
-  return unread.length > 0 || (isList && !isComplete) ? 1 : code;
+  return unreadable.length > 0 || (isList && !isComplete) ? 1 : code;
 }
 
 async function runSelectedAction(
@@ -69,7 +70,7 @@ async function runSelectedAction(
   const request = { entries };
   if (options.apply)
     return runOperationInCli(invocation, ctx, replayLostWritesOperation, request, {
-      plan: ({ found }) => renderReapplyReport(found, false),
+      plan: ({ previews }) => renderReapplyReport(previews, false),
       result: ({ results }) =>
         countReplayedWrites(results) === 0 ? "nothing was put back" : renderReapplyReport(results, true),
     });
@@ -86,7 +87,7 @@ async function runSelectedAction(
   );
   const values = options.values === true;
   if (options.json)
-    printJson(io, { ...toLostWritesJson(ctx.topology.name, shownEntries, values), unread: skipped });
+    printJson(io, { ...toLostWritesJson(ctx.topology.name, shownEntries, values), unreadable: skipped });
   else if (shownEntries.length > 0 || skipped.length === 0)
     io.out(renderLostWrites(shownEntries, values, io.colors));
   return 0;
@@ -134,11 +135,11 @@ async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
  * @throws UsageError if the ID is unknown
  */
 async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesScan> {
-  const { kept, unread } = await scanLostWrites(runtime.store);
-  const ids = [...kept, ...unread].map((entry) => entry.id);
+  const { entries, unreadable } = await scanLostWrites(runtime.store);
+  const ids = [...entries, ...unreadable].map((entry) => entry.id);
   const isSelected = (entry: { id: string }) => id === undefined || entry.id === id;
   if (id === undefined || ids.includes(id))
-    return { kept: kept.filter(isSelected), unread: unread.filter(isSelected) };
+    return { entries: entries.filter(isSelected), unreadable: unreadable.filter(isSelected) };
   throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
     next: ids.length === 0 ? "none are kept" : `there are ${ids.join(", ")}`,
   });
@@ -174,18 +175,18 @@ async function readEntryForDisplay(
   limit: number,
 ): Promise<LostWritesListing> {
   const commands: LostWritesListing["commands"] = [];
-  for await (const { db, time, words } of readStoredCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
+  for await (const { db, time, argv } of readStoredCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
     if (commands.length >= limit) break;
-    const name = getCommandName({ words });
+    const name = getCommandName({ argv });
     if (name === "multi" || name === "exec") continue;
-    const info = table && findCommand(table, words);
-    const keys = table === null ? words.slice(1, 2) : ((info && findCommandKeys(info, words)) ?? []);
+    const info = table && findCommand(table, argv);
+    const keys = table === null ? argv.slice(1, 2) : ((info && findCommandKeys(info, argv)) ?? []);
     commands.push({
       time,
       db,
       command: name.toUpperCase(),
       keys: keys.map(String),
-      argv: words.map(String),
+      argv: argv.map(String),
     });
   }
   return { entry, commands };

@@ -42,11 +42,11 @@ export async function runResumeCommand(invocation: Invocation): Promise<number> 
   const request = { expired };
   return runOperationInCli(invocation, ctx, resumeOperation, request, {
     plan: ({ steps }, colors) => renderPlanSteps("resume", steps, colors),
-    result: ({ paused, left }, colors) =>
+    result: ({ paused, problems }, colors) =>
       expired && !paused
         ? "no pause is over"
-        : renderResumeResult(ctx.topology, paused ? left : null, colors),
-    hasFailed: ({ left }) => left.length > 0,
+        : renderResumeResult(ctx.topology, paused ? problems : null, colors),
+    hasFailed: ({ problems }) => problems.length > 0,
   });
 }
 

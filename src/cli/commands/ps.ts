@@ -10,7 +10,7 @@ export async function runPsCommand({ io, options }: Invocation): Promise<number>
   const { topology, runtime, clock } = openLenientContext(io, options);
   const [processes, auxServices, supervisor] = await Promise.all([
     runtime.inspect(),
-    runtime.companions.inspect(),
+    runtime.auxServices.inspect(),
     runtime.getSupervisorStatus(),
   ]);
   const rows = buildProcessRows(topology, [...processes, ...auxServices], supervisor, getProcessUsage);

@@ -51,7 +51,7 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
     throw new UsageError(`rendering the program of ${topology.name}: only pods need it`, {
       next: "vedette render --program --runtime kubernetes",
     });
-  const { below: subdirectory, files } = await renderRuntimeFiles(topology);
+  const { subdirectory, files } = await renderRuntimeFiles(topology);
   if (!options.dryRun) await writeMountedSecrets(topology);
   const directory = options.out === undefined ? join(topology.baseDir, subdirectory) : resolve(options.out);
   const written = options.dryRun ? compareFiles(directory, files) : writeFiles(directory, files);
@@ -100,13 +100,16 @@ async function writeMountedSecrets(topology: Topology): Promise<void> {
  * Renders the files for the runtime and returns them with their target directory. Compose files go next to
  * the configuration file, where users run `docker compose`.
  */
-async function renderRuntimeFiles(topology: Topology): Promise<{ below: string; files: RenderedFile[] }> {
-  if (topology.runtime !== "docker") return { below: "config", files: await renderLocalFiles(topology) };
+async function renderRuntimeFiles(
+  topology: Topology,
+): Promise<{ subdirectory: string; files: RenderedFile[] }> {
+  if (topology.runtime !== "docker")
+    return { subdirectory: "config", files: await renderLocalFiles(topology) };
   const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
   const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
   const secret = getMountedPasswordPath(topology, dir);
   const parts = { script, passwordFile: secret, dir, supervisorHost: null };
-  return { below: ".", files: await renderDockerFiles(topology, parts) };
+  return { subdirectory: ".", files: await renderDockerFiles(topology, parts) };
 }
 
 /**

@@ -48,6 +48,6 @@ function renderMonthSummary(month: MonthlyReport): string {
     `moves        ${unplanned} failovers, ${failovers.length - unplanned} planned`,
     `dropped      ${lostWrites === 0 ? "no writes" : `writes, ${lostWrites} times: vedette lost-writes`}`,
     `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
-    `backups      ${backups.good} of ${backups.made} loaded and found whole`,
+    `backups      ${backups.verified} of ${backups.created} loaded and found whole`,
   ].join("\n");
 }

@@ -13,9 +13,11 @@ export async function runResetCommand(invocation: Invocation): Promise<number> {
   return runOperationInCli(invocation, openContext(io, options), resetOperation, request, {
     plan: ({ stale, steps }, colors) =>
       steps.length === 0 ? "" : renderStaleEntries(stale, colors) + renderPlanSteps("reset", steps, colors),
-    result: ({ reset, left }, colors) =>
-      reset.length > 0 && left.length === 0 ? "no stale entries are left" : renderStaleEntries(left, colors),
-    hasFailed: ({ reset, left }) => reset.length > 0 && left.length > 0,
+    result: ({ reset, remaining }, colors) =>
+      reset.length > 0 && remaining.length === 0
+        ? "no stale entries are left"
+        : renderStaleEntries(remaining, colors),
+    hasFailed: ({ reset, remaining }) => reset.length > 0 && remaining.length > 0,
   });
 }
 

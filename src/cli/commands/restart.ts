@@ -42,18 +42,18 @@ export function parseRestartRequest({ args, options }: Invocation): RestartReque
 }
 
 /** Describes a restart plan in one line, including any switchover that it needs. */
-export function renderRestartPlan({ way, order, handsOver }: RestartPlan): string {
-  if (way === "start") return "nothing runs: starts the cluster";
-  if (way === "all-at-once") return `stops all ${order.length} nodes, then starts them`;
+export function renderRestartPlan({ strategy, order, switchoverFrom }: RestartPlan): string {
+  if (strategy === "start") return "nothing runs: starts the cluster";
+  if (strategy === "all-at-once") return `stops all ${order.length} nodes, then starts them`;
   const summary =
     order.length === 1 ? `restarts ${order[0]}` : `restarts ${order.join(", ")}, one after the other`;
-  return handsOver === null
+  return switchoverFrom === null
     ? summary
-    : `${summary}; before the turn of ${handsOver} another node takes over as master`;
+    : `${summary}; before the turn of ${switchoverFrom} another node takes over as master`;
 }
 
-function describeInterruptHandling({ way }: RestartPlan): string {
-  return way === "one-by-one"
+function describeInterruptHandling({ strategy }: RestartPlan): string {
+  return strategy === "one-by-one"
     ? "waits for the node under way, and restarts no other"
     : "goes on to the end, for half a cluster serves nobody";
 }

@@ -197,21 +197,21 @@ async function selectLatestBackup(
   yes: boolean,
   isReadOnly: boolean,
 ): Promise<string> {
-  const { id, notes, doubts, choices } = await resolveLatestBackup(
+  const { id, notices, ambiguity, candidateIds } = await resolveLatestBackup(
     await includeHiddenBackup(repository, "latest", (warning) => io.log(warning)),
   );
-  for (const note of notes) io.log(note);
-  if (doubts === "") return id;
+  for (const note of notices) io.log(note);
+  if (ambiguity === "") return id;
   if (isReadOnly) {
-    io.log(doubts);
+    io.log(ambiguity);
     return id;
   }
   if (yes || !io.interactive)
-    throw new UsageError(`Which backup? ${doubts}`, {
-      next: choices.map((choice) => `vedette restore ${choice}`).join(", or "),
+    throw new UsageError(`Which backup? ${ambiguity}`, {
+      next: candidateIds.map((choice) => `vedette restore ${choice}`).join(", or "),
     });
   const { promptChoice } = await import("../prompts.ts");
-  const selected = await promptChoice(`${doubts}. Which one?`, choices);
+  const selected = await promptChoice(`${ambiguity}. Which one?`, candidateIds);
   if (selected !== null) return selected;
   throw new UsageError("restoring latest: no backup was chosen; nothing was touched");
 }
@@ -220,7 +220,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
   const { io, options } = invocation;
   const record = await requirePendingRestore(ctx);
   assertRestoreResumable(record);
-  const { what: sourceName, place, keepExpired } = record;
+  const { source: sourceName, storeLocation, keepExpired } = record;
   const signal = createInterruptSignal(io, `restoring ${sourceName}`);
   const presenter = { plan: () => `goes on with the restore of ${sourceName}`, ...resultPresenter, signal };
   const continueRestore = (source: RestoreSource | null) =>
@@ -231,7 +231,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
     ...options,
     keepExpired,
     force,
-    ...(place !== null && options.to === undefined && { to: place }),
+    ...(storeLocation !== null && options.to === undefined && { to: storeLocation }),
   };
   return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
 }

@@ -101,13 +101,14 @@ function resolveBinaryDirectory(to: string): string {
   });
 }
 
-function renderUpgradePlan({ from, to, away, handsOver, preflight }: UpgradePlan): string {
+function renderUpgradePlan({ from, to, failing, switchoverFrom, preflight }: UpgradePlan): string {
   const lines = [
     ...(preflight === null ? [] : [formatPreflight(preflight)]),
-    ...away.map((node) => `${node}  does not run → ${to.version}`),
+    ...failing.map((node) => `${node}  does not run → ${to.version}`),
     ...from.map((build) => `${build.node}  ${formatBuildName(build, to)} → ${formatBuildName(to, build)}`),
   ];
-  if (handsOver !== null) lines.push(`before the turn of ${handsOver} another node takes over as master`);
+  if (switchoverFrom !== null)
+    lines.push(`before the turn of ${switchoverFrom} another node takes over as master`);
   return lines.join("\n");
 }
 

@@ -98,7 +98,8 @@ export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<
     );
   return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
     plan: () => "the pods of the steward, the Sentinels and the data nodes end; their disks stay",
-    result: ({ kept }) => `${invocation.topology.name} is down; ${kept}. Start it again: vedette up`,
+    result: ({ retainedData }) =>
+      `${invocation.topology.name} is down; ${retainedData}. Start it again: vedette up`,
   });
 }
 

@@ -14,21 +14,25 @@ const { topology } = parseTopology(
   "/vedette.yaml",
   "vedette.yaml",
 );
-const sentinels = topology.sentinel.nodes.map(({ id, reach }) => ({ node: id, asked: reach, error: null }));
+const sentinels = topology.sentinel.nodes.map(({ id, connectAddress }) => ({
+  node: id,
+  address: connectAddress,
+  error: null,
+}));
 
 const createAddressStatus = (overrides: Partial<AddressStatus>): AddressStatus => ({
   host: "172.28.0.10",
   port: 6379,
   node: "redis-master",
   role: "master",
-  toldBy: sentinels.map(({ node }) => node),
-  answeredMs: 1.23,
+  advertisedBy: sentinels.map(({ node }) => node),
+  pingMs: 1.23,
   error: null,
-  instead: null,
+  fallbackAddress: null,
   ...overrides,
 });
 const replica = { host: "172.28.0.11", port: 6380, node: "redis-slave-1", role: "replica" } as const;
-const unreachable = { answeredMs: null, error: "PING 172.28.0.11:6380: timed out after 1000 ms" };
+const unreachable = { pingMs: null, error: "PING 172.28.0.11:6380: timed out after 1000 ms" };
 
 const ADDRESS_LISTS: Record<string, AddressReport> = {
   reached: { sentinels, addresses: [createAddressStatus({}), createAddressStatus(replica)] },
@@ -40,7 +44,7 @@ const ADDRESS_LISTS: Record<string, AddressReport> = {
     sentinels,
     addresses: [
       createAddressStatus({}),
-      createAddressStatus({ ...replica, ...unreachable, instead: { host: "127.0.0.1", port: 6380 } }),
+      createAddressStatus({ ...replica, ...unreachable, fallbackAddress: { host: "127.0.0.1", port: 6380 } }),
     ],
   },
   unreached: {
@@ -48,14 +52,18 @@ const ADDRESS_LISTS: Record<string, AddressReport> = {
       index === 2 ? { ...sentinel, error: "connection refused" } : sentinel,
     ),
     addresses: [
-      createAddressStatus({ toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
-      createAddressStatus({ ...replica, ...unreachable, toldBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
+      createAddressStatus({ advertisedBy: ["redis-sentinel-1", "redis-sentinel-2"] }),
+      createAddressStatus({
+        ...replica,
+        ...unreachable,
+        advertisedBy: ["redis-sentinel-1", "redis-sentinel-2"],
+      }),
       createAddressStatus({
         host: "172.28.0.9",
         port: 6379,
         node: null,
         role: "replica",
-        toldBy: ["redis-sentinel-1"],
+        advertisedBy: ["redis-sentinel-1"],
       }),
     ],
   },

@@ -16,7 +16,7 @@ const INSPECT_OPTIONS = { depth: 4, compact: 1, breakLength: 80 };
  * reachable from this host.
  */
 export function renderAddresses(topology: Topology, addressList: AddressReport, colors: Colors): string {
-  const sentinelRows = addressList.sentinels.map(({ node, asked: address, error }) => [
+  const sentinelRows = addressList.sentinels.map(({ node, address, error }) => [
     node,
     `${address.host}:${address.port}`,
     error === null ? colors.green("answers") : colors.red(error),
@@ -27,7 +27,7 @@ export function renderAddresses(topology: Topology, addressList: AddressReport, 
     entry.node ?? colors.red("no node of this cluster"),
     entry.role,
     // A Sentinel does not report its own address.
-    `${entry.toldBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
+    `${entry.advertisedBy.length} of ${entry.role === "sentinel" ? reachableSentinels - 1 : reachableSentinels}`,
     formatReachability(entry, colors),
   ]);
   return [
@@ -39,9 +39,10 @@ export function renderAddresses(topology: Topology, addressList: AddressReport, 
   ].join("\n");
 }
 
-function formatReachability({ answeredMs, error, instead }: AddressStatus, colors: Colors): string {
-  if (answeredMs !== null) return colors.green(`answers in ${answeredMs.toFixed(1)} ms`);
-  if (instead !== null) return colors.yellow(`only as ${instead.host}:${instead.port}`);
+function formatReachability({ pingMs, error, fallbackAddress }: AddressStatus, colors: Colors): string {
+  if (pingMs !== null) return colors.green(`answers in ${pingMs.toFixed(1)} ms`);
+  if (fallbackAddress !== null)
+    return colors.yellow(`only as ${fallbackAddress.host}:${fallbackAddress.port}`);
   return colors.red(error ?? "no answer");
 }
 
@@ -49,14 +50,16 @@ function renderAddressAdvice(topology: Topology, addressList: AddressReport): st
   if (addressList.addresses.length === 0)
     return ["No Sentinel tells an address, so no client finds the master: `vedette status` tells why."];
   const natMap = getRequiredNatMap(topology, addressList);
-  if (addressList.addresses.some(({ answeredMs, instead }) => answeredMs === null && instead === null)) {
+  if (
+    addressList.addresses.some(({ pingMs, fallbackAddress }) => pingMs === null && fallbackAddress === null)
+  ) {
     return [
       "Some addresses cannot be reached from here, so a client here cannot follow a failover there.",
       "`vedette status` tells which nodes are down; docs/docker.md tells which address to announce.",
     ];
   }
   if (natMap === null) return ["A client on this machine reaches every address that the Sentinels tell it."];
-  const sentinels = addressList.sentinels.map(({ asked: address }) => address);
+  const sentinels = addressList.sentinels.map(({ address }) => address);
   return [
     "Docker keeps the nodes' network to itself here, so a client on this machine must translate. For ioredis:",
     "",

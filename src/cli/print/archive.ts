@@ -10,9 +10,9 @@ import { formatBytes } from "../../topology/units.ts";
 /**
  * Renders the result of `vedette backup archive`: the bytes added and the time range that can be restored.
  */
-export function renderArchiveResult({ chain, node, from, until, added, bytes }: ArchiveResult): string {
+export function renderArchiveResult({ chain, node, from, until, addedBytes, bytes }: ArchiveResult): string {
   return [
-    `${chain} of ${node}: ${formatBytes(added)} more, ${formatBytes(bytes)} in all`,
+    `${chain} of ${node}: ${formatBytes(addedBytes)} more, ${formatBytes(bytes)} in all`,
     `vedette restore --to-time TIME reaches from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   ].join("\n");
 }

@@ -80,7 +80,7 @@ function buildUnreadableRows(
   colors: Colors,
 ): string[][] {
   const emptyCells = Array.from({ length: width - 2 }, () => "-");
-  return unreadable.map(({ id, why: reason }) => [
+  return unreadable.map(({ id, reason }) => [
     id,
     ...emptyCells,
     `${colors.red("cannot be read")}: ${reason}`,

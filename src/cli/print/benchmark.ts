@@ -5,7 +5,7 @@ import type { Colors } from "./colours.ts";
 
 /** Renders `vedette benchmark` as a table with one row per test and node. */
 export function renderBenchmarkResults(
-  { results, settings, cleaned }: BenchmarkReport,
+  { results, settings, deletedKeys }: BenchmarkReport,
   colors: Colors,
 ): string {
   const { requests, clients, dataSize, pipeline } = settings;
@@ -21,7 +21,7 @@ export function renderBenchmarkResults(
     ...renderTable(["NODE", "ROLE", "TEST", ...titles.map(alignRight)], rows),
     "",
     colors.dim(
-      `${requests.toLocaleString("en-US")} requests a test, ${clients} clients, ${prettyBytes(dataSize)} values, ${pipeline} a round trip; ${cleaned} keys cleaned up`,
+      `${requests.toLocaleString("en-US")} requests a test, ${clients} clients, ${prettyBytes(dataSize)} values, ${pipeline} a round trip; ${deletedKeys} keys cleaned up`,
     ),
     "",
   ].join("\n");

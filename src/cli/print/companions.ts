@@ -7,7 +7,7 @@ import type { Colors } from "./colours.ts";
  * Renders the status lines for the proxies, the console and monitoring. Omits services that are not
  * configured.
  */
-export function renderAuxServiceLines({ companions: auxServices }: Snapshot, colors: Colors): string[] {
+export function renderAuxServiceLines({ auxServices }: Snapshot, colors: Colors): string[] {
   const proxies = auxServices.filter(({ kind }) => kind === "proxy");
   return [
     ...proxies.map((service) =>
@@ -40,14 +40,14 @@ export type PasswordFiles = Partial<Record<"grafana" | "alertmanager", string>>;
  * could not start.
  */
 export function renderAuxServiceUrls(
-  { companions: auxServices, steward: supervisor }: Pick<Snapshot, "companions" | "steward">,
+  { auxServices, supervisor }: Pick<Snapshot, "auxServices" | "supervisor">,
   passwords: PasswordFiles,
 ): string[] {
   const others = auxServices.filter(({ kind }) => kind !== "exporter");
-  const absent = others.filter((service) => (service.missing ?? service.blocked) !== null);
+  const absent = others.filter((service) => (service.unavailableReason ?? service.portConflict) !== null);
   const blocked = auxServices.find(
-    ({ kind, blocked: reason }) => kind === "exporter" && reason !== null,
-  )?.blocked;
+    ({ kind, portConflict: reason }) => kind === "exporter" && reason !== null,
+  )?.portConflict;
   const formatPasswordHint = (kind: keyof PasswordFiles) =>
     passwords[kind] == null ? "" : `, password in ${passwords[kind]}`;
   return [
@@ -60,10 +60,11 @@ export function renderAuxServiceUrls(
       const hint = hints[service.kind] ?? "";
       return `  ${service.kind.padEnd(13)}${service.url}${hint}`;
     }),
-    ...(supervisor.unserved == null ? [] : [`  ${"steward".padEnd(13)}${supervisor.unserved}`]),
+    ...(supervisor.metricsError == null ? [] : [`  ${"steward".padEnd(13)}${supervisor.metricsError}`]),
     ...(blocked == null ? [] : [`  ${"exporters".padEnd(13)}not started: ${blocked}`]),
     ...absent.map(
-      (service) => `  ${service.kind.padEnd(13)}not started: ${service.missing ?? service.blocked}`,
+      (service) =>
+        `  ${service.kind.padEnd(13)}not started: ${service.unavailableReason ?? service.portConflict}`,
     ),
   ];
 }
@@ -73,7 +74,9 @@ function isUp({ state }: AuxServiceStatus): boolean {
 }
 
 function formatServiceStatus(service: AuxServiceStatus, colors: Colors): string {
-  const { kind, url, missing } = service;
+  const { kind, url, unavailableReason } = service;
   if (isUp(service)) return `${kind} ${url}`;
-  return missing === null ? `${kind} ${colors.yellow("down")}` : `${kind} ${colors.dim("not installed")}`;
+  return unavailableReason === null
+    ? `${kind} ${colors.yellow("down")}`
+    : `${kind} ${colors.dim("not installed")}`;
 }

@@ -17,15 +17,15 @@ export function renderConnectInfo({ cluster, proxy }: ConnectInfo, colors: Color
     ["sentinels", sentinels.map(formatHostPort).join(", ")],
     ["name of the master", name],
     ["master now", master === null ? "not known" : `${formatHostPort(master)} (it moves: ask a Sentinel)`],
-    ...nat.map(({ told: announced, use }) => [
+    ...nat.map(({ advertised: announced, reachable }) => [
       "told address",
-      `${formatHostPort(announced)} is ${formatHostPort(use)} from here`,
+      `${formatHostPort(announced)} is ${formatHostPort(reachable)} from here`,
     ]),
     ...(auth === null
       ? [["authentication", "off"]]
       : [
           ["user", auth.username ?? "none: a password alone"],
-          ["password", `$${auth.variable}, from ${auth.from}`],
+          ["password", `$${auth.variable}, from ${auth.source}`],
         ]),
     ["TLS", tls === null ? "off" : `on, the authority is ${tls.ca}`],
     ...(caCommand === null ? [] : [["", caCommand]]),

@@ -26,7 +26,7 @@ const items = evaluateProductionChecklist({
   topology: fixture.topology,
   snapshot: fixture.snapshot,
   diagnostics,
-  lastTests: { failover: diagnostics.examinedAt - 86_400_000, restore: null },
+  lastTests: { failover: diagnostics.collectedAt - 86_400_000, restore: null },
 });
 
 const DISMISSED = {

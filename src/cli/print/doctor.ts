@@ -74,7 +74,7 @@ function renderLabeledText(label: string, text: string, colors: Colors): string[
 }
 
 function renderFixHint(diagnoses: readonly Diagnosis[], colors: Colors): string[] {
-  const count = diagnoses.filter(({ remedy }) => remedy !== null).length;
+  const count = diagnoses.filter(({ fix }) => fix !== null).length;
   return count === 0 ? [] : [`${count} of these can be fixed by ${colors.cyan("vedette doctor --fix")}`];
 }
 
@@ -108,11 +108,11 @@ export function renderProductionChecklist(
 ): string {
   const colorByResult = { pass: colors.green, fail: colors.red, unseen: colors.yellow };
   const width = Math.max(...items.map(({ title }) => title.length));
-  const lines = items.flatMap(({ title, result, seen: observed, how }) => [
+  const lines = items.flatMap(({ title, result, observed, action }) => [
     `${colorByResult[result](RESULT_LABELS[result])}  ${title.padEnd(width)}  ${observed}`,
-    ...(how === ""
+    ...(action === ""
       ? []
-      : wrapText(`→ ${how}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
+      : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
   ]);
   const count = (outcome: ChecklistItem["result"]) => items.filter(({ result }) => result === outcome).length;
   const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unseen")} for you to check`;

@@ -60,9 +60,9 @@ export function renderDrillSuite(suite: DrillSuite, colors: Colors): string {
 }
 
 function renderChecks(results: readonly DrillCheck[], colors: Colors): string[] {
-  return results.flatMap(({ ok, what, measured, expected }) => {
+  return results.flatMap(({ ok, description, measured, expected }) => {
     const symbol = ok === null ? colors.dim("·") : ok ? colors.green("✓") : colors.red("✗");
-    const line = `${symbol} ${what}: ${ok === false ? colors.red(measured) : measured}`;
+    const line = `${symbol} ${description}: ${ok === false ? colors.red(measured) : measured}`;
     if (ok === true) return [line];
     return [line, ...wrapText(expected, TERMINAL_WIDTH - 4).map((text) => `    ${colors.dim(text)}`)];
   });
@@ -89,7 +89,7 @@ function renderOverview({ scenarios }: DrillSuite, colors: Colors): string[] {
     formatMetricMedian("writeGapMs", scenario.summary) ?? "-",
     formatMetricMedian("lost", scenario.summary) ?? "-",
     [...new Set(scenario.runs.flatMap((completed) => completed.promoted))].join(" ") || "-",
-    formatMetricMedian("backMs", scenario.summary) ?? "-",
+    formatMetricMedian("rejoinedMs", scenario.summary) ?? "-",
   ]);
   const skipped = scenarios.flatMap(({ id, skipped: skipReason, failed }) => {
     const text = failed ?? skipReason;

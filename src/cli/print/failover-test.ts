@@ -49,7 +49,7 @@ export function renderFailoverTestResult(test: FailoverTestResult, colors: Color
     ["switched: a majority sends clients to it", milestones.switchedMs],
     ["written: a client's first acknowledged write", milestones.firstWriteMs],
     ["reconfigured: all other replicas follow it", milestones.reconfiguredMs],
-    ["back: the old master is in sync as a replica", milestones.backMs],
+    ["back: the old master is in sync as a replica", milestones.rejoinedMs],
   ];
   // Omit the steps that a successful failover skipped, such as Sentinel's own failure detection.
   const shownSteps = steps.filter(([, ms]) => ms !== null || test.after === null);

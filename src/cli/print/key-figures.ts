@@ -44,7 +44,7 @@ export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, 
   return [...(rows.length === 0 ? ["there are no keys"] : renderTable(columns, rows)), "", footer].join("\n");
 }
 
-function renderSummary({ whole: totals }: KeyMetrics, colors: Colors): string[] {
+function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
   const { masters, replicas, quorum } = totals;
   const highlightFailure = (isOk: boolean, text: string) => (isOk ? text : colors.red(text));
   return [
@@ -56,8 +56,8 @@ function renderSummary({ whole: totals }: KeyMetrics, colors: Colors): string[] 
   ];
 }
 
-function describeMetricsSource({ source, overSeconds }: KeyMetrics): string {
-  const window = `rates over ${Math.round(overSeconds)} s`;
+function describeMetricsSource({ source, windowSeconds }: KeyMetrics): string {
+  const window = `rates over ${Math.round(windowSeconds)} s`;
   return source === "prometheus"
     ? `From Prometheus; ${window}. Commands are those of clients: none counts twice.`
     : `Straight from the nodes; ${window}. A replica's commands include those that its master sends on.`;

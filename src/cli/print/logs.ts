@@ -13,8 +13,9 @@ const TIMESTAMP_WIDTH = "2026-11-23 09:02:05.123".length;
  */
 export function createLogFormatter(names: readonly string[], colors: Colors): (line: LogLine) => string {
   const formatNode = createNodeNameFormatter(names, colors);
-  return ({ node, time, role, level, message, stamped }) => {
-    const timestamp = stamped && time !== null ? formatPreciseTimestamp(time) : "".padEnd(TIMESTAMP_WIDTH);
+  return ({ node, time, role, level, message, hasTimestamp }) => {
+    const timestamp =
+      hasTimestamp && time !== null ? formatPreciseTimestamp(time) : "".padEnd(TIMESTAMP_WIDTH);
     const letter = role === null ? " " : ROLE_LETTERS[role];
     const sign = level === null ? " " : LEVEL_SIGNS[level];
     const text = level === "warning" ? colors.bold(escapeControlChars(message)) : escapeControlChars(message);

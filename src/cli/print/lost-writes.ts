@@ -35,10 +35,10 @@ export function renderLostWrites(
       `  ${formatLostWritesSummary(entry)}`,
       `  why: ${entry.cause}`,
       `  what helps: ${entry.advice}`,
-      ...(entry.doubtful > 0
-        ? [`  ${entry.to} may have got the first ${entry.doubtful} of them all the same`]
+      ...(entry.uncertainCount > 0
+        ? [`  ${entry.to} may have got the first ${entry.uncertainCount} of them all the same`]
         : []),
-      ...(entry.missing === null ? [] : [`  not all are kept: ${entry.missing}`]),
+      ...(entry.incompleteReason === null ? [] : [`  not all are kept: ${entry.incompleteReason}`]),
       ...(rows.length === 0 ? [] : renderTable(columns, rows).map((line) => `  ${line}`)),
       ...(hiddenCount > 0 ? [`  and ${hiddenCount} more: vedette lost-writes ${entry.id}`] : []),
     ].join("\n");
@@ -66,9 +66,9 @@ export function renderReapplyReport(
   done: boolean,
 ): string {
   if (reports.length === 0) return "there are no lost writes";
-  const lines = reports.flatMap(([{ id }, { back, left, changed, unsupported }]) => [
-    `${id}: ${back} writes ${done ? "are back" : "can be put back"}${left > 0 ? `, ${left} stay kept` : ""}`,
-    ...(changed.length > 0 ? [`  written to since, or perhaps: ${formatKeyList(changed)}`] : []),
+  const lines = reports.flatMap(([{ id }, { replayed, skipped, changedKeys, unsupported }]) => [
+    `${id}: ${replayed} writes ${done ? "are back" : "can be put back"}${skipped > 0 ? `, ${skipped} stay kept` : ""}`,
+    ...(changedKeys.length > 0 ? [`  written to since, or perhaps: ${formatKeyList(changedKeys)}`] : []),
     ...(unsupported.length > 0
       ? [`  never applied, nor the rest of their transaction: ${formatCommandNames(unsupported)}`]
       : []),

@@ -97,8 +97,8 @@ describe("vedette metrics", () => {
   });
   const metrics: KeyMetrics = {
     source: "prometheus",
-    overSeconds: 60,
-    whole: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
+    windowSeconds: 60,
+    totals: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
     nodes: [
       createNodeMetrics("redis-master", "master", null),
       createNodeMetrics("redis-slave-1", "replica", 140),
@@ -113,9 +113,9 @@ describe("vedette metrics", () => {
   });
 
   it("highlights two masters and a lost quorum, and names the source of the metrics", () => {
-    const totals = { ...metrics.whole, masters: 2, quorum: false, replicas: null };
+    const totals = { ...metrics.totals, masters: 2, quorum: false, replicas: null };
     const output = sanitizeOutput(
-      renderKeyMetrics({ ...metrics, source: "nodes", whole: totals }, createColors(true)),
+      renderKeyMetrics({ ...metrics, source: "nodes", totals }, createColors(true)),
     );
     expect(output).toContain("\u001B[31m2 of them\u001B[39m");
     expect(output).toContain("\u001B[31mcannot agree on a failover\u001B[39m");

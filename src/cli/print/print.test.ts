@@ -47,7 +47,7 @@ const buildDegraded = () =>
     .supervisor({ running: false, pid: null, startedAt: null })
     .operation("benchmark");
 
-const stoppedOnPurpose = { wanted: false, pid: null };
+const stoppedOnPurpose = { shouldRun: false, pid: null };
 const buildStopped = () =>
   createClusterBuilder()
     .down("redis-master", stoppedOnPurpose)
@@ -71,9 +71,9 @@ const getWriteStatus = ({ snapshot }: ClusterFixture): WriteAvailability =>
         ok: false,
         reason: "no majority of the Sentinels names one",
         since: snapshot.observedAt - 14_000,
-        tookMs: null,
+        latencyMs: null,
       }
-    : { ok: true, reason: null, since: null, tookMs: null };
+    : { ok: true, reason: null, since: null, latencyMs: null };
 
 const renderers = {
   status: (fixture: ClusterFixture, colors = NO_COLORS) =>

@@ -16,7 +16,7 @@ export function renderProcessTable(rows: readonly ProcessRow[], now: number, col
     row.kind,
     formatOrDash(row.pid),
     formatProcessState(row, colors),
-    row.wanted ? "up" : "down",
+    row.shouldRun ? "up" : "down",
     row.startedAt === null || row.pid === null ? "-" : formatAge(now - row.startedAt),
     formatOrDash(row.rssBytes, formatBytes),
     formatOrDash(row.cpuMs, formatAge),
@@ -27,8 +27,8 @@ export function renderProcessTable(rows: readonly ProcessRow[], now: number, col
   return [...renderTable(columns, cells), ...(reasons.length > 0 ? ["", ...reasons] : []), ""].join("\n");
 }
 
-function formatProcessState({ state, wanted: shouldRun, gaveUp }: ProcessRow, colors: Colors): string {
-  if (gaveUp) return colors.red("failing");
+function formatProcessState({ state, shouldRun, isInBackoff }: ProcessRow, colors: Colors): string {
+  if (isInBackoff) return colors.red("failing");
   if (state === "running") return colors.green(state);
   if (state === "waiting") return colors.yellow(state);
   return shouldRun ? colors.red(state) : state;

@@ -32,7 +32,7 @@ const replicationResult: ReplicationTestResult = {
   master: "redis-slave-1",
   key: "vedette:test:replication:1",
   writeMs: 0.412,
-  wait: { asked: 3, acknowledged: 3, ms: 1.2 },
+  wait: { requested: 3, acknowledged: 3, ms: 1.2 },
   replicas: [
     { node: "redis-master", ok: true, ms: 0.93, reason: null },
     { node: "redis-slave-2", ok: true, ms: 1.104, reason: null },
@@ -57,7 +57,7 @@ const failoverResult: FailoverTestResult = {
     firstWriteMs: 6204,
     switchedMs: 6259,
     reconfiguredMs: 7340,
-    backMs: 9121,
+    rejoinedMs: 9121,
   },
   writes: { lastBeforeMs: -4.2, firstAfterMs: 6204, gapMs: 6208.2, acknowledged: 345, lost: 0 },
   missing: [],
@@ -109,7 +109,7 @@ const benchmarkResult: BenchmarkReport = {
       maxMs: null,
     },
   ],
-  cleaned: 10_000,
+  deletedKeys: 10_000,
 };
 
 const verified = {
@@ -177,7 +177,7 @@ const renderers: Record<string, (colors: Colors) => string> = {
         ...replicationResult,
         ok: false,
         deleted: false,
-        wait: { asked: 3, acknowledged: 2, ms: 5001 },
+        wait: { requested: 3, acknowledged: 2, ms: 5001 },
         replicas: [
           ...replicationResult.replicas.slice(0, 2),
           { node: "redis-slave-3", ok: false, ms: null, reason: "the value was not there after 5 s" },
@@ -202,7 +202,7 @@ const renderers: Record<string, (colors: Colors) => string> = {
           firstWriteMs: null,
           switchedMs: null,
           reconfiguredMs: null,
-          backMs: null,
+          rejoinedMs: null,
         },
         writes: { lastBeforeMs: -4.2, firstAfterMs: null, gapMs: null, acknowledged: 40, lost: 2 },
         missing: ["redis-slave-2 is not in sync with its master yet"],

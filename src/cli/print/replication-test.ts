@@ -10,7 +10,11 @@ export function renderReplicationTestResult(test: ReplicationTestResult, colors:
   const { wait } = test;
   const rows = [
     [test.master, "write acknowledged", formatMs(test.writeMs)],
-    [test.master, `${wait.acknowledged} of ${wait.asked} replicas confirmed it (WAIT)`, formatMs(wait.ms)],
+    [
+      test.master,
+      `${wait.acknowledged} of ${wait.requested} replicas confirmed it (WAIT)`,
+      formatMs(wait.ms),
+    ],
     ...test.replicas.map((read) =>
       read.ok ? [read.node, "read it", formatMs(read.ms)] : [read.node, colors.red("did not get it"), "-"],
     ),

@@ -13,7 +13,7 @@ it("reports expired keys without treating them as a restore failure", () => {
       expected: { db0: expected },
       problems: [],
       epoch: 1,
-      ms: 1,
+      durationMs: 1,
     };
     return renderRestoreResult(result, NO_COLORS).split("\n")[0];
   };

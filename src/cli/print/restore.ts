@@ -52,7 +52,7 @@ function describeParallelism(parallel: number | null): string {
 
 /** Renders the result of a restore, with the commands to commit it or roll it back. */
 export function renderRestoreResult(result: RestoreResult, colors: Colors): string {
-  const { cluster, source: sourceName, master, keys, expected, problems, epoch, ms } = result;
+  const { cluster, source: sourceName, master, keys, expected, problems, epoch, durationMs } = result;
   const expiredCount = sumKeyCounts(expected) - sumKeyCounts(keys);
   const headline =
     problems.length === 0
@@ -62,7 +62,7 @@ export function renderRestoreResult(result: RestoreResult, colors: Colors): stri
       : colors.red(`${cluster} does not hold all of ${sourceName}: ${problems.join("; ")}`);
   return [
     headline,
-    `  master ${master}, config epoch ${epoch}, in ${prettyMs(ms)}`,
+    `  master ${master}, config epoch ${epoch}, in ${prettyMs(durationMs)}`,
     "  the data from before is kept: vedette restore --commit deletes it, --rollback brings it back",
     "",
   ].join("\n");

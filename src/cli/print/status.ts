@@ -120,10 +120,10 @@ function formatRole(
 }
 
 function formatNodeState(node: RedisStatus, colors: Colors): string {
-  const { state, fenced, authError, gaveUp } = node;
+  const { state, fenced, authError, isInBackoff } = node;
   if (state === "up") return fenced ? colors.yellow("fenced") : colors.green(state);
   if (authError) return colors.red("no auth");
-  if (gaveUp) return colors.red("failing");
+  if (isInBackoff) return colors.red("failing");
   if (state === "loading") return colors.yellow(withProgress(state, node));
   return state === "down" || state === "unreachable" ? colors.red(state) : colors.yellow(state);
 }
@@ -165,13 +165,13 @@ function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot
 
 /** Formats a Sentinel's state, such as `up`, `tilt` or `unreachable`, with a color for its severity. */
 export function formatSentinelState(
-  { up, authError, gaveUp, tilt, pid }: SentinelStatus,
+  { up, authError, isInBackoff, tilt, pid }: SentinelStatus,
   colors: Colors,
 ): string {
   if (tilt) return colors.yellow("tilt");
   if (up) return colors.green("up");
   if (authError) return colors.red("no auth");
-  if (gaveUp) return colors.red("failing");
+  if (isInBackoff) return colors.red("failing");
   return colors.red(pid === null ? "down" : "unreachable");
 }
 
@@ -191,7 +191,7 @@ export function formatReportedMaster(
 }
 
 function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
-  const { steward: supervisor, operation, observedAt } = snapshot;
+  const { supervisor, operation, observedAt } = snapshot;
   const fastFailover = supervisor.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
   const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;

@@ -13,7 +13,7 @@ import { NO_COLORS } from "./colours.ts";
 const NOW = Date.UTC(2026, 10, 23, 9, 2, 5);
 const BUNDLE_INFO = {
   cluster: "mymaster",
-  madeAt: new Date(NOW).toISOString(),
+  createdAt: new Date(NOW).toISOString(),
   since: null,
   vedette: "0.1.0",
 };
@@ -21,9 +21,9 @@ const NO_DOCKER = "asking Docker for its version: no Docker engine answers at /v
 
 const log = {
   name: "logs/redis-master.log",
-  what: "log of redis-master",
+  description: "log of redis-master",
   content: "",
-  cut: "only its last 1 MiB",
+  omitted: "only its last 1 MiB",
 };
 const bundle = {
   path: `/home/ann/it's here/${formatBundleName("mymaster", NOW)}.tar.gz`,
@@ -31,18 +31,18 @@ const bundle = {
   manifest: createBundleManifest(
     BUNDLE_INFO,
     [
-      createManifestEntry(createBundleReadme(BUNDLE_INFO), 1939, { known: 0, looks: 0 }),
-      createManifestEntry(log, 1_048_576, { known: 2, looks: 1 }),
+      createManifestEntry(createBundleReadme(BUNDLE_INFO), 1939, { byValue: 0, byPattern: 0 }),
+      createManifestEntry(log, 1_048_576, { byValue: 2, byPattern: 1 }),
     ],
     [
-      { part: "nodes/redis-slave-2", why: "connecting to 127.0.0.1:6381: connection refused" },
-      { part: "logs/redis-slave-2.log", why: NO_DOCKER },
-      { part: "logs/redis-slave-3.log", why: NO_DOCKER },
+      { path: "nodes/redis-slave-2", reason: "connecting to 127.0.0.1:6381: connection refused" },
+      { path: "logs/redis-slave-2.log", reason: NO_DOCKER },
+      { path: "logs/redis-slave-3.log", reason: NO_DOCKER },
     ],
     {
-      searched: [{ what: "passwords in use", count: 6 }],
-      short: 0,
-      unread: [{ part: "/srv/app/slack", why: "EACCES: permission denied" }],
+      searched: [{ kind: "passwords in use", count: 6 }],
+      shortSecrets: 0,
+      unreadable: [{ path: "/srv/app/slack", reason: "EACCES: permission denied" }],
     },
   ),
 };

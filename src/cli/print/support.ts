@@ -11,15 +11,18 @@ import { shellQuote } from "../../render/shell-word.ts";
  * sending it.
  */
 export function renderSupportBundleResult({ path, bytes, manifest }: SupportBundle, colors: Colors): string {
-  const { cluster, parts, missing, redaction } = manifest;
-  const { known: byValue, looks: byPattern } = redaction.replaced;
+  const { cluster, files: parts, missing, redaction } = manifest;
+  const { byValue, byPattern } = redaction.replaced;
   const files = parts.length + 1; // including MANIFEST.json
   const unpack = colors.cyan(`tar -xzf ${shellQuote(path)}`);
   return [
     `${colors.bold(`support bundle of ${cluster}`)}  ${path}`,
     `${prettyBytes(bytes)}, ${files} files, readable by you alone; ${byValue + byPattern} places with secrets replaced`,
     ...renderSection(colors.yellow("not in it"), groupByReason(missing)),
-    ...renderSection(colors.red("not known, so not looked for by value"), groupByReason(redaction.unread)),
+    ...renderSection(
+      colors.red("not known, so not looked for by value"),
+      groupByReason(redaction.unreadable),
+    ),
     ...renderSection("before you send it", [...BUNDLE_PRIVACY_WARNINGS, `look into it: ${unpack}`]),
     "",
   ].join("\n");
@@ -35,8 +38,8 @@ function renderSection(title: string, lines: readonly string[]): string[] {
  */
 function groupByReason(missing: readonly MissingBundleFile[]): string[] {
   const partsByReason = new Map<string, string[]>();
-  for (const { part, why: reason } of missing)
-    partsByReason.set(reason, [...(partsByReason.get(reason) ?? []), part]);
+  for (const { path, reason } of missing)
+    partsByReason.set(reason, [...(partsByReason.get(reason) ?? []), path]);
   return [...partsByReason].map(([reason, parts]) => {
     const [first = "", ...others] = parts;
     return escapeControlChars(`${first}${others.length > 0 ? ` and ${others.length} more` : ""}: ${reason}`);

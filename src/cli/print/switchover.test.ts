@@ -15,14 +15,14 @@ const result: SwitchoverResult = {
   promoted: "redis-slave-2",
   epoch: 1,
   epochBefore: 0,
-  askedAt: 0,
+  requestedAt: 0,
   candidates: [],
   reason: null,
   pausedMs: 205.3,
   offset: 2047,
   demotionOffset: 2047,
   lost: 0,
-  durationsMs: { caughtUp: 1.2, asked: 2, promoted: 199, spread: 204 },
+  durationsMs: { caughtUp: 1.2, requested: 2, promoted: 199, propagated: 204 },
   totalMs: 1049,
 };
 

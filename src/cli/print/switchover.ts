@@ -24,10 +24,10 @@ export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors)
     result;
   const rows = [
     [`${to} had every byte (offset ${offset})`, formatMs(durationsMs.caughtUp)],
-    ["a Sentinel accepted", formatMs(durationsMs.caughtUp + durationsMs.asked)],
+    ["a Sentinel accepted", formatMs(durationsMs.caughtUp + durationsMs.requested)],
     [`${promoted} was promoted`, formatMs(durationsMs.caughtUp + durationsMs.promoted)],
     [`${from} followed it; writes went on`, formatMs(pausedMs)],
-    ["the other Sentinels and replicas knew", formatMs(durationsMs.caughtUp + durationsMs.spread)],
+    ["the other Sentinels and replicas knew", formatMs(durationsMs.caughtUp + durationsMs.propagated)],
   ];
   const lossSummary =
     lost === 0

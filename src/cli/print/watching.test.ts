@@ -96,8 +96,8 @@ describe("vedette ps output", () => {
     pid: 701,
     startedAt: FIXTURE_NOW - 93_784_000,
     reason: null,
-    wanted: true,
-    gaveUp: false,
+    shouldRun: true,
+    isInBackoff: false,
     ...overrides,
   });
   const stopped = { state: "stopped", pid: null, startedAt: null } as const;
@@ -113,15 +113,15 @@ describe("vedette ps output", () => {
       }),
       createProcess("redis-slave-2", {
         ...stopped,
-        gaveUp: true,
+        isInBackoff: true,
         reason: "it ended 6 times within 60s, the last time by SIGSEGV",
       }),
-      createProcess("redis-slave-3", { ...stopped, wanted: false }),
+      createProcess("redis-slave-3", { ...stopped, shouldRun: false }),
       createProcess("redis-sentinel-1", { pid: 800 }),
       createProcess("redis-sentinel-2", { ...stopped }),
       createProcess("redis-sentinel-3", { pid: 802 }),
     ];
-    return buildProcessRows(topology, processes, snapshot.steward, getUsage);
+    return buildProcessRows(topology, processes, snapshot.supervisor, getUsage);
   };
 
   it("matches the golden file, with the same text in color", async () => {
@@ -140,25 +140,30 @@ describe("vedette ps output", () => {
       pid: 701,
       state: "running",
       reason: null,
-      wanted: true,
-      gaveUp: false,
+      shouldRun: true,
+      isInBackoff: false,
       startedAt: new Date(FIXTURE_NOW - 93_784_000).toISOString(),
       uptimeSeconds: 93_784,
       rssBytes: 14_020_000,
       cpuSeconds: 7.01,
     });
-    expect(processes.at(-1)).toMatchObject({ node: "steward", kind: "steward", wanted: true, pid: 900 });
+    expect(processes.at(-1)).toMatchObject({ node: "steward", kind: "steward", shouldRun: true, pid: 900 });
   });
 
   it("does not expect a supervisor if no node should be running", () => {
     const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
     const rows = buildProcessRows(
       topology,
-      [createProcess("redis-master", { ...stopped, wanted: false })],
+      [createProcess("redis-master", { ...stopped, shouldRun: false })],
       { running: false, pid: null, startedAt: null },
       getUsage,
     );
-    expect(rows.at(-1)).toMatchObject({ node: "steward", state: "stopped", wanted: false, rssBytes: null });
+    expect(rows.at(-1)).toMatchObject({
+      node: "steward",
+      state: "stopped",
+      shouldRun: false,
+      rssBytes: null,
+    });
   });
 });
 

@@ -34,7 +34,7 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
         action: "vedette doctor --fix",
         risk: "passwords and data of whoever connects there can be read on the way",
         evidence: { port: diagnostics.settings["port"] ?? "" },
-        remedy: { do: "set-config", node: id, settings: [["port", "0"]] },
+        fix: { do: "set-config", node: id, settings: [["port", "0"]] },
       }),
     );
 }
@@ -46,14 +46,14 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
 function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   if (snapshot.operation !== null) return [];
   return nodes
-    .filter(({ diagnostics, status }) => diagnostics.masterLogin === false && status.link !== "down")
+    .filter(({ diagnostics, status }) => diagnostics.isMasterAuthValid === false && status.link !== "down")
     .map(({ id, diagnostics }) =>
       createDoctorFinding("MASTER_LOGIN_WRONG", "warning", id, {
         message: `${id} would go to a master with ${diagnostics.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
         action: "vedette doctor --fix",
         risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
         evidence: { masterauth: diagnostics.settings["masterauth"] ?? "" },
-        remedy: { do: "use-passwords", node: id },
+        fix: { do: "use-passwords", node: id },
       }),
     );
 }
@@ -64,7 +64,7 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   const rejecting = nodes.filter(
     ({ diagnostics: { users, pendingUsers } }) =>
       pendingUsers.includes(application.name) &&
-      users?.some(({ name, refused: isRefused }) => isRefused && name === application.name),
+      users?.some(({ name, isRejected: isRefused }) => isRefused && name === application.name),
   );
   const isChanging = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
   if (isChanging || rejecting.length === 0) return null;
@@ -80,8 +80,8 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
  * Returns true for the exporter's denied `SLOWLOG GET`. The exporter sends it on every scrape and has no
  * option to disable it.
  */
-function isExpectedDenial({ user, what }: AclDenial): boolean {
-  return user === "exporter" && what === "slowlog|get";
+function isExpectedDenial({ user, object }: AclDenial): boolean {
+  return user === "exporter" && object === "slowlog|get";
 }
 
 /**
@@ -95,7 +95,7 @@ function suggestChannelSetting({ topology }: DoctorContext, recent: readonly Acl
   const { application } = topology.security;
   const denials = recent.filter(({ reason, user }) => reason === "channel" && user === application.name);
   if (denials.length === 0) return null;
-  const all = new Set([...application.channels, ...denials.map(({ what }) => what)]);
+  const all = new Set([...application.channels, ...denials.map(({ object }) => object)]);
   return `if ${application.name} may listen there, write security.application.channels: ${JSON.stringify([...all])} into vedette.yaml, then vedette up`;
 }
 
@@ -104,14 +104,14 @@ function checkRecentDenials(
   { id, diagnostics }: DoctorNodeContext,
 ): DoctorFinding | null {
   const { now } = ctx;
-  const recent = diagnostics.refusals.filter(
+  const recent = diagnostics.aclDenials.filter(
     (entry) => isRecent(entry.time, ACL_LOG_WINDOW_MS, now) && !isExpectedDenial(entry),
   );
   const [last] = recent;
   if (last === undefined) return null;
   const count = recent.reduce((sum, entry) => sum + entry.count, 0);
   const users = [...new Set(recent.map(({ user }) => user))];
-  const request = last.reason === "auth" ? "a login" : `${last.what} (${last.reason})`;
+  const request = last.reason === "auth" ? "a login" : `${last.object} (${last.reason})`;
   return createDoctorFinding("LOGINS_REFUSED", "warning", id, {
     message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${formatList(users)} in the last hour; the last, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
@@ -149,7 +149,7 @@ function findUnmanagedUsers(
   { topology, snapshot, nodes }: DoctorContext,
   hasMixedVersions: boolean,
 ): DoctorFinding[] {
-  if (snapshot.oldWay != null) return []; // an access migration keeps the previous users on purpose
+  if (snapshot.legacyAccess != null) return []; // an access migration keeps the previous users on purpose
   const managed = new Set([
     "default",
     ...ACL_USERS.map((user) => getAclUserName(user, topology.security.application)),
@@ -184,13 +184,13 @@ function checkUserDrift(
   // A user that fails to authenticate has a different password anyway, and an access migration keeps the
   // previous ones on purpose.
   const exceeding = users.filter(
-    ({ name, refused, excess = [] }) =>
-      excess.length > 0 && !refused && !pendingUsers.includes(name) && snapshot.oldWay == null,
+    ({ name, isRejected, excess = [] }) =>
+      excess.length > 0 && !isRejected && !pendingUsers.includes(name) && snapshot.legacyAccess == null,
   );
   const mismatches = {
     unknown: listMissingUsers(nodes, node, managed),
     refused: users
-      .filter(({ refused, name }) => refused && !pendingUsers.includes(name))
+      .filter(({ isRejected, name }) => isRejected && !pendingUsers.includes(name))
       .map(({ name }) => name),
     open: listPasswordlessUsers(users),
     unlike: listDifferingUsers(nodes, node),
@@ -220,7 +220,7 @@ function checkUserDrift(
     ),
     // When rules differ, it is unknown which node is correct, so the fix applies the configured users to all
     // nodes.
-    remedy: isFixable
+    fix: isFixable
       ? { do: "set-users", nodes: mismatches.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
       : null,
   });
@@ -260,11 +260,12 @@ function listMissingUsers(
 
 /** Lists the users that need no password. Skips `default`, which `OPEN_TO_ALL` covers. */
 function listPasswordlessUsers(users: readonly AclUserDiagnostics[]): string[] {
-  return users.filter((user) => user.open && user.name !== "default").map(({ name }) => name);
+  return users.filter((user) => user.isPasswordless && user.name !== "default").map(({ name }) => name);
 }
 
 function listDifferingUsers(nodes: readonly DoctorNodeContext[], node: DoctorNodeContext): string[] {
-  const passwordProtected = node.diagnostics.users?.filter((user) => !user.open && !user.refused) ?? [];
+  const passwordProtected =
+    node.diagnostics.users?.filter((user) => !user.isPasswordless && !user.isRejected) ?? [];
   return passwordProtected.map(({ name }) => name).filter((name) => isUserOutlier(nodes, node, name));
 }
 
@@ -278,7 +279,7 @@ function listDifferingUsers(nodes: readonly DoctorNodeContext[], node: DoctorNod
 function isUserOutlier(nodes: readonly DoctorNodeContext[], node: DoctorNodeContext, name: string): boolean {
   const others = nodes.filter(({ id, diagnostics }) => {
     const user = diagnostics.users?.find((each) => each.name === name);
-    return id !== node.id && diagnostics.users !== null && user?.refused !== true;
+    return id !== node.id && diagnostics.users !== null && user?.isRejected !== true;
   });
   const differing = others.filter(
     (other) => getUserFingerprint(other, name) !== getUserFingerprint(node, name),
@@ -287,5 +288,5 @@ function isUserOutlier(nodes: readonly DoctorNodeContext[], node: DoctorNodeCont
 }
 
 function getUserFingerprint({ diagnostics }: DoctorNodeContext, name: string): string | undefined {
-  return diagnostics.users?.find((user) => user.name === name)?.mark;
+  return diagnostics.users?.find((user) => user.name === name)?.fingerprint;
 }

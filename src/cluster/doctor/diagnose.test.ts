@@ -43,9 +43,9 @@ describe("a replica whose replication link is down", () => {
   it("reports a master host name that does not resolve", () => {
     const diagnosis = expectOneDiagnosis({
       fixture: withLinkDown(),
-      replica: { unknownMaster: "db.invalid" },
+      replica: { unresolvedMasterHost: "db.invalid" },
     });
-    expect(diagnosis).toMatchObject({ code: "REPLICA_LINK_DOWN", remedy: null });
+    expect(diagnosis).toMatchObject({ code: "REPLICA_LINK_DOWN", fix: null });
     expect(diagnosis.message).toMatch(/the host name db\.invalid is not known here$/);
   });
 
@@ -58,13 +58,15 @@ describe("a replica whose replication link is down", () => {
     };
     expect(diagnoseFixture(scenario).find(({ code }) => code === "REPLICA_LINK_DOWN")).toMatchObject({
       action: "vedette doctor --fix",
-      remedy: { do: "set-config", node: "redis-slave-1", settings: [["tls-replication", "yes"]] },
+      fix: { do: "set-config", node: "redis-slave-1", settings: [["tls-replication", "yes"]] },
     });
   });
 
   it("offers to fix the replication credentials only when they are wrong", () => {
-    expect(expectOneDiagnosis({ fixture: withLinkDown() }).remedy).toBeNull();
-    expect(expectOneDiagnosis({ fixture: withLinkDown(), replica: { masterLogin: false } }).remedy).toEqual({
+    expect(expectOneDiagnosis({ fixture: withLinkDown() }).fix).toBeNull();
+    expect(
+      expectOneDiagnosis({ fixture: withLinkDown(), replica: { isMasterAuthValid: false } }).fix,
+    ).toEqual({
       do: "use-passwords",
       node: "redis-slave-1",
     });
@@ -102,7 +104,7 @@ describe("a lagging replica", () => {
 
   it("attributes the lag to a recent slow command", () => {
     const slow = [{ time: FIXTURE_NOW - 10_000, ms: 4_000, command: "KEYS" }];
-    const diagnosis = diagnoseFixture({ fixture: withLaggingReplica(), replica: { slow } }).find(
+    const diagnosis = diagnoseFixture({ fixture: withLaggingReplica(), replica: { slowLog: slow } }).find(
       ({ code }) => code === "REPLICA_LAGS",
     );
     expect(diagnosis?.message).toContain("busy with KEYS for 4 s");
@@ -115,7 +117,7 @@ describe("a lagging replica", () => {
   });
 
   it("attributes the lag to delayed fsyncs, and gives no cause without evidence", () => {
-    expect(getMessage({ replica: { figures: { aof_delayed_fsync: 3 } } })).toContain("3 delayed fsyncs");
+    expect(getMessage({ replica: { metrics: { aof_delayed_fsync: 3 } } })).toContain("3 delayed fsyncs");
     expect(getMessage({})).toMatch(/limits: 10 MB, 10 s\)$/);
   });
 });
@@ -136,20 +138,25 @@ describe("access checks", () => {
     expect(
       expectOneDiagnosis({
         topology: createAclOverride,
-        master: { masterLogin: false, settings: createNodeSettings({ masterauth: "" }) },
+        master: { isMasterAuthValid: false, settings: createNodeSettings({ masterauth: "" }) },
       }),
-    ).toMatchObject({ code: "MASTER_LOGIN_WRONG", remedy: { do: "use-passwords", node: "redis-master" } });
+    ).toMatchObject({ code: "MASTER_LOGIN_WRONG", fix: { do: "use-passwords", node: "redis-master" } });
     expect(
       summarizeDiagnoses({
         fixture: buildDefaultCluster().operation("rotate password"),
-        master: { masterLogin: false },
+        master: { isMasterAuthValid: false },
       }),
     ).toEqual([]);
   });
 
   it("reports an application password that was changed only in its source", () => {
     const names = ["operator", "app", "replication", "sentinel", "exporter", "backup"];
-    const users = names.map((name) => ({ name, open: false, mark: "", refused: name === "app" }));
+    const users = names.map((name) => ({
+      name,
+      isPasswordless: false,
+      fingerprint: "",
+      isRejected: name === "app",
+    }));
     const rejecting = { users, pendingUsers: ["app"] };
     const builder = createClusterBuilder().master("redis-master").replica("redis-slave-1").sentinels(3);
     const diagnosis = expectOneDiagnosis({
@@ -162,7 +169,7 @@ describe("access checks", () => {
       code: "PASSWORD_NOT_IN_FORCE",
       severity: "error",
       node: null,
-      remedy: null,
+      fix: null,
     });
     expect(diagnosis.message).toMatch(
       /^redis-master and redis-slave-1 do not let app in with the password in /,
@@ -172,26 +179,26 @@ describe("access checks", () => {
   it("counts the requests denied in the last hour, except the exporter's SLOWLOG GET", () => {
     const denial = {
       reason: "auth",
-      what: "AUTH",
+      object: "AUTH",
       user: "app",
       count: 3,
       time: FIXTURE_NOW - 60_000,
       client: "10.0.0.7:5",
     };
-    expect(expectOneDiagnosis({ master: { refusals: [denial] } }).message).toContain(
+    expect(expectOneDiagnosis({ master: { aclDenials: [denial] } }).message).toContain(
       "refused 3 requests of app",
     );
     expect(
-      summarizeDiagnoses({ master: { refusals: [{ ...denial, time: FIXTURE_NOW - 4_000_000 }] } }),
+      summarizeDiagnoses({ master: { aclDenials: [{ ...denial, time: FIXTURE_NOW - 4_000_000 }] } }),
     ).toEqual([]);
-    const expectedDenial = { ...denial, reason: "command", what: "slowlog|get", user: "exporter" };
-    expect(summarizeDiagnoses({ master: { refusals: [expectedDenial] } })).toEqual([]);
+    const expectedDenial = { ...denial, reason: "command", object: "slowlog|get", user: "exporter" };
+    expect(summarizeDiagnoses({ master: { aclDenials: [expectedDenial] } })).toEqual([]);
   });
 
   it("suggests one setting that allows all channels denied to the application", () => {
     const createDenial = (channel: string) => ({
       reason: "channel",
-      what: channel,
+      object: channel,
       user: "app",
       count: 1,
       time: FIXTURE_NOW - 1_000,
@@ -202,7 +209,7 @@ describe("access checks", () => {
       createDenial("socket.io#/#*"),
       createDenial("/0.celery.pidbox"),
     ];
-    expect(expectOneDiagnosis({ master: { refusals } }).action).toContain(
+    expect(expectOneDiagnosis({ master: { aclDenials: refusals } }).action).toContain(
       'security.application.channels: ["[^_]*","_[^_]*","__key*","/0.celery.pidbox","socket.io#/#*"]',
     );
   });
@@ -210,7 +217,7 @@ describe("access checks", () => {
 
 describe("replication checks", () => {
   it("reports a backlog that is too small for the write rate", () => {
-    const withWriteRate = (bytes: number) => ({ rates: createNodeRates({ written: bytes }) });
+    const withWriteRate = (bytes: number) => ({ rates: createNodeRates({ writtenBytes: bytes }) });
     expect(summarizeDiagnoses({ master: withWriteRate(MB) })).toEqual([]);
     expect(summarizeDiagnoses({ master: withWriteRate(2 * MB) })).toEqual([
       "info BACKLOG_SMALL redis-master",
@@ -234,7 +241,7 @@ describe("replication checks", () => {
 
   it("reports unreachable announced addresses and writes sent to a replica", () => {
     const unreachable = { host: "172.28.0.11", port: 6379, node: "redis-master", reason: "no answer" };
-    expect(summarizeDiagnoses({ overrides: { deadAddresses: [unreachable] } })).toEqual([
+    expect(summarizeDiagnoses({ overrides: { unreachableAddresses: [unreachable] } })).toEqual([
       "warning ADDRESS_UNREACHABLE redis-master",
     ]);
     expect(summarizeDiagnoses({ replica: { rates: createNodeRates({ readOnlyErrors: 3 }) } })).toEqual([
@@ -259,7 +266,7 @@ describe("memory checks", () => {
 
   it("reports fragmentation only when both the ratio and the wasted bytes are high", () => {
     const withFragmentation = (ratio: number, bytes: number) => ({
-      figures: { allocator_frag_ratio: ratio, allocator_frag_bytes: bytes },
+      metrics: { allocator_frag_ratio: ratio, allocator_frag_bytes: bytes },
     });
     expect(summarizeDiagnoses({ master: withFragmentation(1.5, 40 * MB) })).toEqual([
       "warning FRAGMENTED redis-master",
@@ -312,7 +319,7 @@ describe("client checks", () => {
 
 describe("load checks", () => {
   const withSlowCommand = (ms: number, agoMs = 60_000) => ({
-    slow: [{ time: FIXTURE_NOW - agoMs, ms, command: "KEYS" }],
+    slowLog: [{ time: FIXTURE_NOW - agoMs, ms, command: "KEYS" }],
   });
 
   it("reports slow commands, with a warning when they take over half of down-after", () => {
@@ -413,11 +420,16 @@ describe("host checks", () => {
 describe("backup checks", () => {
   const day = 86_400_000;
   const withBackup = (age: number | null, isVerified: boolean, intervalMs: number | null): DoctorCase => {
-    const newest = age === null ? null : { time: FIXTURE_NOW - age, bytes: 5, good: isVerified };
+    const newest = age === null ? null : { time: FIXTURE_NOW - age, bytes: 5, isVerified };
     const ahead = age !== null && age < 0 ? [{ id: "dump-9", time: FIXTURE_NOW - age }] : [];
     return {
       overrides: {
-        backups: { newest, newestGood: isVerified ? newest : null, ahead, expectedEveryMs: intervalMs },
+        backups: {
+          newest,
+          newestVerified: isVerified ? newest : null,
+          futureDated: ahead,
+          expectedIntervalMs: intervalMs,
+        },
       },
     };
   };
@@ -431,7 +443,7 @@ describe("backup checks", () => {
     ["a backup is dated in the future", withBackup(-day, true, day), ["warning BACKUP_IN_FUTURE"]],
     [
       "the backup store is unreachable",
-      { overrides: { backups: { failed: "no route" } } },
+      { overrides: { backups: { error: "no route" } } },
       ["warning NO_BACKUP"],
     ],
   ] satisfies [string, DoctorCase, string[]][])(
@@ -445,9 +457,9 @@ describe("automatic fixes", () => {
     const down = diagnoseFixture({
       fixture: buildDefaultCluster().supervisor({ running: false, pid: null }),
     });
-    expect(down.find(({ code }) => code === "STEWARD_DOWN")?.remedy).toEqual({ do: "start-steward" });
+    expect(down.find(({ code }) => code === "STEWARD_DOWN")?.fix).toEqual({ do: "start-steward" });
     const zero = diagnoseFixture({ fixture: buildClusterWithReplica({ priority: 0 }) });
-    expect(zero.find(({ code }) => code === "REPLICA_NOT_PROMOTABLE")?.remedy).toEqual({
+    expect(zero.find(({ code }) => code === "REPLICA_NOT_PROMOTABLE")?.fix).toEqual({
       do: "set-config",
       node: "redis-slave-1",
       settings: [["replica-priority", "100"]],

@@ -77,7 +77,7 @@ function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
     ...diagnoseHost(ctx),
     ...diagnoseServerVersions(ctx),
     ...diagnoseBackups(ctx),
-  ].map((result) => ({ ...result, evidence: result.evidence ?? {}, remedy: result.remedy ?? null }));
+  ].map((result) => ({ ...result, evidence: result.evidence ?? {}, fix: result.fix ?? null }));
 }
 
 /** Returns true if a doctor diagnosis identifies the cause of a regular finding and therefore replaces it. */
@@ -114,7 +114,7 @@ function withCause(ctx: DoctorContext, finding: Finding): Diagnosis {
     action: remedy === null ? finding.action : "vedette doctor --fix",
     risk: FINDING_CATALOG[finding.code].risk,
     evidence: {},
-    remedy,
+    fix: remedy,
   };
 }
 

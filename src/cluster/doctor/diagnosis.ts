@@ -26,11 +26,11 @@ export interface Diagnosis extends Omit<Finding, "code"> {
    * contains them all.
    */
   evidence: Record<string, number | string>;
-  remedy: DoctorFix | null;
+  fix: DoctorFix | null;
 }
 
 /** A diagnosis as a doctor check returns it, with the evidence and the fix optional. */
-export type DoctorFinding = Omit<Diagnosis, "evidence" | "remedy"> & Partial<Diagnosis>;
+export type DoctorFinding = Omit<Diagnosis, "evidence" | "fix"> & Partial<Diagnosis>;
 
 /** Creates a finding that only `vedette doctor` reports. */
 export function createDoctorFinding(
@@ -144,7 +144,7 @@ export function createDoctorContext(
     snapshot,
     diagnostics,
     view: createClusterView(topology, snapshot),
-    now: diagnostics.examinedAt,
+    now: diagnostics.collectedAt,
     nodes,
   };
 }

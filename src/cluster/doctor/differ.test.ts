@@ -33,7 +33,7 @@ describe("setting drift", () => {
 
   it("reports an unconfigured setting that differs from all other nodes", () => {
     const [outlier, ...others] = diagnoseProblems(withSettings({ timeout: "0" }, { timeout: "5" }));
-    expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", remedy: null });
+    expect(outlier).toMatchObject({ code: "SETTING_DRIFT", node: "redis-slave-1", fix: null });
     expect(outlier?.action).toBe(
       "write what is right of timeout into vedette.yaml (redis.config), then vedette up",
     );
@@ -53,7 +53,7 @@ describe("setting drift", () => {
     const [diagnosis] = diagnoseProblems(withSettings({}, { "replica-announce-port": "7000" }));
     expect(diagnosis).toMatchObject({
       code: "SETTING_DRIFT",
-      remedy: { settings: [["replica-announce-port", "0"]] },
+      fix: { settings: [["replica-announce-port", "0"]] },
     });
   });
 });
@@ -62,16 +62,16 @@ describe("ACL user drift", () => {
   const NAMES = ["default", "operator", "app", "replication", "sentinel", "exporter", "backup"];
   const standardUsers = NAMES.map((name): AclUserDiagnostics => ({
     name,
-    open: false,
-    mark: name,
-    refused: false,
+    isPasswordless: false,
+    fingerprint: name,
+    isRejected: false,
   }));
   const withUsers =
     (firstReplica: AclUserDiagnostics[], others = standardUsers): NodeOverrides =>
     (node) => ({ users: node === "redis-slave-1" ? firstReplica : others });
-  const bob = { name: "bob", open: false, mark: "bob", refused: false };
+  const bob = { name: "bob", isPasswordless: false, fingerprint: "bob", isRejected: false };
   const rejectingApp = standardUsers.map((user) =>
-    user.name === "app" ? { ...user, mark: "b", refused: true } : user,
+    user.name === "app" ? { ...user, fingerprint: "b", isRejected: true } : user,
   );
 
   it("reports every node that rejects a configured password, even if most nodes do", () => {
@@ -89,7 +89,7 @@ describe("ACL user drift", () => {
       code: "USERS_DIFFER",
       severity: "error",
       message: "redis-master grants operator more than vedette.yaml does (1 password)",
-      remedy: { do: "set-users", nodes: ["redis-master"] },
+      fix: { do: "set-users", nodes: ["redis-master"] },
     });
   });
 
@@ -109,15 +109,17 @@ describe("ACL user drift", () => {
       {
         severity: "warning",
         message: "redis-slave-1 does not know app",
-        remedy: { do: "set-users", nodes: ["redis-slave-1"] },
+        fix: { do: "set-users", nodes: ["redis-slave-1"] },
       },
     ],
     [
       "a node has different rules for a user",
-      withUsers(standardUsers.map((user) => (user.name === "app" ? { ...user, mark: "other" } : user))),
+      withUsers(
+        standardUsers.map((user) => (user.name === "app" ? { ...user, fingerprint: "other" } : user)),
+      ),
       {
         action: "vedette doctor --fix",
-        remedy: {
+        fix: {
           do: "set-users",
           nodes: ["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"],
         },
@@ -126,17 +128,17 @@ describe("ACL user drift", () => {
     [
       "a node rejects a configured password",
       withUsers(rejectingApp),
-      { severity: "error", remedy: { do: "set-users", nodes: ["redis-slave-1"] } },
+      { severity: "error", fix: { do: "set-users", nodes: ["redis-slave-1"] } },
     ],
     [
       "a node has a user without a password",
-      withUsers([...standardUsers, { ...bob, open: true }]),
-      { severity: "error", remedy: null },
+      withUsers([...standardUsers, { ...bob, isPasswordless: true }]),
+      { severity: "error", fix: null },
     ],
     [
       "only one node has an extra user",
       withUsers([...standardUsers, bob]),
-      { severity: "warning", remedy: null },
+      { severity: "warning", fix: null },
     ],
     [
       "only one node lacks an extra user",

@@ -48,7 +48,7 @@ export function checkSettingDrift(ctx: DoctorContext, node: DoctorNodeContext): 
         [`${name} (expected)`, expected],
       ]),
     ),
-    remedy:
+    fix:
       fixable.length === 0
         ? null
         : {
@@ -152,8 +152,8 @@ function findConfigDrift(nodeContext: DoctorNodeContext): SettingDifference[] {
 function getExpectedSettings({ node, launchConfig }: DoctorNodeContext): Map<string, string[][]> {
   const expected = new Map<string, string[][]>([
     ["bind", [launchConfig.bind]],
-    ["replica-announce-ip", [[launchConfig.announced === null ? "" : launchConfig.host]]],
-    ["replica-announce-port", [[launchConfig.announced === null ? "0" : String(launchConfig.port)]]],
+    ["replica-announce-ip", [[launchConfig.announceOrigin === null ? "" : launchConfig.host]]],
+    ["replica-announce-port", [[launchConfig.announceOrigin === null ? "0" : String(launchConfig.port)]]],
   ]);
   for (const { name, args } of launchConfig.directives)
     expected.set(name, mergeDirective(name, args, expected.get(name)));

@@ -10,7 +10,7 @@ import type { InstalledServer } from "../build.ts";
  */
 export interface ClusterDiagnostics {
   /** When the diagnostics were collected (wall clock ms). */
-  examinedAt: number;
+  collectedAt: number;
   host: HostDiagnostics;
   /** The data nodes that replied. */
   nodes: NodeDiagnostics[];
@@ -18,9 +18,9 @@ export interface ClusterDiagnostics {
   sentinels: SentinelDiagnostics[];
   access: AccessDiagnostics;
   /** Addresses that the Sentinels announce to clients but that this host cannot connect to. */
-  deadAddresses: { host: string; port: number; node: NodeId; reason: string }[];
+  unreachableAddresses: { host: string; port: number; node: NodeId; reason: string }[];
   /** Whether a connection through the proxy reaches a master, or null if no proxy is running. */
-  proxyLeads: boolean | null;
+  proxyReachesMaster: boolean | null;
   backups: BackupDiagnostics;
   /**
    * The systemd unit that starts the cluster at boot, or null if there is none. `missing` lists the
@@ -82,18 +82,18 @@ export interface NodeDiagnostics {
   /** The result of `CONFIG GET *`. Secrets are redacted to `(set)`, or are empty if unset. */
   settings: Record<string, string>;
   /** The numeric fields of `INFO everything`. */
-  figures: Record<string, number>;
+  metrics: Record<string, number>;
   /** Per-second rates between two samples. Null if the node restarted or stopped replying in between. */
   rates: NodeActivityRates | null;
   /** The slow log, newest first. */
-  slow: SlowCommand[];
+  slowLog: SlowCommand[];
   bigKeys: { sampled: number; found: BigKey[] } | null;
   /** The node's ACL users, or null if they could not be read. */
   users: AclUserDiagnostics[] | null;
   /** The denied commands and failed logins from `ACL LOG`, newest first. */
-  refusals: AclDenial[];
+  aclDenials: AclDenial[];
   /** Clients that send writes to this node although it is a replica. */
-  astray: string[];
+  misdirectedWriters: string[];
   /**
    * On a master, the output buffer size of each replica connection, in bytes. The connection's port is not
    * the replica's listening port.
@@ -111,12 +111,12 @@ export interface NodeDiagnostics {
    * Whether the node's data files are where its next start will look for them, or null if that cannot be
    * checked.
    */
-  files: boolean | null;
+  hasDataFiles: boolean | null;
   /**
    * Whether the other nodes would accept this node's `masteruser` and `masterauth`, or null if those could
    * not be read.
    */
-  masterLogin: boolean | null;
+  isMasterAuthValid: boolean | null;
   /**
    * Users whose passwords or rules have changed in the topology but have not been applied to this node yet.
    */
@@ -125,7 +125,7 @@ export interface NodeDiagnostics {
    * The host name of this replica's master if it does not resolve from this host. Null if it resolves or is
    * an IP address.
    */
-  unknownMaster: string | null;
+  unresolvedMasterHost: string | null;
   /**
    * The health check command of the node's container as the container engine runs it, or null if there is
    * none.
@@ -144,7 +144,7 @@ export interface NodeActivityRates {
   /** Writes per second that were rejected because the node is a replica. */
   readOnlyErrors: number;
   /** Growth of the replication offset, in bytes per second. */
-  written: number;
+  writtenBytes: number;
 }
 
 export interface SlowCommand {
@@ -164,13 +164,13 @@ export interface BigKey {
 export interface AclUserDiagnostics {
   name: string;
   /** True if the user can authenticate without a password. */
-  open: boolean;
+  isPasswordless: boolean;
   /**
    * A fingerprint of the user's passwords and rules, which allows comparing nodes without revealing either.
    */
-  mark: string;
+  fingerprint: string;
   /** True if the user is in the topology and the node rejects its configured password. */
-  refused: boolean;
+  isRejected: boolean;
   /** For a user in the topology, the passwords and permissions that it has beyond the configured ones. */
   excess?: string[];
   /** For a user that is not in the topology, whether it may run administrative commands. */
@@ -180,7 +180,7 @@ export interface AclUserDiagnostics {
 export interface AclDenial {
   reason: string;
   /** The denied command, key or channel, or `AUTH` for a failed login. */
-  what: string;
+  object: string;
   user: string;
   count: number;
   /** When the denial last occurred (wall clock ms). */
@@ -208,16 +208,16 @@ export interface SentinelDiagnostics {
 export type BackupDiagnostics =
   | {
       newest: BackupStatus | null;
-      newestGood: BackupStatus | null;
+      newestVerified: BackupStatus | null;
       /** Backups whose timestamp is in the future. They never count as the newest backup. */
-      ahead: { id: string; time: number }[];
-      expectedEveryMs: number | null;
+      futureDated: { id: string; time: number }[];
+      expectedIntervalMs: number | null;
     }
-  | { failed: string };
+  | { error: string };
 
 export interface BackupStatus {
   /** When the backup was created (wall clock ms). */
   time: number;
   bytes: number;
-  good: boolean;
+  isVerified: boolean;
 }

@@ -187,16 +187,16 @@ function checkDiskSpace({ id, status, diagnostics: { disk } }: DoctorNodeContext
 
 function checkSlowFsync(
   { now }: DoctorContext,
-  { id, diagnostics: { log, figures } }: DoctorNodeContext,
+  { id, diagnostics: { log, metrics } }: DoctorNodeContext,
 ): DoctorFinding | null {
   const slowFsyncs = countRecentLogLines(log, /fsync is taking too long/i, 600_000, now);
   if (slowFsyncs === 0) return null;
   return createDoctorFinding("DISK_SLOW", "warning", id, {
-    message: `the disk of ${id} took more than 2 s for an fsync ${slowFsyncs} times in 10 min (${figures["aof_delayed_fsync"] ?? 0} since its start)`,
+    message: `the disk of ${id} took more than 2 s for an fsync ${slowFsyncs} times in 10 min (${metrics["aof_delayed_fsync"] ?? 0} since its start)`,
     action:
       "see who else writes to it (iostat -x 1), give the nodes a disk of their own, or set no-appendfsync-on-rewrite yes under redis.config where rewrites cause it",
     risk: "the node blocks meanwhile, and up to 2 s of writes are lost when the machine dies",
-    evidence: { late: slowFsyncs, delayedFsyncs: figures["aof_delayed_fsync"] ?? 0 },
+    evidence: { slowFsyncs, delayedFsyncs: metrics["aof_delayed_fsync"] ?? 0 },
   });
 }
 

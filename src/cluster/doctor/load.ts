@@ -30,7 +30,7 @@ function checkSlowCommands(
   { topology, now }: DoctorContext,
   { id, diagnostics }: DoctorNodeContext,
 ): DoctorFinding | null {
-  const slow = diagnostics.slow.filter(
+  const slow = diagnostics.slowLog.filter(
     ({ time, ms }) => ms >= SLOW_COMMAND_MS && isRecent(time, HOUR_MS, now),
   );
   const [longest] = slow.toSorted((one, other) => other.ms - one.ms);
@@ -44,7 +44,7 @@ function checkSlowCommands(
     message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour, the longest ${longest.command} for ${Math.round(longest.ms)} ms ${formatTimeAgo(longest.time, now)}${failoverHint}`,
     action: `vedette monitor shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
     risk: "everybody waits meanwhile; long enough, and a healthy master is failed over",
-    evidence: { slow: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
+    evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
   });
 }
 
@@ -56,7 +56,7 @@ function checkBigKeys({ id, diagnostics: { bigKeys: scan } }: DoctorNodeContext)
     message: `of ${scan.sampled} keys that were looked at ${bigKeys.length} ${bigKeys.length === 1 ? "takes" : "take"} more than ${formatBytes(BIG_KEY_BYTES)}; the biggest, ${JSON.stringify(biggest.key)} in db${biggest.database}, ${formatBytes(biggest.bytes)}`,
     action: "split it over several keys; delete such a one with UNLINK",
     risk: "to delete, copy or expire it blocks the node, and replies with it fill buffers",
-    evidence: { sampled: scan.sampled, big: bigKeys.length, biggestBytes: biggest.bytes },
+    evidence: { sampled: scan.sampled, bigKeys: bigKeys.length, biggestBytes: biggest.bytes },
   });
 }
 

@@ -10,7 +10,7 @@ it.each([
   const readMessage = (backlogBytes: number) => {
     const built = buildClusterWithMaster({ memoryBytes: 64 * MB, maxMemoryBytes: 64 * MB });
     const master = {
-      figures: { mem_replication_backlog: backlogBytes },
+      metrics: { mem_replication_backlog: backlogBytes },
       rates: createNodeRates({ evicted }),
     };
     return diagnoseFixture({ fixture: built, master }).find((each) => each.code === code)?.message;

@@ -42,7 +42,7 @@ function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFindi
     message: `the nodes on this machine may use ${formatBytes(totalBytes)} (maxmemory), and it has ${formatBytes(memoryBytes)}: beyond ${MAX_MEMORY_FRACTION * 100} % there is no room for forks and buffers`,
     action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then vedette up`,
     risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
-    evidence: { maxmemorySumBytes: totalBytes, machineBytes: memoryBytes },
+    evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
   });
 }
 
@@ -66,10 +66,10 @@ function checkMissingMaxMemory({ nodes }: DoctorContext): DoctorFinding[] {
 function checkFragmentation({
   id,
   status,
-  diagnostics: { figures },
+  diagnostics: { metrics },
 }: DoctorNodeContext): DoctorFinding | null {
-  const ratio = figures["allocator_frag_ratio"] ?? 0;
-  const wasted = figures["allocator_frag_bytes"] ?? 0;
+  const ratio = metrics["allocator_frag_ratio"] ?? 0;
+  const wasted = metrics["allocator_frag_bytes"] ?? 0;
   if (ratio < FRAGMENTATION_THRESHOLD.ratio || wasted < FRAGMENTATION_THRESHOLD.bytes) return null;
   const switchoverStep = status.role === "master" ? "vedette switchover, then " : "";
   return createDoctorFinding("FRAGMENTED", "warning", id, {
@@ -86,10 +86,10 @@ function checkFragmentation({
  */
 function checkEvictedClients(
   { now }: DoctorContext,
-  { id, diagnostics: { log, settings, figures } }: DoctorNodeContext,
+  { id, diagnostics: { log, settings, metrics } }: DoctorNodeContext,
 ): DoctorFinding | null {
   const limit = getClientMemoryLimit(settings);
-  const isNearLimit = (figures["mem_clients_normal"] ?? 0) > MAX_MEMORY_FRACTION * limit;
+  const isNearLimit = (metrics["mem_clients_normal"] ?? 0) > MAX_MEMORY_FRACTION * limit;
   const evicted = log.flatMap(({ time, message }) => {
     const [, from = "", usedBytes, user = ""] =
       /^Evicting client: .*\baddr=(\S+) .*\btot-mem=(\d+).* user=(\S+)/.exec(message) ?? [];
@@ -105,7 +105,7 @@ function checkEvictedClients(
     action:
       "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
     risk: "values and replies of that size fail, each time with a connection that closes",
-    evidence: { ended: evicted.length, limitBytes: limit, greediestBytes: usedBytes },
+    evidence: { evictedClients: evicted.length, limitBytes: limit, largestClientBytes: usedBytes },
   });
 }
 
@@ -128,7 +128,7 @@ const LARGE_BACKLOG_SHARE = 1 / 3;
  */
 export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null): string {
   const node = nodes.find((each) => each.id === id);
-  const backlog = node?.diagnostics.figures["mem_replication_backlog"] ?? 0;
+  const backlog = node?.diagnostics.metrics["mem_replication_backlog"] ?? 0;
   const maxMemory = node?.status.maxMemoryBytes ?? 0;
   if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
   return `; the replication backlog takes ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;

@@ -24,28 +24,26 @@ function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) 
 it("passes host redundancy only if a data node and a Sentinel majority survive any host failure", () => {
   const evaluatePlacement = (hosts: string) =>
     evaluateItem("machines", "runtime: kubernetes\nredis: { replicas: 2 }", (ids) => ({
-      machines: new Map(ids.map((id, index) => [id, hosts[index] ?? ""])),
+      hostByNode: new Map(ids.map((id, index) => [id, hosts[index] ?? ""])),
     }));
   expect(evaluatePlacement("abcabc")).toMatchObject({
     result: "pass",
-    seen: "nodes and Sentinels are on 3 machines",
+    observed: "nodes and Sentinels are on 3 machines",
   });
   expect(evaluatePlacement("abcbbc")).toMatchObject({
     result: "fail",
-    seen: expect.stringContaining("without b"),
+    observed: expect.stringContaining("without b"),
   });
   expect(evaluatePlacement("aaaabc")).toMatchObject({
     result: "fail",
-    seen: expect.stringContaining("without a"),
+    observed: expect.stringContaining("without a"),
   });
 });
 
 it("accepts a webhook URL in a file as an alert receiver", () => {
   const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
   const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";
-  expect(evaluateItem("alerts", yaml, () => ({ companions: auxServices }) as Partial<Snapshot>)?.result).toBe(
-    "pass",
-  );
+  expect(evaluateItem("alerts", yaml, () => ({ auxServices }) as Partial<Snapshot>)?.result).toBe("pass");
 });
 
 it.each([
@@ -71,14 +69,14 @@ describe("security checks when the configuration file has security: on", () => {
   });
   const legacy = {
     since: 0,
-    last: 0,
+    lastUsedAt: 0,
     clients: [],
-    doors: [],
+    endpoints: [],
     hasUsers: false,
     hasAnonymousUser: false,
     isClosing: false,
   };
-  const endpoint = { node: "redis-master", host: "127.0.0.1", port: 5000, plain: true };
+  const endpoint = { node: "redis-master", host: "127.0.0.1", port: 5000, isPlaintext: true };
 
   it.each<[string, Partial<AccessDiagnostics>, LegacyAccessStatus | null, string[]]>([
     ["all nodes are secure", {}, null, ["pass", "pass"]],
@@ -96,13 +94,13 @@ describe("security checks when the configuration file has security: on", () => {
     ],
     ["a previous password is valid", {}, { ...legacy, hasUsers: true }, ["fail", "pass"]],
     ["a Sentinel accepts plaintext", withLastSentinel({ acceptsPlaintext: true }), null, ["pass", "fail"]],
-    ["a port forwarder accepts plaintext", {}, { ...legacy, doors: [endpoint] }, ["pass", "fail"]],
+    ["a port forwarder accepts plaintext", {}, { ...legacy, endpoints: [endpoint] }, ["pass", "fail"]],
     ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, null, ["pass", "fail"]],
     ["a node does not answer", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
   ])("reflects the running state when %s", (_, access, legacyAccess, results) => {
     const items = evaluateProductionChecklist({
       topology,
-      snapshot: { ...snapshot, oldWay: legacyAccess },
+      snapshot: { ...snapshot, legacyAccess },
       diagnostics: { ...secure, access: { ...secure.access, ...access } },
       lastTests: { failover: null, restore: null },
     });

@@ -22,9 +22,9 @@ export interface ChecklistItem {
   title: string;
   result: "pass" | "fail" | "unseen";
   /** The observed state. */
-  seen: string;
+  observed: string;
   /** How to make the item pass, or how to verify it manually. Empty if it passed. */
-  how: string;
+  action: string;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface ChecklistItem {
  */
 const MAX_TEST_AGE_MS = 90 * 86_400_000;
 
-type ChecklistResult = Pick<ChecklistItem, "result" | "seen" | "how">;
+type ChecklistResult = Pick<ChecklistItem, "result" | "observed" | "action">;
 interface ChecklistInputs {
   topology: Topology;
   snapshot: Snapshot;
@@ -61,7 +61,11 @@ const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
   "memory",
   "versions",
 ]);
-const NO_NODE_REACHABLE: ChecklistResult = { result: "unseen", seen: "no node answers", how: "vedette up" };
+const NO_NODE_REACHABLE: ChecklistResult = {
+  result: "unseen",
+  observed: "no node answers",
+  action: "vedette up",
+};
 
 const CHECKLIST: readonly (readonly [
   item: string,
@@ -86,11 +90,11 @@ const CHECKLIST: readonly (readonly [
 ];
 
 function pass(observed: string): ChecklistResult {
-  return { result: "pass", seen: observed, how: "" };
+  return { result: "pass", observed, action: "" };
 }
 
 function fail(observed: string, action: string): ChecklistResult {
-  return { result: "fail", seen: observed, how: action };
+  return { result: "fail", observed, action };
 }
 
 const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --finish";
@@ -118,7 +122,7 @@ function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string
 
 function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
   const { topology, snapshot, diagnostics } = inputs;
-  const hasLegacyUsers = snapshot.oldWay?.hasUsers === true;
+  const hasLegacyUsers = snapshot.legacyAccess?.hasUsers === true;
   const applyHint = hasLegacyUsers ? FINISH_MIGRATION_HINT : APPLY_SECURITY_HINT;
   const action =
     topology.security.auth === "acl"
@@ -149,7 +153,7 @@ function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
         ? "security.tls: on in vedette.yaml, then vedette up; see docs/security.md for the migration"
         : APPLY_SECURITY_HINT,
     );
-  if (snapshot.oldWay?.doors.some(({ plain }) => plain))
+  if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
     return fail("the previous ports still accept plaintext", FINISH_MIGRATION_HINT);
   if (diagnostics.access.proxyAcceptsPlaintext)
     return fail("the proxy accepts plaintext", FINISH_MIGRATION_HINT);
@@ -163,13 +167,13 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
   const [unverified] = results;
   return unverified === undefined
     ? pass("every server that answers has at least the minimum version of its release line")
-    : { result: "unseen", seen: unverified.message, how: unverified.action };
+    : { result: "unseen", observed: unverified.message, action: unverified.action };
 }
 
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
   const { monitoring } = topology;
   const isRunning = (kind: string) =>
-    snapshot.companions.some((each) => each.kind === kind && each.state === "running");
+    snapshot.auxServices.some((each) => each.kind === kind && each.state === "running");
   if (monitoring === null || !isRunning("prometheus"))
     return fail("no Prometheus watches the cluster", "monitoring in vedette.yaml, then vedette up");
   const { alertmanager } = monitoring;
@@ -185,28 +189,28 @@ function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult
 
 function checkBackupSchedule({
   topology,
-  diagnostics: { backups, examinedAt },
+  diagnostics: { backups, collectedAt },
 }: ChecklistInputs): ChecklistResult {
   if (topology.backup.schedule === null)
     return fail("there is no schedule", 'backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up');
-  if ("failed" in backups)
-    return fail(`the backups cannot be asked for: ${backups.failed}`, "vedette backup list");
-  const { newestGood, expectedEveryMs } = backups;
-  if (newestGood === null) return fail("no backup has been proven good", "vedette backup");
-  if (expectedEveryMs !== null && examinedAt - newestGood.time > 2 * expectedEveryMs)
+  if ("error" in backups)
+    return fail(`the backups cannot be asked for: ${backups.error}`, "vedette backup list");
+  const { newestVerified, expectedIntervalMs } = backups;
+  if (newestVerified === null) return fail("no backup has been proven good", "vedette backup");
+  if (expectedIntervalMs !== null && collectedAt - newestVerified.time > 2 * expectedIntervalMs)
     return fail(
-      `the newest good one is from ${formatTimeAgo(newestGood.time, examinedAt)}`,
+      `the newest good one is from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
       "vedette logs steward, then vedette backup",
     );
   return pass(
-    `every ${formatCoarseDuration(expectedEveryMs ?? 0)}, the newest good one from ${formatTimeAgo(newestGood.time, examinedAt)}`,
+    `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}, the newest good one from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
   );
 }
 
 function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
   return checkTestedRecently(
     lastTests.failover,
-    diagnostics.examinedAt,
+    diagnostics.collectedAt,
     "vedette test-failover, or vedette drill all --sandbox",
   );
 }
@@ -214,7 +218,7 @@ function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): Check
 function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
   return checkTestedRecently(
     lastTests.restore,
-    diagnostics.examinedAt,
+    diagnostics.collectedAt,
     'vedette drill restore --sandbox; backup.drill: "0 3 1 * *" does it monthly',
   );
 }
@@ -260,8 +264,9 @@ function checkOverloadPolicy({ topology: { supervise, security } }: ChecklistInp
   if (!supervise.restrictApplication)
     return {
       result: "unseen",
-      seen: "the supervisor only reports it; an outage lasts until an operator stops the client",
-      how: "make sure that an operator responds to alerts, or set supervise.restrictApplication: on (docs/security.md)",
+      observed: "the supervisor only reports it; an outage lasts until an operator stops the client",
+      action:
+        "make sure that an operator responds to alerts, or set supervise.restrictApplication: on (docs/security.md)",
     };
   return security.auth === "acl"
     ? pass("the supervisor restricts it (supervise.restrictApplication: on)")
@@ -276,8 +281,8 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
     topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
   return {
     result: "unseen",
-    seen: "they are rotated, and kept on this machine",
-    how: `have your collector read ${location}`,
+    observed: "they are rotated, and kept on this machine",
+    action: `have your collector read ${location}`,
   };
 }
 
@@ -296,7 +301,7 @@ function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): Checklist
       "all nodes are on this machine",
       "run replicas and Sentinels on at least three machines (runtime: kubernetes); until then backups must lie on another one (backup.s3)",
     );
-  const getHost = ({ id }: ClusterNode) => snapshot.machines?.get(id);
+  const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
   const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
   const countOnOtherHosts = (host: string, nodes: readonly ClusterNode[]) =>
     nodes.filter((node) => (getHost(node) ?? host) !== host).length;

@@ -37,8 +37,8 @@ export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
 function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
   const master = findMasterContext(ctx);
   if (master === null || ctx.topology.redis.nodes.length < 2) return null;
-  const size = master.diagnostics.figures["repl_backlog_size"] ?? 0;
-  const rate = master.diagnostics.rates?.written ?? 0;
+  const size = master.diagnostics.metrics["repl_backlog_size"] ?? 0;
+  const rate = master.diagnostics.rates?.writtenBytes ?? 0;
   const coveredSeconds = rate > 0 ? size / rate : Infinity;
   const fullResyncs = countRecentLogLines(master.diagnostics.log, /for lack of backlog/i, HOUR_MS, ctx.now);
   if (size === 0 || (coveredSeconds >= MIN_BACKLOG_SECONDS.advise && fullResyncs === 0)) return null;
@@ -54,12 +54,12 @@ function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
     message: `the backlog of ${master.id} holds ${formatBytes(size)}${coverageText}${resyncText}`,
     action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
     risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
-    evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullCopies: fullResyncs },
+    evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullResyncs },
   });
 }
 
 function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[] {
-  return diagnostics.deadAddresses.map(({ host, port, node, reason }) =>
+  return diagnostics.unreachableAddresses.map(({ host, port, node, reason }) =>
     createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
       message: `the Sentinels send clients to ${host}:${port} for ${node}, which cannot be reached from here: ${reason}`,
       action:
@@ -75,8 +75,8 @@ function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[
  * when there is no master.
  */
 function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
-  const proxy = ctx.snapshot.companions.find(({ kind }) => kind === "proxy");
-  if (proxy === undefined || ctx.diagnostics.proxyLeads !== false || findMasterContext(ctx) === null)
+  const proxy = ctx.snapshot.auxServices.find(({ kind }) => kind === "proxy");
+  if (proxy === undefined || ctx.diagnostics.proxyReachesMaster !== false || findMasterContext(ctx) === null)
     return null;
   return createDoctorFinding("PROXY_LEADS_NOWHERE", "error", proxy.node, {
     message: `${proxy.node} runs at ${proxy.url}, and leads nobody to the master`,
@@ -97,9 +97,9 @@ function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
     .filter(
       ({ status, diagnostics: { rates } }) => status.role === "replica" && (rates?.readOnlyErrors ?? 0) > 0,
     )
-    .map(({ id, diagnostics: { rates, astray } }) =>
+    .map(({ id, diagnostics: { rates, misdirectedWriters } }) =>
       createDoctorFinding("WRITES_AT_REPLICA", "warning", id, {
-        message: `clients write to ${id}, which is a replica and refuses (${formatRate(rates?.readOnlyErrors)} READONLY errors a second)${formatClientList(astray)}`,
+        message: `clients write to ${id}, which is a replica and refuses (${formatRate(rates?.readOnlyErrors)} READONLY errors a second)${formatClientList(misdirectedWriters)}`,
         action:
           "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
         risk: "these clients have not written since the last failover, and will not by themselves",
@@ -125,7 +125,7 @@ function formatRate(rate = 0): string {
 export function describeLagCause(ctx: DoctorContext, { node }: Finding): string {
   const replica = ctx.diagnostics.nodes.find((each) => each.node === node);
   if (replica === undefined) return "";
-  const slowCommand = replica.slow.find(({ time, ms }) => ms >= 1000 && isRecent(time, 120_000, ctx.now));
+  const slowCommand = replica.slowLog.find(({ time, ms }) => ms >= 1000 && isRecent(time, 120_000, ctx.now));
   if (slowCommand !== undefined)
     return `; it was busy with ${slowCommand.command} for ${formatCoarseDuration(slowCommand.ms)}, during which it read nothing`;
   const host = ctx.topology.redis.nodes.find(({ id }) => id === node)?.host;
@@ -134,8 +134,8 @@ export function describeLagCause(ctx: DoctorContext, { node }: Finding): string 
   const bufferedBytes = Math.max(0, ...buffers.map(({ bytes }) => bytes));
   if (bufferedBytes > 2 ** 20)
     return `; ${prettyBytes(bufferedBytes)} wait at the master for a replica on ${host ?? "its host"}: it reads more slowly than clients write, or the network is slower`;
-  if ((replica.figures["aof_delayed_fsync"] ?? 0) > 0)
-    return `; its disk is slow (${replica.figures["aof_delayed_fsync"] ?? 0} delayed fsyncs since its start)`;
+  if ((replica.metrics["aof_delayed_fsync"] ?? 0) > 0)
+    return `; its disk is slow (${replica.metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since its start)`;
   return "";
 }
 
@@ -156,10 +156,11 @@ export function diagnoseSyncLoops(ctx: DoctorContext): DoctorFinding[] {
 export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): FindingCause {
   const replica = ctx.nodes.find(({ id }) => id === node);
   if (replica === undefined) return {};
-  const { unknownMaster, masterLogin, settings } = replica.diagnostics;
+  const { unresolvedMasterHost, isMasterAuthValid, settings } = replica.diagnostics;
   // In this case Redis logs `Unable to connect to MASTER: Success`, because resolver errors do not set errno.
-  if (unknownMaster !== null) return { cause: `; the host name ${unknownMaster} is not known here` };
-  if (masterLogin === false)
+  if (unresolvedMasterHost !== null)
+    return { cause: `; the host name ${unresolvedMasterHost} is not known here` };
+  if (isMasterAuthValid === false)
     return {
       cause: "; its login (masteruser, masterauth) is not the cluster's",
       remedy: { do: "use-passwords", node: replica.id },

@@ -60,7 +60,7 @@ describe("checks of effective settings", () => {
     expect(expectOneDiagnosis(scenario)).toMatchObject({
       code: "SETTING_DRIFT",
       node: "redis-slave-1",
-      remedy: {
+      fix: {
         do: "set-config",
         settings: [
           ["maxmemory", "256mb"],
@@ -86,23 +86,21 @@ describe("checks of effective settings", () => {
         ),
         replica: { settings: createNodeSettings({ maxmemory: "300000000", appendfsync: "no" }) },
       }).find(({ code }) => code === "SETTING_DRIFT");
-    expect(diagnoseWithUsage(200_000_000)?.remedy).toMatchObject({
+    expect(diagnoseWithUsage(200_000_000)?.fix).toMatchObject({
       settings: [
         ["appendfsync", "everysec"],
         ["maxmemory", "256mb"],
       ],
     });
     const full = diagnoseWithUsage(290_000_000);
-    expect(full?.remedy).toMatchObject({ settings: [["appendfsync", "everysec"]] });
+    expect(full?.fix).toMatchObject({ settings: [["appendfsync", "everysec"]] });
     expect(full?.action).toContain("write maxmemory: 300000000 into vedette.yaml");
     expect(full?.action).toContain("would drop 20.6 MiB of keys at once");
   });
 
   it("offers to restore min-replicas-to-write when it makes the master reject writes", () => {
     const built = buildClusterWithMaster({ minReplicas: { toWrite: 5, good: 1 } });
-    expect(
-      diagnoseFixture({ fixture: built }).find(({ code }) => code === "TOO_FEW_REPLICAS")?.remedy,
-    ).toEqual({
+    expect(diagnoseFixture({ fixture: built }).find(({ code }) => code === "TOO_FEW_REPLICAS")?.fix).toEqual({
       do: "set-config",
       node: "redis-master",
       settings: [["min-replicas-to-write", "0"]],
@@ -114,7 +112,7 @@ describe("checks of effective settings", () => {
     expect(expectOneDiagnosis({ fixture: buildClusterWithReplica({ persistence: off }) })).toMatchObject({
       code: "AOF_OFF",
       severity: "error",
-      remedy: { settings: [["appendonly", "yes"]] },
+      fix: { settings: [["appendonly", "yes"]] },
     });
     expect(
       summarizeDiagnoses({ fixture: buildClusterWithReplica({ persistence: off }, { appendOnly: false }) }),
@@ -127,11 +125,11 @@ describe("checks of effective settings", () => {
       expectOneDiagnosis({ fixture: built, replica: { settings: createNodeSettings(actual) } });
     expect(diagnoseWithSettings({ databases: "16", maxmemory: "0" })).toMatchObject({
       action: expect.stringContaining("vedette doctor --fix, then vedette restart redis-slave-1"),
-      remedy: { settings: [["maxmemory", "256mb"]] },
+      fix: { settings: [["maxmemory", "256mb"]] },
     });
     expect(diagnoseWithSettings({ databases: "16" })).toMatchObject({
       action: expect.stringContaining("vedette restart redis-slave-1"),
-      remedy: null,
+      fix: null,
     });
   });
 
@@ -149,7 +147,7 @@ describe("checks of effective settings", () => {
     if (first === undefined) throw new Error("no Sentinel");
     const diagnosis = expectOneDiagnosis({ overrides: { sentinels: [{ ...first, quorum: 3 }, ...others] } });
     expect(diagnosis).toMatchObject({ code: "SENTINEL_SETTING", node: "redis-sentinel-1" });
-    expect(diagnosis.remedy).toEqual({
+    expect(diagnosis.fix).toEqual({
       do: "set-sentinel",
       node: "redis-sentinel-1",
       option: "quorum",
@@ -173,7 +171,7 @@ describe("checks of effective settings", () => {
     expect(diagnoses[0]).toMatchObject({
       code: "NO_QUORUM",
       action: "vedette doctor --fix",
-      remedy: { do: "set-sentinel", node: "redis-sentinel-1", option: "quorum", value: "2" },
+      fix: { do: "set-sentinel", node: "redis-sentinel-1", option: "quorum", value: "2" },
     });
   });
 });

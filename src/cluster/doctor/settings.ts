@@ -37,7 +37,7 @@ function checkMasterPriority(
       : `vedette switchover, if ${id} is not to be master; else give it a priority in vedette.yaml`,
     risk: "once it has been replaced, no failover chooses it again",
     evidence: { priority: 0 },
-    remedy: isDrift
+    fix: isDrift
       ? { do: "set-config", node: id, settings: [["replica-priority", String(node.priority)]] }
       : null,
   });
@@ -59,7 +59,7 @@ function checkSentinelSettings({ topology }: DoctorContext, reported: SentinelDi
         action: "vedette doctor --fix",
         risk: describeSettingRisk(option),
         evidence: { [option]: actual ?? "", expected: value },
-        remedy: { do: "set-sentinel", node: reported.node, option, value: String(value) },
+        fix: { do: "set-sentinel", node: reported.node, option, value: String(value) },
       }),
     );
 }
@@ -77,7 +77,7 @@ function compareAnnouncedAddress(
 ): [option: string, is: number | string, wanted: number | string][] {
   const node = toContainerView(topology).sentinel.nodes.find((each) => each.id === id);
   if (announced === null || node === undefined) return [];
-  const canBeUnset = node.announced === null;
+  const canBeUnset = node.announceOrigin === null;
   return [
     ["announce-ip", canBeUnset && announced.host === "" ? node.host : announced.host, node.host],
     ["announce-port", canBeUnset && announced.port === 0 ? node.port : announced.port, node.port],

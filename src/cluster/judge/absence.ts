@@ -26,7 +26,7 @@ export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Fin
   if (isAtMaxClients(node)) return createMaxClientsFinding(view, node.node);
   if (node.state === "loading") return createLoadingFinding(node, isMaster);
   if (node.state === "up") return null;
-  if (node.gaveUp) return createCrashLoopFinding(view, node);
+  if (node.isInBackoff) return createCrashLoopFinding(view, node);
   if (isMaster) return null;
   if (node.state === "waiting") return createWaitingFinding(view, node);
   if (node.state === "unreachable") return createUnreachableFinding(view, node);
@@ -37,7 +37,7 @@ export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Fin
 export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelStatus): Finding {
   if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
   if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
-  if (sentinel.gaveUp) return createCrashLoopFinding(view, sentinel);
+  if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
   if (sentinel.pid !== null) return createSentinelHungFinding(sentinel);
   return createNotRunningFinding(view, sentinel, "SENTINEL_DOWN", "it was stopped on request");
 }
@@ -116,19 +116,19 @@ function createNotRunningFinding(
   code: FindingCode,
   stoppedReason: string,
 ): Finding {
-  const { node, reason, wanted } = status;
+  const { node, reason, shouldRun } = status;
   const { snapshot } = view;
-  const reasonSuffix = formatReasonSuffix(wanted ? reason : stoppedReason);
-  const willBeRestarted = wanted && snapshot.steward.running && snapshot.pause === null;
+  const reasonSuffix = formatReasonSuffix(shouldRun ? reason : stoppedReason);
+  const willBeRestarted = shouldRun && snapshot.supervisor.running && snapshot.pause === null;
   return createFinding(code, "warning", node, {
     message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the steward restarts it" : ""}`,
     action:
       getExitHint(view, status) ??
-      (willBeRestarted ? `vedette logs ${node}` : wanted ? "vedette up" : `vedette start ${node}`),
+      (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
   });
 }
 
-type ProcessSummary = Pick<NodeProcess, "node" | "pid" | "reason" | "failing">;
+type ProcessSummary = Pick<NodeProcess, "node" | "pid" | "reason" | "crashLoop">;
 type CodeAndSeverity = Pick<Finding, "code" | "severity">;
 
 /**
@@ -137,14 +137,14 @@ type CodeAndSeverity = Pick<Finding, "code" | "severity">;
  */
 export function checkRecentCrashLoops({
   topology,
-  snapshot: { nodes, sentinels, companions: auxServices },
+  snapshot: { nodes, sentinels, auxServices },
 }: ClusterView): Finding[] {
   const checkProcess = (
-    { node, pid, failing }: ProcessSummary,
+    { node, pid, crashLoop }: ProcessSummary,
     classification: CodeAndSeverity,
   ): Finding[] => {
-    if (pid === null || !failing) return [];
-    const message = `${node} runs again, and did not stay up before (${failing.why}): this is told until it has run for ${prettyMs(topology.supervise.windowMs)}`;
+    if (pid === null || !crashLoop) return [];
+    const message = `${node} runs again, and did not stay up before (${crashLoop.reason}): this is told until it has run for ${prettyMs(topology.supervise.windowMs)}`;
     return [{ node, message, action: "vedette status --watch", ...classification }];
   };
   return [
@@ -166,18 +166,15 @@ export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSev
 }
 
 /** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */
-export function describeCrashLoop({ node, reason, failing }: ProcessSummary, snapshot: Snapshot): string {
-  const cause = failing?.why ?? reason;
-  return `${node} does not stay up${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(failing ?? null, snapshot)}`;
+export function describeCrashLoop({ node, reason, crashLoop }: ProcessSummary, snapshot: Snapshot): string {
+  const cause = crashLoop?.reason ?? reason;
+  return `${node} does not stay up${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(crashLoop ?? null, snapshot)}`;
 }
 
-function describeNextRetry(
-  crashLoop: CrashLoop | null,
-  { steward: supervisor, pause, observedAt }: Snapshot,
-): string {
+function describeNextRetry(crashLoop: CrashLoop | null, { supervisor, pause, observedAt }: Snapshot): string {
   if (!supervisor.running) return "nobody tries again, as the steward is not running";
   if (pause !== null) return "the steward tries again after the pause";
-  const remainingMs = (crashLoop?.nextTryAt ?? observedAt) - observedAt;
+  const remainingMs = (crashLoop?.nextRetryAt ?? observedAt) - observedAt;
   return remainingMs < 1_000
     ? "the steward tries again now"
     : `the steward tries again in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;

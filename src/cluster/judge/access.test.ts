@@ -26,10 +26,10 @@ it("reports a single finding when all nodes and Sentinels reject the password", 
 
 function listAccessFindings(legacy: Partial<LegacyAccessStatus>, builder = buildDefaultCluster()): string[] {
   const { topology, snapshot } = builder;
-  const nodes = snapshot.nodes.map((node, i) => ({ ...node, open: i === 0 }));
+  const nodes = snapshot.nodes.map((node, i) => ({ ...node, allowsAnonymous: i === 0 }));
   const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
-  const legacyAccess = { since: 0, last: 0, doors: [], clients: [], ...flags, ...legacy };
-  return evaluateFindings(topology, { ...snapshot, nodes, oldWay: legacyAccess })
+  const legacyAccess = { since: 0, lastUsedAt: 0, endpoints: [], clients: [], ...flags, ...legacy };
+  return evaluateFindings(topology, { ...snapshot, nodes, legacyAccess })
     .filter(({ code }) => code === "OPEN_TO_ALL" || code === "OLD_WAY_OPEN")
     .map(({ code, severity }) => `${severity} ${code}`)
     .toSorted();

@@ -4,11 +4,11 @@ import type { LegacyEndpoint } from "../upkeep-seen.ts";
 
 /** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
 export function checkAnonymousAccess(view: ClusterView): Finding[] {
-  const { nodes, sentinels, oldWay: legacyAccess } = view.snapshot;
+  const { nodes, sentinels, legacyAccess } = view.snapshot;
   // Anonymous access is expected while legacy access is enabled, which has its own finding.
   if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
   return [...nodes, ...sentinels]
-    .filter(({ open }) => open)
+    .filter(({ allowsAnonymous }) => allowsAnonymous)
     .map(({ node }) =>
       createFinding("OPEN_TO_ALL", "error", node, {
         message: `${node} lets in everybody, though security.auth asks for a password`,
@@ -21,11 +21,11 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
  * Reports that the supervisor has blocked the application from running scripts. An operator must fix the
  * script and lift the block.
  */
-export function checkScriptBlock({ topology, snapshot: { scriptsRefused } }: ClusterView): Finding | null {
-  if (!scriptsRefused) return null;
-  const { since, ended } = scriptsRefused;
+export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: ClusterView): Finding | null {
+  if (!scriptBlock) return null;
+  const { since, killedScripts } = scriptBlock;
   return createFinding("SCRIPTS_REFUSED", "error", null, {
-    message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${ended} that did not end held nodes within minutes`,
+    message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${killedScripts} that did not end held nodes within minutes`,
     action: "fix the script, then vedette acl --allow-scripts",
   });
 }
@@ -51,7 +51,8 @@ export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
  */
 export function getPasswordMismatchHint(view: ClusterView, node: string): string {
   const running = listRunningServers(view);
-  const isClusterWide = running.length > 1 && running.every(({ authError, open }) => authError || open);
+  const isClusterWide =
+    running.length > 1 && running.every(({ authError, allowsAnonymous }) => authError || allowsAnonymous);
   return isClusterWide
     ? RESTART_ALL_HINT
     : `vedette restart ${node}, which has it take the password of vedette.yaml`;
@@ -69,7 +70,7 @@ function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
  * to disable it.
  */
 export function checkLegacyAccess(view: ClusterView): Finding | null {
-  const { oldWay: legacyAccess, observedAt } = view.snapshot;
+  const { legacyAccess, observedAt } = view.snapshot;
   if (!legacyAccess) return null;
   if (isClosingInterrupted(view))
     return createFinding("OLD_WAY_OPEN", "error", null, {
@@ -77,10 +78,10 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
         "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
       action: "vedette up --finish; a running supervisor also completes it",
     });
-  const { clients, last, doors: endpoints } = legacyAccess;
+  const { clients, lastUsedAt, endpoints } = legacyAccess;
   const [first, ...others] = clients;
   const more = others.length === 0 ? "" : ` and ${others.length} more`;
-  const minutes = Math.max(0, Math.floor((observedAt - last) / 60_000));
+  const minutes = Math.max(0, Math.floor((observedAt - lastUsedAt) / 60_000));
   const usageText =
     first === undefined
       ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
@@ -95,12 +96,12 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
 }
 
 /** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
-function isClosingInterrupted({ snapshot: { oldWay: legacyAccess, operation } }: ClusterView): boolean {
+function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: ClusterView): boolean {
   return legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
 }
 
 function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {
-  if (endpoints.some(({ plain }) => plain)) return "without TLS";
+  if (endpoints.some(({ isPlaintext }) => isPlaintext)) return "without TLS";
   if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
   return endpoints.length > 0 ? "at the old addresses" : "as the users of before";
 }

@@ -25,7 +25,7 @@ export function checkDeployment(view: ClusterView): Finding[] {
 }
 
 function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
-  if (snapshot.steward.running) return null;
+  if (snapshot.supervisor.running) return null;
   return createFinding("STEWARD_DOWN", "warning", null, {
     message:
       "Vedette's supervisor (steward) is not running: nobody restarts a node that dies, and failover takes Sentinel's own pace",
@@ -63,8 +63,8 @@ function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
   });
 }
 
-function checkSingleHost({ topology, snapshot: { machines } }: ClusterView): Finding | null {
-  const [first, ...others] = topology.redis.nodes.map(({ id, host }) => machines?.get(id) ?? host);
+function checkSingleHost({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+  const [first, ...others] = topology.redis.nodes.map(({ id, host }) => hostByNode?.get(id) ?? host);
   if (others.length === 0 || others.some((host) => host !== first)) return null;
   return createFinding("ONE_HOST", "info", null, {
     message: `all nodes are on ${first}: the cluster survives the death of processes, not of the machine`,
@@ -76,14 +76,14 @@ function checkSingleHost({ topology, snapshot: { machines } }: ClusterView): Fin
  * Reports a host whose loss would leave no Sentinel majority to promote the replicas on other hosts. Only
  * `info`, because it is unavoidable with two hosts.
  */
-function checkSentinelPlacement({ topology, snapshot: { machines } }: ClusterView): Finding | null {
+function checkSentinelPlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
   const { nodes } = topology.sentinel;
-  const sharedHost = [...new Set(machines?.values())].find((host) => {
-    const remaining = nodes.filter(({ id }) => machines?.get(id) !== host).length;
+  const sharedHost = [...new Set(hostByNode?.values())].find((host) => {
+    const remaining = nodes.filter(({ id }) => hostByNode?.get(id) !== host).length;
     return remaining < getSentinelMajority(topology) && nodes.length - remaining > 1;
   });
   if (sharedHost === undefined) return null;
-  const colocated = nodes.filter(({ id }) => machines?.get(id) === sharedHost).map(({ id }) => id);
+  const colocated = nodes.filter(({ id }) => hostByNode?.get(id) === sharedHost).map(({ id }) => id);
   return createFinding("SENTINELS_TOGETHER", "info", null, {
     message: `${formatList(colocated)} are on ${sharedHost}: when that machine dies, no majority is left, and nobody takes over`,
     action: `once there is another machine: ${getRelocationHint(colocated.at(-1))}`,
@@ -99,11 +99,11 @@ const getRelocationHint = (node = "") =>
  * Kubernetes spreads pods only as far as there are hosts: with the default four nodes on three hosts, two
  * share a host.
  */
-function checkDataNodePlacement({ topology, snapshot: { machines } }: ClusterView): Finding | null {
+function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
   const { nodes } = topology.redis;
   const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
   const listNodesOn = (host: string) =>
-    nodes.filter(({ id }) => machines?.get(id) === host).map(({ id }) => id);
+    nodes.filter(({ id }) => hostByNode?.get(id) === host).map(({ id }) => id);
   const describeImpact = (colocatedCount: number) => {
     const remaining = nodes.length - colocatedCount;
     if (colocatedCount < 2 || remaining === 0) return null;
@@ -115,7 +115,7 @@ function checkDataNodePlacement({ topology, snapshot: { machines } }: ClusterVie
       ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
       : null;
   };
-  const sharedHost = [...new Set(machines?.values())].find(
+  const sharedHost = [...new Set(hostByNode?.values())].find(
     (host) => describeImpact(listNodesOn(host).length) !== null,
   );
   if (sharedHost === undefined) return null;

@@ -77,7 +77,9 @@ function checkScriptCaches({ topology, snapshot }: ClusterView): Finding[] {
 
 function checkSentinelLoad({ topology, snapshot }: ClusterView): Finding[] {
   const isExpected = getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null;
-  const hasOtherCause = snapshot.sentinels.some(({ authError, foreign }) => authError || foreign !== null);
+  const hasOtherCause = snapshot.sentinels.some(
+    ({ authError, foreignListener }) => authError || foreignListener !== null,
+  );
   if (topology.security.auth !== "acl" || isExpected || hasOtherCause) return [];
   // One snapshot does not show how long the master has been missing. A report needs no grace period.
   if (!areSentinelsStalled(topology, snapshot, Infinity)) return [];

@@ -17,8 +17,8 @@ const listBackupFindings = (change: Partial<Snapshot>, config = topology) =>
 it("reports failed scheduled backups, pruning and drills only while a schedule is configured", () => {
   const at = Date.parse("2026-01-31T02:00:00Z");
   const nightly = withBackup({ schedule: "0 2 * * *", drill: "0 3 1 * *" });
-  const succeeded = { handled: 1, at, running: false, tries: 1, failed: null };
-  const failed = { ...succeeded, failed: "the disk is full" };
+  const succeeded = { lastDueAt: 1, at, running: false, attempts: 1, error: null };
+  const failed = { ...succeeded, error: "the disk is full" };
   expect(listBackupFindings({}, nightly)).toEqual([]);
   expect(listBackupFindings({ backup: succeeded, drill: succeeded }, nightly)).toEqual([]);
   expect(listBackupFindings({ backup: failed, prune: failed, drill: failed })).toEqual([]);
@@ -33,32 +33,34 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   const { observedAt } = snapshot;
   const baseline = {
     id: "dump-1",
-    place: topology.backupDir,
+    location: topology.backupDir,
     time: observedAt,
     keys: { db0: 1000 },
     expires: {},
-    ends: [],
-    fell: null,
+    sampledExpiryTimes: [],
+    drop: null,
   };
   const withKeys = (keys: Record<string, number>) => ({
     nodes: snapshot.nodes.map((node) => ({ ...node, keys })),
   });
-  expect(listBackupFindings({ keysKept: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
-  expect(listBackupFindings({ keysKept: baseline, ...withKeys({}) })).toEqual([
+  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
+  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({}) })).toEqual([
     expect.stringMatching(
       /^KEYS_FELL: most keys are gone: 1000 were to be expected after dump-1 .*, and there are 0$/,
     ),
   ]);
-  expect(listBackupFindings({ keysKept: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual([]);
-  const inOtherStore = { ...snapshot, keysKept: { ...baseline, place: "s3://other" }, ...withKeys({}) };
+  expect(listBackupFindings({ keyBaseline: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual(
+    [],
+  );
+  const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
   expect(evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEYS_FELL")?.action).toContain(
     "vedette restore dump-1 --to s3://other brings",
   );
   const drop = { time: observedAt, keys: 0 };
-  expect(listBackupFindings({ keysKept: { ...baseline, fell: drop }, ...withKeys({ db0: 1000 }) })).toEqual([
+  expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
     expect.stringMatching(/^KEYS_FELL: most keys of dump-1 .* were gone at .*, and there are as many again$/),
   ]);
-  expect(listBackupFindings({ keysKept: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
+  expect(listBackupFindings({ keyBaseline: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
 });
 
 describe("the AOF archive check", () => {
@@ -66,8 +68,8 @@ describe("the AOF archive check", () => {
   const createArchiveStatus = (agoMs: number | null, error: string | null = null) => ({
     node: "redis-slave-1",
     at: observedAt,
-    until: agoMs === null ? null : observedAt - agoMs,
-    failed: error,
+    restorableUntil: agoMs === null ? null : observedAt - agoMs,
+    error,
   });
 
   it("reports an archive that is more than three intervals behind, with the reason", () => {

@@ -22,20 +22,20 @@ export function checkBackups(view: ClusterView): Finding[] {
  * must notice while an earlier backup still exists.
  */
 function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null {
-  const { keysKept } = snapshot;
+  const { keyBaseline } = snapshot;
   const currentDrop = detectMasterKeyCountDrop(snapshot);
-  if (!keysKept || (currentDrop === null && keysKept.fell === null)) return null;
-  const { id, place, time, fell } = keysKept;
+  if (!keyBaseline || (currentDrop === null && keyBaseline.drop === null)) return null;
+  const { id, location, time, drop } = keyBaseline;
   const { backupDir, backup } = topology;
   const backupArgs =
-    place === (backup.s3 === null ? backupDir : formatS3Url(backup.s3)) ? id : `${id} --to ${place}`;
+    location === (backup.s3 === null ? backupDir : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";
   return createFinding("KEYS_FELL", severity, null, {
     message:
       currentDrop === null
-        ? `most keys of ${backupLabel} were gone at ${new Date(fell?.time ?? 0).toISOString()}, and there are as many again`
+        ? `most keys of ${backupLabel} were gone at ${new Date(drop?.time ?? 0).toISOString()}, and there are as many again`
         : `most keys are gone: ${currentDrop.expected} were to be expected after ${backupLabel}, and there are ${currentDrop.actual}`,
     action: `vedette restore ${backupArgs} brings them back; vedette backup release ${backupArgs}, if they were deleted on purpose`,
   });
@@ -46,9 +46,9 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
  * may use different credentials.
  */
 function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): Finding | null {
-  if (!backup?.failed || topology.backup.schedule === null) return null;
+  if (!backup?.error || topology.backup.schedule === null) return null;
   return createFinding("BACKUP_FAILED", "warning", null, {
-    message: `the backup of ${new Date(backup.at).toISOString()} failed: ${backup.failed}`,
+    message: `the backup of ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
     action: "fix that, then vedette backup --scheduled",
   });
 }
@@ -57,9 +57,9 @@ function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): 
  * Reports that pruning old backups failed. This is a separate finding because the backup itself succeeded.
  */
 function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Finding | null {
-  if (!prune?.failed || topology.backup.schedule === null) return null;
+  if (!prune?.error || topology.backup.schedule === null) return null;
   return createFinding("PRUNE_FAILED", "warning", null, {
-    message: `old backups could not all be deleted at ${new Date(prune.at).toISOString()}: ${prune.failed}`,
+    message: `old backups could not all be deleted at ${new Date(prune.at).toISOString()}: ${prune.error}`,
     action: "fix that, then vedette backup --scheduled",
   });
 }
@@ -83,11 +83,13 @@ function checkArchiveLag({
   const { pointInTime, archiveEveryMs } = topology.backup;
   if (!pointInTime || !archive || operation !== null) return null;
   const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveEveryMs, MIN_ARCHIVE_LAG_LIMIT_MS);
-  const lagMs = observedAt - (archive.until ?? 0);
+  const lagMs = observedAt - (archive.restorableUntil ?? 0);
   if (lagMs <= maxLagMs) return null;
   const coverageText =
-    archive.until === null ? "reaches nowhere yet" : `ends at ${new Date(archive.until).toISOString()}`;
-  const reason = archive.failed === null ? "nobody adds to it" : archive.failed;
+    archive.restorableUntil === null
+      ? "reaches nowhere yet"
+      : `ends at ${new Date(archive.restorableUntil).toISOString()}`;
+  const reason = archive.error === null ? "nobody adds to it" : archive.error;
   return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
     message: `the archive ${coverageText}: ${reason}`,
     action: "vedette backup archive tells what keeps it",
@@ -95,9 +97,9 @@ function checkArchiveLag({
 }
 
 function checkRestoreDrill({ topology, snapshot: { drill } }: ClusterView): Finding | null {
-  if (!drill?.failed || topology.backup.drill === null) return null;
+  if (!drill?.error || topology.backup.drill === null) return null;
   return createFinding("DRILL_FAILED", "warning", null, {
-    message: `the drill of a restore at ${new Date(drill.at).toISOString()} failed: ${drill.failed}`,
+    message: `the drill of a restore at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
     action: "vedette drill restore --sandbox shows it step by step",
   });
 }

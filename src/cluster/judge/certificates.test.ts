@@ -5,13 +5,13 @@ import { evaluateFindings } from "../findings.ts";
 
 const { topology, snapshot } = buildDefaultCluster();
 const DAY_MS = 86_400_000;
-const tls = { clients: "optional", own: null, dir: "/tls" } as const;
+const tls = { clients: "optional", providedFiles: null, dir: "/tls" } as const;
 const secured: Topology = { ...topology, security: { ...topology.security, tls } };
 
 function listExpiryFindings(days: number | null, config = secured, reason: string | null = null): string[] {
   const expiresAt = days === null ? null : snapshot.observedAt + days * DAY_MS;
   const nodes = snapshot.nodes.map((node, index) =>
-    index === 1 ? { ...node, certificateUntil: expiresAt, reason } : node,
+    index === 1 ? { ...node, certificateExpiresAt: expiresAt, reason } : node,
   );
   return evaluateFindings(config, { ...snapshot, nodes })
     .filter(({ code }) => code === "CERTIFICATE_EXPIRES")
@@ -30,7 +30,7 @@ it("warns 30 days before a certificate expires, and reports an error from 3 days
   ]);
   expect(listExpiryFindings(2, topology)).toEqual([]);
   const own = { ca: "/ca", cert: "/my.crt", key: "/key" };
-  const withOwn = { ...secured, security: { ...secured.security, tls: { ...tls, own } } };
+  const withOwn = { ...secured, security: { ...secured.security, tls: { ...tls, providedFiles: own } } };
   expect(listExpiryFindings(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
 });
 

@@ -25,9 +25,9 @@ export function checkCertificateExpiry({ topology, snapshot }: ClusterView): Fin
   const { nodes, sentinels, observedAt } = snapshot;
   const { tls } = topology.security;
   if (tls === null) return [];
-  return [...nodes, ...sentinels].flatMap(({ node, certificateUntil, reason }): Finding[] => {
+  return [...nodes, ...sentinels].flatMap(({ node, certificateExpiresAt, reason }): Finding[] => {
     if (EXPIRED_ERROR_PATTERN.test(reason ?? "")) return [createExpiredFinding(node, tls)];
-    const remainingMs = (certificateUntil ?? Infinity) - observedAt;
+    const remainingMs = (certificateExpiresAt ?? Infinity) - observedAt;
     if (remainingMs > CERTIFICATE_EXPIRY_WARNING_MS) return [];
     const expiresAt = new Date(observedAt + remainingMs).toISOString();
     return [
@@ -73,7 +73,7 @@ function createExpiredFinding(node: string, tls: TlsSettings): Finding {
 }
 
 function getReplaceCertificateStep(tls: TlsSettings): string {
-  if (tls.own === null) return "";
+  if (tls.providedFiles === null) return "";
   if (tls.secret?.from === "vedette up") return "vedette up, which makes a new one; then ";
-  return `put a new certificate into ${describeTlsFileLocation(tls, tls.own.cert)}, then `;
+  return `put a new certificate into ${describeTlsFileLocation(tls, tls.providedFiles.cert)}, then `;
 }

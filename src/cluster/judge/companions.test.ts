@@ -15,7 +15,7 @@ const createStopped = (overrides: Partial<AuxServiceStatus> = {}) =>
 
 function evaluateServices(...auxServices: AuxServiceStatus[]) {
   const { topology, snapshot } = buildDefaultCluster();
-  const withServices = { ...snapshot, companions: auxServices };
+  const withServices = { ...snapshot, auxServices };
   const all = evaluateFindings(topology, withServices);
   const found = all.filter(({ code }) => code.startsWith("COMPANION"));
   const check = buildHealthChecks(topology, withServices, all).find((each) => each.check === "monitoring");
@@ -36,27 +36,27 @@ describe("auxiliary service checks", () => {
       check: { ok: false },
     });
     const crashLoop = {
-      why: "it ended 6 times within 60 s: opening storage failed",
-      nextTryAt: FIXTURE_NOW + 20_000,
+      reason: "it ended 6 times within 60 s: opening storage failed",
+      nextRetryAt: FIXTURE_NOW + 20_000,
     };
-    expect(evaluateServices(createStopped({ gaveUp: true, failing: crashLoop })).found).toMatchObject([
+    expect(evaluateServices(createStopped({ isInBackoff: true, crashLoop })).found).toMatchObject([
       {
-        message: `redis-prometheus does not stay up: ${crashLoop.why}; the steward tries again in 20s`,
+        message: `redis-prometheus does not stay up: ${crashLoop.reason}; the steward tries again in 20s`,
         action: expect.stringContaining("vedette logs"),
       },
     ]);
-    expect(evaluateServices(seen({ failing: { ...crashLoop, nextTryAt: null } })).found).toMatchObject([
+    expect(evaluateServices(seen({ crashLoop: { ...crashLoop, nextRetryAt: null } })).found).toMatchObject([
       { message: expect.stringContaining("runs again, and did not stay up before") },
     ]);
-    expect(evaluateServices(createStopped({ wanted: false })).found).toEqual([]);
+    expect(evaluateServices(createStopped({ shouldRun: false })).found).toEqual([]);
   });
 
   it("reports one finding for services with the same port conflict and names the settings to change", () => {
     const portConflict = "cluster shop in /srv has the same ports";
     const all = [1, 2, 3, 4].map((i) =>
-      createStopped({ node: `redis-exporter-${i}`, kind: "exporter", blocked: portConflict }),
+      createStopped({ node: `redis-exporter-${i}`, kind: "exporter", portConflict }),
     );
-    const { found, check } = evaluateServices(...all, createStopped({ blocked: portConflict }));
+    const { found, check } = evaluateServices(...all, createStopped({ portConflict }));
     expect(found).toMatchObject([
       {
         code: "COMPANION_BLOCKED",
@@ -67,14 +67,13 @@ describe("auxiliary service checks", () => {
       },
     ]);
     expect(check?.ok).toBe(false);
-    expect(evaluateServices(createStopped({ blocked: portConflict, wanted: false })).found).toEqual([]);
+    expect(evaluateServices(createStopped({ portConflict, shouldRun: false })).found).toEqual([]);
   });
 
   it("reports only info when just the console has a port conflict", () => {
     const portConflict = "port 6500 is taken by node (pid 7)";
     expect(
-      evaluateServices(createStopped({ node: "redis-console", kind: "console", blocked: portConflict }))
-        .found,
+      evaluateServices(createStopped({ node: "redis-console", kind: "console", portConflict })).found,
     ).toMatchObject([
       {
         severity: "info",
@@ -92,7 +91,7 @@ describe("auxiliary service checks", () => {
     const getFindingsForUrl = (url: string) =>
       evaluateFindings(proxied, {
         ...snapshot,
-        companions: [seen({ node: "redis-proxy", kind: "proxy", url })],
+        auxServices: [seen({ node: "redis-proxy", kind: "proxy", url })],
       });
     expect(getFindingsForUrl("redis://127.0.0.1:6400")).toContainEqual(
       expect.objectContaining({ code: "PROXY_DOWN", severity: "error", node: "redis-proxy" }),
@@ -102,8 +101,8 @@ describe("auxiliary service checks", () => {
 
   it("reports when the supervisor's metrics port is taken", () => {
     const { topology, snapshot } = buildDefaultCluster();
-    const supervisor = { ...snapshot.steward, unserved: "its port is taken" };
-    const codes = evaluateFindings(topology, { ...snapshot, steward: supervisor }).map(({ code }) => code);
+    const supervisor = { ...snapshot.supervisor, metricsError: "its port is taken" };
+    const codes = evaluateFindings(topology, { ...snapshot, supervisor }).map(({ code }) => code);
     expect(codes).toContain("COMPANION_BLOCKED");
     expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
   });
@@ -113,8 +112,8 @@ describe("auxiliary service checks", () => {
       createStopped({
         node: `redis-exporter-${i}`,
         kind: "exporter",
-        wanted: false,
-        missing: "there is none",
+        shouldRun: false,
+        unavailableReason: "there is none",
       }),
     );
     const { found, check } = evaluateServices(...exporters);
@@ -124,10 +123,13 @@ describe("auxiliary service checks", () => {
   });
 });
 
-function listDeliveryFindings(alertmanager: string, receivers: AlertDeliveryFailures["ways"]): string[] {
+function listDeliveryFindings(alertmanager: string, receivers: AlertDeliveryFailures["receivers"]): string[] {
   const text = `monitoring: { alertmanager: ${alertmanager} }`;
   const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
-  return evaluateFindings(topology, { ...buildDefaultCluster().snapshot, undelivered: { ways: receivers } })
+  return evaluateFindings(topology, {
+    ...buildDefaultCluster().snapshot,
+    alertDeliveryFailures: { receivers },
+  })
     .filter(({ code }) => code === "ALERTS_UNDELIVERED")
     .map(({ severity, message }) => `${severity}: ${message}`);
 }
@@ -136,16 +138,16 @@ const MAIL = 'email: { to: ops@example.com, from: r@example.com, smarthost: "mai
 const WEBHOOK = "webhook: https://hooks.example.com/secret";
 
 it("reports undelivered alerts with the reason and without the webhook URL", () => {
-  const failure = { id: "webhook[0]", why: "lookup hooks.example.com: no such host" };
+  const failure = { id: "webhook[0]", reason: "lookup hooks.example.com: no such host" };
   expect(listDeliveryFindings(`{ ${WEBHOOK} }`, [failure])).toEqual([
-    `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.why}`,
+    `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.reason}`,
   ]);
   expect(listDeliveryFindings(`{ ${WEBHOOK}, ${MAIL} }`, [failure])).toEqual([
-    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${failure.why}`,
+    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${failure.reason}`,
   ]);
 });
 
 it("ignores delivery failures of receivers that are no longer configured", () => {
-  expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", why: null }])).toEqual([]);
-  expect(listDeliveryFindings("off", [{ id: "webhook[0]", why: null }])).toEqual([]);
+  expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", reason: null }])).toEqual([]);
+  expect(listDeliveryFindings("off", [{ id: "webhook[0]", reason: null }])).toEqual([]);
 });

@@ -14,25 +14,25 @@ import { listAlertChannels } from "../../topology/monitoring.ts";
  * go unreported. A proxy that is down is an error, because its clients lose access.
  */
 export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[] {
-  const allStopped = snapshot.companions.filter((service) => service.state === "stopped");
+  const allStopped = snapshot.auxServices.filter((service) => service.state === "stopped");
   const stopped = allStopped.filter(({ kind }) => kind !== "proxy");
-  const expected = stopped.filter((service) => service.wanted && service.missing === null);
+  const expected = stopped.filter((service) => service.shouldRun && service.unavailableReason === null);
   return [
     ...allStopped
       .filter(({ kind }) => kind === "proxy")
       .flatMap((service) => checkStoppedProxy(snapshot, service)),
-    ...snapshot.companions.map((service) => checkServiceAddress(topology, service)),
-    checkSupervisorMetrics(snapshot.steward),
+    ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
+    checkSupervisorMetrics(snapshot.supervisor),
     ...expected
-      .filter((service) => service.blocked === null)
+      .filter((service) => service.portConflict === null)
       .map((service) => createDownFinding(snapshot, service)),
-    ...groupByReason(expected, "blocked").map(([reason, services]) =>
+    ...groupByReason(expected, "portConflict").map(([reason, services]) =>
       createPortConflictFinding(reason, services),
     ),
     // Grafana is optional, and `up` and `status` already mention briefly that it is not installed.
     ...groupByReason(
       stopped.filter(({ kind }) => kind !== "grafana"),
-      "missing",
+      "unavailableReason",
     ).map(([reason, services]) => createNotInstalledFinding(reason, services)),
   ].filter((service) => service !== null);
 }
@@ -41,7 +41,7 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
  * Reports that the supervisor cannot serve its metrics. Prometheus might then scrape another cluster's
  * supervisor on that port and attribute its metrics to this cluster.
  */
-function checkSupervisorMetrics({ running, unserved: reason }: SupervisorStatus): Finding | null {
+function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
   if (!running || reason == null) return null;
   return createFinding("COMPANION_BLOCKED", "warning", null, {
     message: `Prometheus cannot ask the steward: ${reason}`,
@@ -69,24 +69,24 @@ function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Fin
 /** Groups services by the reason why they cannot run, so that each reason produces one finding. */
 function groupByReason(
   services: readonly AuxServiceStatus[],
-  key: "missing" | "blocked",
+  key: "unavailableReason" | "portConflict",
 ): [why: string, all: AuxServiceStatus[]][] {
   const reasons = new Set(services.flatMap((service) => service[key] ?? []));
   return [...reasons].map((reason) => [reason, services.filter((service) => service[key] === reason)]);
 }
 
 function createDownFinding(snapshot: Snapshot, service: AuxServiceStatus): Finding {
-  const { node, reason, gaveUp } = service;
+  const { node, reason, isInBackoff } = service;
   return createFinding("COMPANION_DOWN", "warning", node, {
-    message: gaveUp
+    message: isInBackoff
       ? describeCrashLoop(service, snapshot)
       : `${node} is not running${formatReasonSuffix(reason)}`,
-    action: gaveUp ? `fix what it says (vedette logs ${node} has more), then vedette up` : "vedette up",
+    action: isInBackoff ? `fix what it says (vedette logs ${node} has more), then vedette up` : "vedette up",
   });
 }
 
 function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
-  const { node, url, missing: unavailableReason, blocked: portConflict, wanted } = service;
+  const { node, url, unavailableReason, portConflict, shouldRun } = service;
   const impact = `clients that go to ${url} reach nothing`;
   const common = { severity: "error", node } as const;
   if (unavailableReason !== null) {
@@ -100,7 +100,7 @@ function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Findi
       },
     ];
   }
-  if (!wanted) return [];
+  if (!shouldRun) return [];
   if (portConflict !== null) {
     const action = "give it others (proxy.bind, proxy.writePort, proxy.readPort) and type vedette up";
     return [
@@ -155,15 +155,18 @@ function formatServiceList(services: readonly AuxServiceStatus[]): string {
 /**
  * Reports alerts that could not be delivered. Monitoring can be fully running and still notify no receiver.
  */
-export function checkAlertDelivery({ topology, snapshot: { undelivered } }: ClusterView): Finding | null {
+export function checkAlertDelivery({
+  topology,
+  snapshot: { alertDeliveryFailures },
+}: ClusterView): Finding | null {
   const settings = topology.monitoring?.alertmanager ?? null;
-  if (settings === null || !undelivered) return null;
+  if (settings === null || !alertDeliveryFailures) return null;
   const receivers = listAlertChannels(settings);
   const failures = receivers.flatMap(({ id, name }) => {
-    const failure = undelivered.ways.find((entry) => entry.id === id);
+    const failure = alertDeliveryFailures.receivers.find((entry) => entry.id === id);
     return failure === undefined
       ? []
-      : [`${name}: ${failure.why ?? "vedette logs redis-alertmanager tells why"}`];
+      : [`${name}: ${failure.reason ?? "vedette logs redis-alertmanager tells why"}`];
   });
   if (failures.length === 0) return null;
   const scopeText =

@@ -7,7 +7,7 @@ import { evaluateFindings } from "../findings.ts";
  * healthy master, then as the only node.
  */
 function getActions(exitError: string, runtime: "local" | "docker" = "local", appendOnly = true) {
-  const status = { ...createUnreachableStatus("down"), gaveUp: true, complaints: { end: exitError } };
+  const status = { ...createUnreachableStatus("down"), isInBackoff: true, logErrors: { exit: exitError } };
   const withHealthyMaster = createClusterBuilder()
     .master("redis-master")
     .replica("redis-slave-1", status, { appendOnly })

@@ -14,15 +14,15 @@ import { findRedisNodeConfig, type ClusterView } from "../view.ts";
  */
 export function getExitHint(
   view: ClusterView,
-  { node, port, complaints: logErrors }: RedisStatus | SentinelStatus,
+  { node, port, logErrors }: RedisStatus | SentinelStatus,
 ): string | null {
-  switch (classifyFailure(logErrors.end)) {
+  switch (classifyFailure(logErrors.exit)) {
     case "newer data":
     case "missing module":
     case "few databases":
-      return getIncompatibleDataHint(view, logErrors.end ?? "");
+      return getIncompatibleDataHint(view, logErrors.exit ?? "");
     case "damaged data":
-      return getCorruptDataHint(view, node, logErrors.end ?? "");
+      return getCorruptDataHint(view, node, logErrors.exit ?? "");
     case "taken port":
       return `stop whoever listens at port ${port}, then vedette up`;
     case "full disk":

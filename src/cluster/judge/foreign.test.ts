@@ -60,8 +60,8 @@ it.each([
   ["is down", { linkUp: false, runId: null, flags: ["slave", "s_down", "disconnected"] }, "warning ADOPTING"],
 ])("reports only ADOPTING, not a stale entry, for an adopted server that %s", (_, entry, expected) => {
   const { topology, snapshot } = buildDefaultCluster().foreignReplica(entry);
-  const externalMaster = { host: "10.0.0.9", port: 6379, copied: true };
-  const found = listCodes({ topology, snapshot: { ...snapshot, guest: externalMaster } });
+  const externalMaster = { host: "10.0.0.9", port: 6379, isSynced: true };
+  const found = listCodes({ topology, snapshot: { ...snapshot, externalMaster } });
   expect(found.filter((code) => code !== "info ONE_HOST")).toEqual([expected]);
 });
 
@@ -86,7 +86,7 @@ it("reports a live unmanaged Sentinel once, and a dead one as a stale entry", ()
     const sentinels = snapshot.sentinels.map((sentinel) => ({
       ...sentinel,
       otherSentinels: 3,
-      peers: [...sentinel.peers, { ...unmanaged, up, silentMs: 0 }],
+      peers: [...sentinel.peers, { ...unmanaged, up, lastPingReplyMs: 0 }],
     }));
     return evaluateFindings(topology, { ...snapshot, sentinels }).filter(
       ({ severity }) => severity === "warning",
@@ -104,7 +104,7 @@ it("allows a switchover from an unmanaged master to a managed replica", () => {
     role: "replica" as const,
     link: "up" as const,
     priority: 100,
-    follows: { host: "10.0.0.9", port: 6379 },
+    replicaOf: { host: "10.0.0.9", port: 6379 },
   }));
   const replicas = nodes.map(({ host, port }) => ({
     host,

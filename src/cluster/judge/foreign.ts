@@ -27,7 +27,7 @@ export function checkForeignListeners(view: ClusterView): Finding[] {
   const mayHavePasswords = canHaveLeakedPasswords(view.topology, displaced);
   const hint = isMistakenForReplica
     ? "stop it, or move it to another port, at once"
-    : getForeignListenerHint(first.foreign);
+    : getForeignListenerHint(first.foreignListener);
   return [
     createFinding("NOT_OURS", "error", another === undefined ? first.node : null, {
       message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas tell it their passwords" : ""}`,
@@ -55,20 +55,23 @@ function isListedAsReplica(
  * Reports that the running nodes do not match the configured addresses or access settings. No other check is
  * meaningful then, because queries reach the wrong node or are rejected.
  */
-export function checkAddressMismatch({ snapshot: { elsewhere } }: ClusterView): Finding | null {
-  if (elsewhere == null) return null;
-  return createFinding("ELSEWHERE", "error", null, { message: elsewhere, action: getDriftAdvice(elsewhere) });
+export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterView): Finding | null {
+  if (addressMismatch == null) return null;
+  return createFinding("ELSEWHERE", "error", null, {
+    message: addressMismatch,
+    action: getDriftAdvice(addressMismatch),
+  });
 }
 
 /**
  * Reports changes to the configuration file that have not been applied. The cluster keeps serving with its
  * previous settings.
  */
-export function checkUnappliedChanges({ snapshot: { unapplied } }: ClusterView): Finding | null {
-  if (unapplied == null) return null;
+export function checkUnappliedChanges({ snapshot: { unappliedChanges } }: ClusterView): Finding | null {
+  if (unappliedChanges == null) return null;
   return createFinding("NOT_APPLIED", "info", null, {
-    message: unapplied,
-    action: getDriftAdvice(unapplied),
+    message: unappliedChanges,
+    action: getDriftAdvice(unappliedChanges),
   });
 }
 
@@ -79,7 +82,7 @@ export function checkUnappliedChanges({ snapshot: { unapplied } }: ClusterView):
 export function checkForeignSentinels({
   topology,
   reachableSentinels,
-  snapshot: { guest: externalMaster },
+  snapshot: { externalMaster },
 }: ClusterView): Finding[] {
   const all = reachableSentinels.flatMap((sentinel) => listForeignSentinels(topology, sentinel));
   const isAdopted = (address: Address) =>

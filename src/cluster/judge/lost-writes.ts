@@ -6,11 +6,11 @@ import type { ClusterView } from "../view.ts";
 /** Formats the amount of lost writes, for example `1 write (80 B)`. */
 export function formatLostWriteAmount({
   commands,
-  gone,
+  unrecoverable,
   bytes,
-}: Pick<LostWritesStatus, "commands" | "gone" | "bytes">): string {
+}: Pick<LostWritesStatus, "commands" | "unrecoverable" | "bytes">): string {
   if (commands !== null) return `${formatWriteCount(commands)} (${prettyBytes(bytes)})`;
-  return gone > 0 ? `at least ${formatWriteCount(gone)}` : "perhaps writes";
+  return unrecoverable > 0 ? `at least ${formatWriteCount(unrecoverable)}` : "perhaps writes";
 }
 
 function formatWriteCount(count: number): string {
@@ -21,10 +21,10 @@ function formatWriteCount(count: number): string {
  * Describes a loss of writes, for example `redis-slave-1 took over without 1 write (80 B) of redis-master`.
  */
 export function describeLostWrites(
-  lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "gone" | "bytes">,
+  lost: Pick<LostWritesStatus, "node" | "to" | "commands" | "unrecoverable" | "bytes">,
 ): string {
-  const { node, to, commands, gone } = lost;
-  return commands === null && gone === 0
+  const { node, to, commands, unrecoverable } = lost;
+  return commands === null && unrecoverable === 0
     ? `${to} took over from ${node}, which may have had writes that it alone had`
     : `${to} took over without ${formatLostWriteAmount(lost)} of ${node}`;
 }
@@ -34,15 +34,19 @@ export function describeLostWrites(
  * them to clients.
  */
 export function checkLostWrites({
-  snapshot: { lostWrites = [], lostWritesUnread = [] },
+  snapshot: { lostWrites = [], unreadableLostWrites = [] },
 }: ClusterView): Finding[] {
-  return [...lostWrites.map(createLostWritesFinding), ...lostWritesUnread.map(createUnreadableRecordFinding)];
+  return [
+    ...lostWrites.map(createLostWritesFinding),
+    ...unreadableLostWrites.map(createUnreadableRecordFinding),
+  ];
 }
 
 function createLostWritesFinding(lost: LostWritesStatus): Finding {
-  const { id, node, commands, gone, cause, advice } = lost;
+  const { id, node, commands, unrecoverable, cause, advice } = lost;
   const isRecoverable = commands !== null;
-  const recoveryText = isRecoverable || gone > 0 ? `, which are ${isRecoverable ? "kept" : "gone"}` : "";
+  const recoveryText =
+    isRecoverable || unrecoverable > 0 ? `, which are ${isRecoverable ? "kept" : "gone"}` : "";
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `${describeLostWrites(lost)}${recoveryText}: ${cause}`,
     action: isRecoverable
@@ -55,9 +59,9 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
  * Creates the finding for lost writes whose record is unreadable. They cannot be replayed, because the record
  * is needed to determine which keys have changed since.
  */
-export function createUnreadableRecordFinding({ id, node, why }: UnreadableLostWrites): Finding {
+export function createUnreadableRecordFinding({ id, node, reason }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
-    message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${why}`,
+    message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${reason}`,
     action: `make that file readable; if it is damaged, vedette lost-writes ${id} --export FILE saves them, --forget deletes them`,
   });
 }

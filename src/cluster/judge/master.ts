@@ -68,7 +68,7 @@ function checkUnmanagedMaster(view: ClusterView): Finding | null {
 
 /** Reports the stage of an adoption. The finding is expected until the external server is decommissioned. */
 function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView): Finding | null {
-  const { guest: externalMaster, master } = snapshot;
+  const { externalMaster, master } = snapshot;
   if (!externalMaster) return null;
   const server = `${externalMaster.host}:${externalMaster.port}`;
   const createAdoptionFinding = (severity: Finding["severity"], message: string, action: string) =>
@@ -169,7 +169,8 @@ function describeDownState({ state, reason }: RedisStatus): string {
  */
 function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Finding | null {
   if (master === null || master.role !== "replica" || isFailingOver) return null;
-  const sourceName = master.follows === null ? "another node" : formatNodeOrAddress(topology, master.follows);
+  const sourceName =
+    master.replicaOf === null ? "another node" : formatNodeOrAddress(topology, master.replicaOf);
   return createFinding("MASTER_IS_REPLICA", "error", master.node, {
     message: `the Sentinels name ${master.node} as master but it is a replica of ${sourceName}`,
     action: `vedette restart ${master.node}`,

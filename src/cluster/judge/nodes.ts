@@ -39,7 +39,7 @@ function checkReplica(view: ClusterView, node: RedisStatus): Finding | null {
   if (view.isFailingOver) return null;
   const wrongSource = checkReplicaSource(view, node);
   if (wrongSource !== null) return wrongSource;
-  if (node.link === "sync" && node.complaints.link === undefined) return createSyncingFinding(node);
+  if (node.link === "sync" && node.logErrors.link === undefined) return createSyncingFinding(node);
   if (!view.masterUp) return null;
   if (node.link !== "up") return createLinkDownFinding(view, node);
   return checkReplicaLag(node) ?? checkReplicaPriority(view, node);
@@ -49,16 +49,16 @@ function checkReplicaSource(
   { topology, snapshot: { master } }: ClusterView,
   node: RedisStatus,
 ): Finding | null {
-  if (master === null || node.follows === null || isSameNode(topology, node.follows, master)) return null;
+  if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
   return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
-    message: `${node.node} follows ${formatNodeOrAddress(topology, node.follows)}, expected ${formatNodeOrAddress(topology, master)}`,
+    message: `${node.node} follows ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
     action: `wait for the Sentinels to redirect it (vedette status --watch), else vedette restart ${node.node}`,
   });
 }
 
 function createLinkDownFinding(
   { master }: ClusterView,
-  { node, lagSeconds, uptimeSeconds, complaints: logErrors }: RedisStatus,
+  { node, lagSeconds, uptimeSeconds, logErrors }: RedisStatus,
 ): Finding {
   const defaultAction =
     (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
@@ -170,7 +170,7 @@ export function getConfiguredEvictionPolicy(view: ClusterView, node: string): st
 }
 
 /** Reports a failed RDB save, after which Redis may reject writes (`stop-writes-on-bgsave-error`). */
-function checkLastSave({ node, persistence, complaints: logErrors }: RedisStatus): Finding | null {
+function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding | null {
   if (persistence === null || persistence.lastSaveOk) return null;
   return createFinding("SAVE_FAILING", "error", node, {
     message: `the last snapshot (RDB) of ${node} failed, and it may refuse writes until one succeeds${formatReasonSuffix(logErrors.save)}`,
@@ -196,7 +196,7 @@ function checkAofEnabled(view: ClusterView, { node, role, link, persistence }: R
   });
 }
 
-function checkAofWrites({ node, persistence, complaints: logErrors }: RedisStatus): Finding | null {
+function checkAofWrites({ node, persistence, logErrors }: RedisStatus): Finding | null {
   if (persistence === null || !persistence.aofEnabled) return null;
   if (persistence.lastAofWriteOk && persistence.lastAofRewriteOk) return null;
   const severity = persistence.lastAofWriteOk ? "warning" : "error";
@@ -205,7 +205,7 @@ function checkAofWrites({ node, persistence, complaints: logErrors }: RedisStatu
       persistence.lastAofWriteOk
         ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
         : `${node} cannot write its append-only file, and refuses writes`
-    }${formatReasonSuffix(logErrors.append)}`,
-    action: getDiskWriteHint(node, logErrors.append) ?? `check free disk space, then vedette logs ${node}`,
+    }${formatReasonSuffix(logErrors.aofWrite)}`,
+    action: getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then vedette logs ${node}`,
   });
 }

@@ -13,7 +13,7 @@ import { formatList, type ClusterView } from "../view.ts";
 export function checkSentinelTiming({ topology, snapshot, reachableSentinels }: ClusterView): Finding[] {
   // Operations change the periods temporarily and restore them afterwards.
   if (snapshot.operation !== null) return [];
-  const action = snapshot.steward.running ? "vedette status --watch" : "vedette up";
+  const action = snapshot.supervisor.running ? "vedette status --watch" : "vedette up";
   const desired = getDesiredSentinelTiming(topology.sentinel, snapshot.pause, snapshot.observedAt);
   return reachableSentinels.flatMap(
     (sentinel) =>
@@ -77,8 +77,11 @@ const DEFAULT_PING_PERIOD_MS = 1_000;
  * Sentinel does not connect to the new master until its clock catches up (sentinelReconnectInstance), and
  * considers it down.
  */
-function getClockSetBackMs({ up, silentMs, peers }: SentinelStatus): number {
-  const jumpMs = -Math.min(0, ...[silentMs, ...peers.map((peer) => peer.silentMs)].map((ms) => ms ?? 0));
+function getClockSetBackMs({ up, lastPingReplyMs, peers }: SentinelStatus): number {
+  const jumpMs = -Math.min(
+    0,
+    ...[lastPingReplyMs, ...peers.map((peer) => peer.lastPingReplyMs)].map((ms) => ms ?? 0),
+  );
   return up && jumpMs > TOLERATED_CLOCK_JUMP_MS ? jumpMs : 0;
 }
 
@@ -89,9 +92,10 @@ function getClockSetBackMs({ up, silentMs, peers }: SentinelStatus): number {
  * the future. That case shows as a long time since the last reply with no PING pending.
  */
 export function isSentinelClockSetBack(sentinel: SentinelStatus): boolean {
-  const { up, silentMs, pendingMs, flags, periods } = sentinel;
+  const { up, lastPingReplyMs, pendingPingMs, flags, periods } = sentinel;
   const idleMs = TOLERATED_CLOCK_JUMP_MS + 2 * (periods?.ping ?? DEFAULT_PING_PERIOD_MS);
-  const hasStoppedPinging = pendingMs === 0 && (silentMs ?? 0) > idleMs && !flags.includes("disconnected");
+  const hasStoppedPinging =
+    pendingPingMs === 0 && (lastPingReplyMs ?? 0) > idleMs && !flags.includes("disconnected");
   return up && (getClockSetBackMs(sentinel) > 0 || hasStoppedPinging);
 }
 
@@ -103,7 +107,7 @@ export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterVie
   return reachableSentinels.filter(isSentinelClockSetBack).map((sentinel) => {
     const jumpMs = getClockSetBackMs(sentinel);
     const amountText = jumpMs === 0 ? "" : ` by ${prettyMs(jumpMs, { unitCount: 2 })}`;
-    const willBeRestarted = snapshot.steward.running && snapshot.pause === null;
+    const willBeRestarted = snapshot.supervisor.running && snapshot.pause === null;
     return createFinding("SENTINEL_CLOCK", "error", sentinel.node, {
       message: `the clock of ${sentinel.node} was set back${amountText}: for as long it asks nobody, and would not replace a master that hangs`,
       action: willBeRestarted

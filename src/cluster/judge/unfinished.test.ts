@@ -15,7 +15,7 @@ const evaluateSnapshot = (overrides: Partial<Snapshot>) => {
 
 it("reports a restore and refuses a reinit until the restore is committed", () => {
   expect(evaluateSnapshot({ restore: null }).reinit).toBeNull();
-  expect(evaluateSnapshot({ restore: { what: "dump-1", whole: true } })).toMatchObject({
+  expect(evaluateSnapshot({ restore: { source: "dump-1", isComplete: true } })).toMatchObject({
     codes: ["RESTORE_NOT_COMMITTED", "ONE_HOST"],
     reinit: { reason: "the data from before the restore of dump-1 is kept" },
   });
@@ -24,7 +24,7 @@ it("reports a restore and refuses a reinit until the restore is committed", () =
 it("reports an interrupted restore as the only finding", () => {
   const { topology, snapshot } = buildDefaultCluster();
   const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));
-  const modified = { ...snapshot, nodes, restore: { what: "dump-1", whole: false } };
+  const modified = { ...snapshot, nodes, restore: { source: "dump-1", isComplete: false } };
   expect(evaluateFindings(topology, modified)).toMatchObject([
     { code: "RESTORE_UNFINISHED", severity: "error", message: "the restore of dump-1 was cut short" },
   ]);
@@ -34,7 +34,7 @@ it("reports an interrupted restore as the only finding", () => {
     pid: 1,
     since: 0,
     token: 1,
-    waits: false,
+    isWaiting: false,
   };
   expect(evaluateFindings(topology, { ...modified, operation })[0]?.message).toBe("dump-1 is being restored");
 });
@@ -64,7 +64,7 @@ it("reports an unfinished password rotation only while no rotation is running", 
     pid: 1,
     since: 0,
     token: 1,
-    waits: false,
+    isWaiting: false,
   };
   expect(listRotationFindings({ rotation, operation })).toEqual([]);
 });

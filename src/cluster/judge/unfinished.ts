@@ -9,15 +9,15 @@ import { formatList, type ClusterView } from "../view.ts";
  */
 export function checkUnfinishedRestore({ snapshot: { restore, operation } }: ClusterView): Finding | null {
   if (!restore) return null;
-  const { what, whole } = restore;
-  if (whole)
+  const { source, isComplete } = restore;
+  if (isComplete)
     return createFinding("RESTORE_NOT_COMMITTED", "info", null, {
-      message: `the data from before the restore of ${what} is kept`,
+      message: `the data from before the restore of ${source} is kept`,
       action: "vedette restore --commit deletes it, vedette restore --rollback brings it back",
     });
   const isRunning = operation?.kind === "restore";
   return createFinding("RESTORE_UNFINISHED", "error", null, {
-    message: isRunning ? `${what} is being restored` : `the restore of ${what} was cut short`,
+    message: isRunning ? `${source} is being restored` : `the restore of ${source} was cut short`,
     action: isRunning
       ? "wait until it has ended: vedette status --watch"
       : "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",

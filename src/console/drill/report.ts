@@ -75,7 +75,7 @@ function renderOverview({ scenarios }: DrillSuite): Html {
       createNumberCell(formatMetricMedian("writeGapMs", scenario.summary) ?? "–"),
       createNumberCell(formatMetricMedian("lost", scenario.summary) ?? "–"),
       createStyledCell("wide", promoted || "–"),
-      createNumberCell(formatMetricMedian("backMs", scenario.summary) ?? "–"),
+      createNumberCell(formatMetricMedian("rejoinedMs", scenario.summary) ?? "–"),
     );
   });
   return html`<section class="card">
@@ -109,7 +109,7 @@ function renderScenario(
       </div>
       ${hasManyScenarios ? renderVerdictBadge(result) : null}
     </div>
-    <p>${result.shows}</p>
+    <p>${result.description}</p>
     ${result.failed === null ? null : html`<p class="note">${result.failed}</p>`}
     ${result.runs.length > 1 ? renderRunStatistics(result) : null}
     ${first === undefined ? null : renderDrillRunSection(describeEvent, first)}

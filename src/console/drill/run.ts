@@ -32,7 +32,7 @@ export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: D
     <h3>What clients saw</h3>
     <div class="scroll">${renderThroughputChart(completeBuckets, run.writes, axis)}</div>
     <h3>Who was what</h3>
-    <div class="scroll">${renderRoleChart(run.lanes, axis, [0])}</div>
+    <div class="scroll">${renderRoleChart(run.roleTimelines, axis, [0])}</div>
     ${renderEventTimeline(describeEvent, run)}
     <h3>Verdict</h3>
     ${renderCheckTable(run.checks)}
@@ -43,11 +43,12 @@ export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: D
 }
 
 function renderSummaryTiles(run: DrillRun): Html {
-  const { writes, marks, promoted, checks } = run;
+  const { writes, timings, promoted, checks } = run;
   const getTileClass = (id: DrillCheck["id"]) =>
     checks.some((check) => check.id === id && check.ok === false) ? " bad" : "";
   const gap = writes.gapMs === null ? "no end" : formatDrillMetric("writeGapMs", writes.gapMs);
-  const recoveryTime = marks.backMs === null ? "not yet" : formatDrillMetric("backMs", marks.backMs);
+  const recoveryTime =
+    timings.rejoinedMs === null ? "not yet" : formatDrillMetric("rejoinedMs", timings.rejoinedMs);
   return html`<div class="tiles">
     ${renderTile(gap, "longest time without an acknowledged write", getTileClass("writeGap"))}
     ${renderTile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, getTileClass("lostWrites"))}
@@ -57,11 +58,11 @@ function renderSummaryTiles(run: DrillRun): Html {
 }
 
 function renderCheckTable(checks: readonly DrillCheck[]): Html {
-  const rows = checks.map(({ ok, what, measured, expected }) => {
+  const rows = checks.map(({ ok, description, measured, expected }) => {
     const [style, icon] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
     return renderTableRow(
       createStyledCell(`mark ${style}`, icon),
-      what,
+      description,
       createStyledCell("expected", expected),
       createNumberCell(measured),
     );

@@ -28,15 +28,15 @@ async function runOrReport(ctx: Context, failureMessage: string, work: () => Pro
 /** Updates the configuration of all enabled auxiliary services. A failure is reported, not thrown. */
 export async function prepareAuxServices(ctx: Context): Promise<void> {
   await runOrReport(ctx, "could not prepare monitoring, proxy or console", () =>
-    ctx.runtime.companions.prepare(),
+    ctx.runtime.auxServices.prepare(),
   );
 }
 
 /** Starts an auxiliary service unless it is already running. A failure is reported, not thrown. */
 export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
   await runOrReport(ctx, `could not start ${id}`, async () => {
-    const { pid, already } = await repairAndStart(ctx, id);
-    if (!already) ctx.report(`${id} started (pid ${pid})`);
+    const { pid, alreadyRunning } = await repairAndStart(ctx, id);
+    if (!alreadyRunning) ctx.report(`${id} started (pid ${pid})`);
   });
 }
 
@@ -44,8 +44,8 @@ export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
  * Starts an auxiliary service after moving aside any corrupted data that made it exit. Otherwise it would
  * exit again, and no alerts would be sent. The data is kept for inspection, and the move is reported.
  */
-async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; already: boolean }> {
-  const { companions: auxServices } = ctx.runtime;
+async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
+  const { auxServices } = ctx.runtime;
   for (const part of await findCorruptAuxServiceFiles(ctx.runtime, id)) {
     const movedTo = await auxServices.setAside(id, part);
     if (movedTo === null) continue;
@@ -60,13 +60,13 @@ async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; 
  * Returns the auxiliary service host for the process restarter. Its `start` first moves corrupted data aside.
  */
 export function createRepairingAuxServiceHost(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
-  return { inspect: () => ctx.runtime.companions.inspect(), start: (id) => repairAndStart(ctx, id) };
+  return { inspect: () => ctx.runtime.auxServices.inspect(), start: (id) => repairAndStart(ctx, id) };
 }
 
 /** Reloads an auxiliary service's configuration. A failure is reported, not thrown. */
 export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> {
   await runOrReport(ctx, `could not reload ${id}`, async () => {
-    await ctx.runtime.companions.reload(id);
+    await ctx.runtime.auxServices.reload(id);
     ctx.report(`${id} reads its changed configuration`);
   });
 }
@@ -82,7 +82,7 @@ export async function releaseProxy(ctx: Context): Promise<void> {
 
 /** Returns true if the proxy process is running. */
 export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
-  return (await runtime.companions.inspect()).some(({ node, pid }) => node === PROXY_ID && pid !== null);
+  return (await runtime.auxServices.inspect()).some(({ node, pid }) => node === PROXY_ID && pid !== null);
 }
 
 /**
@@ -90,11 +90,11 @@ export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
  * `runtimes/state/proxy-for-now.ts`.
  */
 export async function applyProxyOverrides(ctx: Context): Promise<void> {
-  const { companions: auxServices } = ctx.runtime;
+  const { auxServices } = ctx.runtime;
   if (ctx.topology.proxy === null) return;
   if (
     !(await auxServices.getPendingChanges()).some(
-      ({ id, blocked }) => id === PROXY_ID && blocked === undefined,
+      ({ id, blockedReason }) => id === PROXY_ID && blockedReason === undefined,
     )
   )
     return;
@@ -119,11 +119,11 @@ const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
  * Waits until all running auxiliary services are ready, and reports those that do not respond or have exited.
  */
 export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise<void> {
-  const { companions: auxServices } = ctx.runtime;
+  const { auxServices } = ctx.runtime;
   // Skip services whose configuration change is blocked, because they do not listen on the configured
   // address.
   const blockedIds = (await auxServices.getPendingChanges())
-    .filter(({ blocked }) => blocked !== undefined)
+    .filter(({ blockedReason }) => blockedReason !== undefined)
     .map(({ id }) => id);
   const ready = new Set<NodeId>(blockedIds);
   let notReady: AuxServiceStatus[] = [];
@@ -140,9 +140,12 @@ export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise
   for (const service of notReady.filter(({ node }) => !ready.has(node))) reportNotReady(ctx, service);
 }
 
-function reportNotReady(ctx: Context, { node, url, pid, wanted, missing, blocked }: AuxServiceStatus): void {
+function reportNotReady(
+  ctx: Context,
+  { node, url, pid, shouldRun, unavailableReason, portConflict }: AuxServiceStatus,
+): void {
   if (pid !== null) ctx.report(`${node} does not answer at ${url} yet: vedette logs ${node}`);
-  else if (wanted && missing === null && blocked === null)
+  else if (shouldRun && unavailableReason === null && portConflict === null)
     ctx.report(`${node} has ended: vedette logs ${node}`);
 }
 

@@ -50,7 +50,7 @@ async function getSentCommands(
       getProgress: async () => null,
       // The running node's address differs from the one in the topology.
       getEffectiveAccess: async () => ({
-        nodes: new Map([[node.id, { ...server.address, reach: server.address }]]),
+        nodes: new Map([[node.id, { ...server.address, connectAddress: server.address }]]),
         access: { username: null, password: null, tls: null },
       }),
     } as unknown as Runtime;

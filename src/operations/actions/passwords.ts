@@ -43,7 +43,7 @@ async function applyAlternatePasswordRule(
   const node = requireNode(ctx.topology, id);
   await withNode(ctx, node, async (redis) => {
     for (const user of users) {
-      const alternate = ctx.secrets.also[user];
+      const alternate = ctx.secrets.alternatePasswords[user];
       if (alternate === undefined || !isUserDefinedOnNode(ctx.topology, node, user)) continue;
       const rule = toRule(formatPasswordHashRule(alternate));
       await redis
@@ -86,14 +86,17 @@ export async function applyOutgoingPasswords(ctx: Context, id: NodeId): Promise<
 }
 
 async function setRedisPasswords({ topology, secrets }: Context, redis: RedisConnection): Promise<void> {
-  const { passwords, also } = secrets;
+  const { passwords, alternatePasswords } = secrets;
   await redis.call("CONFIG", "SET", "masterauth", passwords?.replication ?? "");
   const usesAcl = topology.security.auth === "acl";
   await redis.call("CONFIG", "SET", "masteruser", usesAcl ? "replication" : "");
   if (usesAcl || passwords === null) return;
   // Setting `requirepass` removes all other passwords (`ACLUpdateDefaultUserPassword`). Re-add the old one in
   // the same transaction, so that no client is rejected in between.
-  const old = also.application === undefined ? [] : [formatPasswordHashRule(also.application)];
+  const old =
+    alternatePasswords.application === undefined
+      ? []
+      : [formatPasswordHashRule(alternatePasswords.application)];
   const replies = await redis.callPipelined([
     ["MULTI"],
     ["CONFIG", "SET", "requirepass", passwords.application],

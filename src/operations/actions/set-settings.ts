@@ -84,7 +84,7 @@ export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<v
   await withNode(ctx, id, async (redis) => {
     // A node started with older settings may still require client certificates, but the new certificate may
     // be valid for server use only.
-    if (tls?.own != null)
+    if (tls?.providedFiles != null)
       await redis.call("CONFIG", "SET", "tls-auth-clients", TLS_AUTH_CLIENTS_VALUES[tls.clients]);
     const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
     await redis.call("CONFIG", "SET", "tls-cert-file", file ?? "");

@@ -114,12 +114,12 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
     if (request.do === "copy") return proposeCopy(ctx, request);
     return request.do === "back" ? proposeAdoptionRollback(ctx) : proposeAdoptionFinish(ctx);
   },
-  run: async (ctx, request, { server, leaves, preflight = null }) => {
+  run: async (ctx, request, { server, isDetach, preflight = null }) => {
     const startedAt = ctx.clock.monotonic();
     const work = (lease: Lease) =>
       request.do === "copy"
         ? startAdoption(ctx, request, lease)
-        : rollBackAdoption(ctx, lease, request.login, leaves);
+        : rollBackAdoption(ctx, lease, request.login, isDetach);
     const running =
       request.do === "finish" ? finishAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
     const outcome = await running.catch(async (error: unknown) => {
@@ -184,12 +184,12 @@ async function assertAdoptable(
 ): Promise<SourceInspection & { preflight: PreflightReport | null }> {
   const activity = `adopting ${request.server}`;
   const recorded = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
-  if (recorded !== null && (recorded.copied || formatHostPort(recorded) !== formatHostPort(server))) {
+  if (recorded !== null && (recorded.isSynced || formatHostPort(recorded) !== formatHostPort(server))) {
     const old = formatHostPort(recorded);
     const [state, next] =
       getMasterName(snapshot) === old
         ? ["is the master, and all nodes copy it", "vedette switchover makes a node of the cluster master"]
-        : recorded.copied
+        : recorded.isSynced
           ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --finish"]
           : ["is being adopted", "vedette adopt --back is the way back"];
     throw createRefusalError(`${activity}: ${old} ${state}`, next);
@@ -364,10 +364,12 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
       await getRepointMasterSteps(ctx, snapshot, server, epoch),
       async (step) => {
         if (step.do === "await" && step.condition === "settled")
-          await lease.whileWaiting(() => awaitInitialSync(ctx, externalMaster, baseline, step.patienceMs));
+          await lease.whileWaiting(() =>
+            awaitInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
+          );
       },
     );
-    await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, copied: true, leaving: false });
+    await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });
   } catch (error) {
     if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(describeError(error), {

@@ -15,7 +15,7 @@ it("keeps the old server's record if the Sentinel reset is refused, so that the 
     users: [],
     shared: [],
     owner: null,
-    copied: true,
+    isSynced: true,
     sentinels: [],
   };
   const store = createMemoryStore();

@@ -59,21 +59,21 @@ export interface AdoptionOutcome extends AdoptionReport {
  * again. If it is the master, the cluster detaches and the server's original state is restored.
  */
 export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<AdoptPlan>> {
-  const { guest: externalMaster, snapshot, leaves } = await determineRollbackStage(ctx);
+  const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
   const server = formatHostPort(externalMaster);
-  const text = leaves
+  const text = detaches
     ? `Leave ${server} as it was? ${ctx.topology.name} goes on alone with what it has copied.`
     : `Make ${server} master again? Writes wait for some seconds.`;
   const steps = await getRepointMasterSteps(
     ctx,
     snapshot,
-    leaves ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
+    detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
   );
-  const question = createImpactPrompt(leaves ? await previewUserReset(ctx) : [], text) ?? {
+  const question = createImpactPrompt(detaches ? await previewUserReset(ctx) : [], text) ?? {
     text,
     answer: "yes",
   };
-  return { plan: { server, keys: null, bytes: null, leaves, steps }, question };
+  return { plan: { server, keys: null, bytes: null, isDetach: detaches, steps }, question };
 }
 
 /**
@@ -87,15 +87,15 @@ export async function rollBackAdoption(
   providedLogin: ExternalCredentials,
   confirmedDetach?: boolean,
 ): Promise<AdoptionOutcome> {
-  const { guest: externalMaster, snapshot, leaves } = await determineRollbackStage(ctx);
-  if (leaves !== (confirmedDetach ?? leaves))
+  const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
+  if (detaches !== (confirmedDetach ?? detaches))
     throw createRefusalError(
-      `going back to ${formatHostPort(externalMaster)}: it has become ${leaves ? "the master" : "a replica"} meanwhile`,
+      `going back to ${formatHostPort(externalMaster)}: it has become ${detaches ? "the master" : "a replica"} meanwhile`,
       "vedette adopt --back again tells what a step back is now",
     );
   const login = await resolveLogin(ctx, providedLogin);
-  if (!leaves) {
-    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: false });
+  if (!detaches) {
+    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
     const problems = await promoteOldServer(ctx, snapshot, externalMaster);
     await runSteps(ctx, "adopt --back", lease, await getRepointMasterSteps(ctx, snapshot, externalMaster));
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
@@ -111,7 +111,7 @@ export async function rollBackAdoption(
   const problems = await waitForOldMaster(ctx, externalMaster, login);
   // this is the first change, because it may be refused
   problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login)));
-  await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, leaving: true });
+  await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: true });
   // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
   // as would the Sentinels that monitor it.
   problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
@@ -175,7 +175,7 @@ export async function getRepointMasterSteps(
  */
 async function determineRollbackStage(
   ctx: Context,
-): Promise<{ guest: ExternalMaster; snapshot: Snapshot; leaves: boolean }> {
+): Promise<{ externalMaster: ExternalMaster; snapshot: Snapshot; detaches: boolean }> {
   const externalMaster = await requireExternalMaster(ctx);
   const activity = `going back to ${formatHostPort(externalMaster)}`;
   const redis = await connectUnlessDetached(ctx, externalMaster);
@@ -183,7 +183,7 @@ async function determineRollbackStage(
   const leaves = redis === null || (Array.isArray(role) && String(role[0]) === "master");
   const snapshot = withoutOwnOperation(await observeCluster(ctx));
   const masterNode = snapshot.master?.node ?? null;
-  if (leaves && externalMaster.copied && masterNode !== null && externalMaster.leaving !== true)
+  if (leaves && externalMaster.isSynced && masterNode !== null && externalMaster.isRollingBack !== true)
     throw createRefusalError(
       `${activity}: ${masterNode} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
       "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
@@ -195,7 +195,7 @@ async function determineRollbackStage(
     await assertNoRejectedWrites(ctx, externalMaster);
     assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
   }
-  return { guest: externalMaster, snapshot, leaves };
+  return { externalMaster, snapshot, detaches: leaves };
 }
 
 /**
@@ -227,7 +227,8 @@ async function connectUnlessDetached(
   try {
     return await connectWithClusterCredentials(ctx, externalMaster);
   } catch (error) {
-    if (externalMaster.leaving === true && error instanceof RedisError && error.kind === "auth") return null;
+    if (externalMaster.isRollingBack === true && error instanceof RedisError && error.kind === "auth")
+      return null;
     throw error;
   }
 }
@@ -356,7 +357,7 @@ async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMast
   if (redis === null) return;
   redis.close();
   const { master } = await observeCluster(ctx);
-  if (master !== null && isExternalMaster({ guest: externalMaster }, master))
+  if (master !== null && isExternalMaster({ externalMaster }, master))
     throw createRefusalError(
       `forgetting ${formatHostPort(externalMaster)}: it is the master`,
       "vedette switchover has a node of the cluster take over first",

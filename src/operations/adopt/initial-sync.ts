@@ -93,6 +93,6 @@ export async function awaitInitialSync(
  */
 function listUnsynchronized({ nodes }: Snapshot): string[] {
   return nodes
-    .filter(({ wanted, role, link }) => wanted && role !== "master" && link !== "up")
+    .filter(({ shouldRun, role, link }) => shouldRun && role !== "master" && link !== "up")
     .map(({ node }) => node);
 }

@@ -108,7 +108,7 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
     for (const node of listAllNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
     report.warnings = await resetUsers(ctx);
     await runSteps(ctx, "adopt", lease, [
-      { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
+      { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
     ]);
     report.problems = await findForeignAddresses(ctx);
   };

@@ -71,7 +71,7 @@ export function connectToExternalServer(
   { host, port, owner }: Address & { owner?: number | null | undefined },
   { username, password }: ExternalCredentials,
 ): Promise<RedisConnection> {
-  const owners = owner == null ? {} : { owners: [owner] };
+  const owners = owner == null ? {} : { trustedUids: [owner] };
   return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
 }
 
@@ -126,7 +126,7 @@ export async function recordExternalMaster(
     since: ctx.clock.now(),
     priority: (await getConfigValue(redis, "replica-priority")) ?? "100",
     owner: await findServerUid(server),
-    copied: false,
+    isSynced: false,
     ...peers,
     errorBaseline: await readErrorBaseline(redis),
   };

@@ -52,10 +52,10 @@ export async function createBackup(
       const rdb = join(dir, "dump.rdb");
       const { epoch } = snapshot;
       const job = { ctx, action, origin, node, source, epoch, request, rdb, signal, onProgress };
-      const { manifest, notLoadable } = await takeVerifiedBackup(job);
+      const { manifest, settingsError } = await takeVerifiedBackup(job);
       await appendBackupHistory(ctx, manifest, request.store);
       await pinBackupsOnKeyDrop(ctx, request.store, manifest);
-      if (notLoadable !== null) throw createUnverifiedBackupError(manifest, notLoadable);
+      if (settingsError !== null) throw createUnverifiedBackupError(manifest, settingsError);
       return manifest;
     });
   });
@@ -72,7 +72,7 @@ function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId
 
 async function takeVerifiedBackup(
   job: BackupJob,
-): Promise<{ manifest: BackupManifest } & Pick<NewBackupVerification, "notLoadable">> {
+): Promise<{ manifest: BackupManifest } & Pick<NewBackupVerification, "settingsError">> {
   const { ctx, node, request, signal, action } = job;
   const startedAt = ctx.clock.monotonic();
   await assertSpaceForBackup(ctx, node, request.store, action);
@@ -86,7 +86,7 @@ async function takeVerifiedBackup(
       const manifest = buildManifest(job, saved, verification, Math.round(ctx.clock.monotonic() - startedAt));
       signal.throwIfAborted();
       isComplete = await storeManifest(job, manifest);
-      if (isComplete) return { manifest, notLoadable: verification.notLoadable };
+      if (isComplete) return { manifest, settingsError: verification.settingsError };
     } finally {
       if (!isComplete) await request.store.delete(saved.stored.file);
       await rm(job.rdb, { force: true });
@@ -160,7 +160,7 @@ async function appendBackupHistory(
     kind: "backup",
     node: source.node,
     epoch,
-    cause: `${id} to ${store.place}: ${sumKeyCounts(expected.keys)} keys, ${bytes} bytes, ${status}`,
+    cause: `${id} to ${store.location}: ${sumKeyCounts(expected.keys)} keys, ${bytes} bytes, ${status}`,
     durationsMs,
     by: "vedette backup",
   });

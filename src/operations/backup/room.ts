@@ -28,7 +28,7 @@ export async function assertSpaceForBackup(
     (await ctx.runtime.data.getDiskUsage(node.id)).freeBytes,
     needed,
   );
-  assertFreeSpace(action, store.place, await store.getFreeBytes(), needed);
+  assertFreeSpace(action, store.location, await store.getFreeBytes(), needed);
 }
 
 /**

@@ -12,7 +12,7 @@ import type { Context } from "../context.ts";
 export async function recordScheduledBackupSuccess({ runtime }: Context): Promise<void> {
   const record = await runtime.store.read(getScheduledRunRecord("backup"));
   if (record !== null)
-    await runtime.store.write(getScheduledRunRecord("backup"), { ...record, running: false, failed: null });
+    await runtime.store.write(getScheduledRunRecord("backup"), { ...record, running: false, error: null });
 }
 
 /**
@@ -53,7 +53,7 @@ export async function triggerScheduledBackup(
   if (before === null)
     throw new VedetteError(`${action}: it does not know of the schedule yet`, { next: "vedette up" });
   const requestedAt = before.running ? before.at : clock.now();
-  if (!before.running) await runtime.store.write(record, { ...before, handled: 0, tries: 0 });
+  if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
   const readStartedRun = async () => {
     const current = await runtime.store.read(record);
     return current !== null && current.at >= requestedAt ? current : null;
@@ -74,12 +74,12 @@ export async function triggerScheduledBackup(
       await runtime.store.read(getScheduledRunRecord("prune")),
     ];
     if (backup === null || backup.running) return null;
-    if (backup.failed !== null) return backup;
+    if (backup.error !== null) return backup;
     return prune?.at === backup.at ? prune : null;
   };
   const result = await pollIndefinitely(options, readFinishedRun);
-  if (result.failed !== null)
-    throw new VedetteError(`${action}: ${result.failed}`, {
+  if (result.error !== null)
+    throw new VedetteError(`${action}: ${result.error}`, {
       next: "fix that; vedette up gives the steward what your shell has now",
     });
   return result;

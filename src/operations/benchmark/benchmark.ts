@@ -28,7 +28,7 @@ export interface BenchmarkReport {
   settings: BenchmarkSettings;
   results: BenchmarkTestResult[];
   /** The number of benchmark keys that were deleted afterwards. */
-  cleaned: number;
+  deletedKeys: number;
 }
 
 export interface BenchmarkTestResult extends BenchmarkMetrics {
@@ -102,7 +102,7 @@ interface BenchmarkJob {
   replicas: RedisNode[];
 }
 
-async function measureAndClean(job: BenchmarkJob): Promise<Pick<BenchmarkReport, "results" | "cleaned">> {
+async function measureAndClean(job: BenchmarkJob): Promise<Pick<BenchmarkReport, "results" | "deletedKeys">> {
   let results: BenchmarkTestResult[];
   try {
     results = await measureAll(job);
@@ -110,7 +110,7 @@ async function measureAndClean(job: BenchmarkJob): Promise<Pick<BenchmarkReport,
     await cleanUpKeys(job).catch((failure: unknown) => job.ctx.report(formatCleanupWarning(failure)));
     throw error;
   }
-  return { results, cleaned: await cleanUpKeys(job) };
+  return { results, deletedKeys: await cleanUpKeys(job) };
 }
 
 async function measureAll(job: BenchmarkJob): Promise<BenchmarkTestResult[]> {

@@ -99,7 +99,7 @@ export class AlertWatcher {
     if (this.firedAt !== null)
       return { name, state: "fired", afterMs: Math.round(this.firedAt - firstFaultAt) };
     const reason = this.unavailableReason ?? this.findInconclusiveReason(lastedMs, needsMs);
-    return reason === null ? { name, state: "silent", needsMs } : { name, state: "unknown", why: reason };
+    return reason === null ? { name, state: "silent", needsMs } : { name, state: "unknown", reason };
   }
 
   private findInconclusiveReason(lastedMs: number, needsMs: number): string | null {

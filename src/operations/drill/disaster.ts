@@ -73,9 +73,9 @@ export class DisasterRecoveryDrill {
         onBytes: () => {},
       });
       const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
-      const { problems, ms } = await executeRestore(ctx, lease, { record, source, signal });
+      const { problems, durationMs } = await executeRestore(ctx, lease, { record, source, signal });
       if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
-      this.recordEvent("heal", `the data is back from the backup, after ${ms} ms`);
+      this.recordEvent("heal", `the data is back from the backup, after ${durationMs} ms`);
     });
     await deletePreRestoreData(ctx);
   }

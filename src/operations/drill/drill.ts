@@ -186,12 +186,12 @@ async function auditNodes(
     lostAt: onMaster?.missing.map((write) => write.at) ?? [],
     after: { master, epoch: finalSnapshot.epoch },
     promoted: listPromotedNodes(observer.switches, oldMaster.id, master),
-    promotedUnhealed: listPromotedNodes(
+    promotedDuringFault: listPromotedNodes(
       observer.switches.filter(({ at }) => at < observer.healedAt),
       oldMaster.id,
       null,
     ),
-    marks: timings,
+    timings,
     writes,
     reads: computeReadMetrics(observer, lostWriteIds),
     secondMaster: findSplitBrainWrites(observer.accepted, observer.switches),
@@ -220,7 +220,7 @@ function buildTimeline(
   from: number,
   to: number,
   lost: readonly number[],
-): Pick<DrillRun, "events" | "throughput" | "lanes"> {
+): Pick<DrillRun, "events" | "throughput" | "roleTimelines"> {
   const { firstFaultAt, workload, timelines: roleTimelines } = observer;
   const acknowledged = workload.listAcknowledgedWrites().map((write) => write.at);
   const failed = workload.listFailedWrites().map((write) => write.at);
@@ -239,7 +239,7 @@ function buildTimeline(
       },
       BUCKET_MS,
     ),
-    lanes: roleTimelines.map((roleTimeline) =>
+    roleTimelines: roleTimelines.map((roleTimeline) =>
       toRoleTimelineRecord(roleTimeline.node, roleTimeline.periods, { to, zeroAt: firstFaultAt }),
     ),
   };
@@ -310,5 +310,11 @@ export async function checkDroppedClientWrites(
 }
 
 function createDroppedCheck(measured: string, expected: string): DrillCheck {
-  return { id: "dropped", what: "writes of others that the failover dropped", expected, measured, ok: null };
+  return {
+    id: "dropped",
+    description: "writes of others that the failover dropped",
+    expected,
+    measured,
+    ok: null,
+  };
 }

@@ -22,7 +22,7 @@ export interface FailoverTimings {
   /** All other replicas were replicating from the new master with their links up. */
   reconfiguredMs: number | null;
   /** The old master had rejoined and was in sync, and the cluster was healthy. */
-  backMs: number | null;
+  rejoinedMs: number | null;
 }
 
 /**

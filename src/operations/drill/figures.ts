@@ -164,7 +164,7 @@ export function toRoleTimelineRecord(
   return {
     node: node.id,
     kind: node.kind,
-    stretches: periods.map(({ at, state }, i) => ({
+    periods: periods.map(({ at, state }, i) => ({
       fromMs: roundToTenths(at - span.zeroAt),
       toMs: roundToTenths((periods[i + 1]?.at ?? span.to) - span.zeroAt),
       state,
@@ -205,12 +205,16 @@ const defineMetric = <Id extends string>(
 /** The metrics that are reported for every drill run. */
 export const DRILL_METRICS = [
   defineMetric("writeGapMs", "no write was acknowledged for", (run) => run.writes.gapMs),
-  defineMetric("detectedMs", "a Sentinel held the master for down after", (run) => run.marks.detectedMs),
-  defineMetric("promotedMs", "the leading Sentinel saw the new master after", (run) => run.marks.promotedMs),
-  defineMetric("switchedMs", "a majority sent clients to it after", (run) => run.marks.switchedMs),
-  defineMetric("firstWriteMs", "it acknowledged the first write after", (run) => run.marks.firstWriteMs),
-  defineMetric("reconfiguredMs", "all other replicas followed it after", (run) => run.marks.reconfiguredMs),
-  defineMetric("backMs", "the cluster was whole again after", (run) => run.marks.backMs),
+  defineMetric("detectedMs", "a Sentinel held the master for down after", (run) => run.timings.detectedMs),
+  defineMetric(
+    "promotedMs",
+    "the leading Sentinel saw the new master after",
+    (run) => run.timings.promotedMs,
+  ),
+  defineMetric("switchedMs", "a majority sent clients to it after", (run) => run.timings.switchedMs),
+  defineMetric("firstWriteMs", "it acknowledged the first write after", (run) => run.timings.firstWriteMs),
+  defineMetric("reconfiguredMs", "all other replicas followed it after", (run) => run.timings.reconfiguredMs),
+  defineMetric("rejoinedMs", "the cluster was whole again after", (run) => run.timings.rejoinedMs),
   defineMetric("lost", "acknowledged writes lost", (run) => run.writes.lost),
   defineMetric("duplicated", "writes applied twice by a retry", (run) => run.writes.duplicated),
   defineMetric("secondMasterWrites", "writes taken by a second master", (run) => run.secondMaster.writes),

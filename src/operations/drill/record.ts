@@ -39,7 +39,7 @@ export interface SplitBrainWrites {
 export interface RoleTimelineRecord {
   node: NodeId;
   kind: "redis" | "sentinel";
-  stretches: { fromMs: number; toMs: number; state: ObservedRole }[];
+  periods: { fromMs: number; toMs: number; state: ObservedRole }[];
 }
 
 /** How a drill's writing clients find the master: by querying the Sentinels, or through the proxy. */
@@ -114,7 +114,7 @@ export type DrillAlertStatus = { name: AlertName } & (
   | { state: "fired"; afterMs: number }
   /** The alert did not fire, although its condition held for longer than `needsMs`. */
   | { state: "silent"; needsMs: number }
-  | { state: "unknown"; why: string }
+  | { state: "unknown"; reason: string }
 );
 
 /** One check in a drill's result. `ok` is null for a check that is only informational. */
@@ -129,7 +129,7 @@ export interface DrillCheck {
     | "whole"
     | "alert"
     | "dropped";
-  what: string;
+  description: string;
   expected: string;
   measured: string;
   ok: boolean | null;
@@ -145,8 +145,8 @@ export interface DrillRun {
   after: { master: NodeId | null; epoch: number | null };
   promoted: NodeId[];
   /** The nodes that were promoted before the first fault was reverted. */
-  promotedUnhealed: NodeId[];
-  marks: FailoverTimings;
+  promotedDuringFault: NodeId[];
+  timings: FailoverTimings;
   writes: DrillWriteMetrics;
   reads: DrillReadMetrics;
   /** Writes that a node accepted while another node was already master. */
@@ -160,5 +160,5 @@ export interface DrillRun {
   caveat: string | null;
   events: DrillEvent[];
   throughput: DrillThroughput;
-  lanes: RoleTimelineRecord[];
+  roleTimelines: RoleTimelineRecord[];
 }

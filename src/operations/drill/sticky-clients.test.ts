@@ -13,7 +13,10 @@ import { StickyClients } from "./sticky-clients.ts";
 async function measurePausesAfter(reply: string | Error): Promise<number[]> {
   const server = await FakeRedis.start((command) => (command === "SET" ? reply : "OK"));
   onTestFinished(() => server.stop());
-  const topology = mapNodes(buildDefaultCluster().topology, (node) => ({ ...node, reach: server.address }));
+  const topology = mapNodes(buildDefaultCluster().topology, (node) => ({
+    ...node,
+    connectAddress: server.address,
+  }));
   const pauses: number[] = [];
   const controller = new AbortController();
   const sleep: Clock["sleep"] = (ms, signal) => {

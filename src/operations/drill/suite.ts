@@ -21,7 +21,7 @@ import { requireHealthyCluster } from "./trial.ts";
 export interface ScenarioResult {
   id: ScenarioId;
   title: string;
-  shows: string;
+  description: string;
   /** Whether all runs passed; null if the scenario was skipped, with the reason in `skipped`. */
   ok: boolean | null;
   skipped: string | null;
@@ -217,7 +217,7 @@ function createScenarioResult(
   runs: DrillRun[],
   outcome: Pick<ScenarioResult, "ok" | "skipped" | "failed">,
 ): ScenarioResult {
-  return { id, title, shows: description, ...outcome, runs, summary: summarizeDrillRuns(runs) };
+  return { id, title, description, ...outcome, runs, summary: summarizeDrillRuns(runs) };
 }
 
 /**

@@ -56,7 +56,7 @@ export function listUnhealthyNodes({ nodes, sentinels }: Snapshot): NodeId[] {
 export interface DrillStepsOutcome {
   completed: boolean;
   missing: string[];
-  timings: Pick<FailoverTimings, "switchedMs" | "reconfiguredMs" | "backMs">;
+  timings: Pick<FailoverTimings, "switchedMs" | "reconfiguredMs" | "rejoinedMs">;
   /** When the master was made to fail, or else the time of the first fault (monotonic clock, in ms). */
   faultAt: number;
   /**
@@ -74,7 +74,7 @@ export class DrillStepRunner {
   private readonly timings: DrillStepsOutcome["timings"] = {
     switchedMs: null,
     reconfiguredMs: null,
-    backMs: null,
+    rejoinedMs: null,
   };
 
   constructor(
@@ -240,7 +240,7 @@ export class DrillStepRunner {
       await applyTimingToAllSentinels(ctx);
     }
     if (missing.length > 0) return missing;
-    this.timings.backMs = this.getMsSinceFault();
+    this.timings.rejoinedMs = this.getMsSinceFault();
     observer.recordEvent({ node: null, kind: "heal", text: "the cluster is whole again", channel: null });
     const targetWriteCount =
       observer.workload.acknowledged + COOL_DOWN_WRITES * observer.workload.writerCount;

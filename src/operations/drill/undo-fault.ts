@@ -21,7 +21,7 @@ const EXIT_TIMEOUT_MS = 60_000;
  * nodes itself.
  */
 export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise<void> {
-  if (ctx.runtime.restartsByItself === "always") return;
+  if (ctx.runtime.autoRestarts === "always") return;
   const hasExited = async () =>
     (await ctx.runtime.inspect()).some((status) => status.node === node.id && status.pid === null);
   const progress = async () => (await ctx.runtime.getProgress(node.id))?.done;

@@ -19,7 +19,7 @@ const SLO = { writeGapMs: 10_000, lostWrites: 0 };
 const CLEAN_FAILOVER: DrillEvidence = {
   completed: true,
   promoted: ["b"],
-  promotedUnhealed: [],
+  promotedDuringFault: [],
   after: { master: "b", epoch: 1 },
   missing: [],
   secondMaster: { writes: 0, nodes: [], ms: 0 },
@@ -58,7 +58,7 @@ const withAlert = (
   state:
     | { state: "silent"; needsMs: number }
     | { state: "fired"; afterMs: number }
-    | { state: "unknown"; why: string },
+    | { state: "unknown"; reason: string },
 ) => ({
   alert: { name: "RedisFailoverHappened" as const, ...state },
 });
@@ -79,9 +79,9 @@ describe("drill checks", () => {
     ["a missing promotion", "kill", { promoted: [] }, ["promotions"]],
     ["an alert that does not fire", "kill", withAlert({ state: "silent", needsMs: 30_000 }), ["alert"]],
     ["an alert that fires", "kill", withAlert({ state: "fired", afterMs: 31_000 }), []],
-    ["an alert that could not be checked", "kill", withAlert({ state: "unknown", why: "why" }), []],
+    ["an alert that could not be checked", "kill", withAlert({ state: "unknown", reason: "why" }), []],
     ["a double failover", "kill", { promoted: ["b", "c"] }, ["promotions"]],
-    ["a promotion without a quorum", "quorum-loss", { promotedUnhealed: ["b"] }, ["promotions"]],
+    ["a promotion without a quorum", "quorum-loss", { promotedDuringFault: ["b"] }, ["promotions"]],
     ["no promotion without a quorum", "quorum-loss", { promoted: [] }, []],
     ["one promotion after the Sentinels return", "quorum-loss", {}, []],
     ["two promotions after the Sentinels return", "quorum-loss", { promoted: ["b", "a"] }, ["promotions"]],
@@ -247,12 +247,12 @@ describe("drill metrics", () => {
       { at: 10, state: "master" as const },
       { at: 25, state: "down" as const },
     ];
-    expect(
-      toRoleTimelineRecord({ id: "a", kind: "redis" }, periods, { to: 40, zeroAt: 20 }).stretches,
-    ).toEqual([
-      { fromMs: -10, toMs: 5, state: "master" },
-      { fromMs: 5, toMs: 20, state: "down" },
-    ]);
+    expect(toRoleTimelineRecord({ id: "a", kind: "redis" }, periods, { to: 40, zeroAt: 20 }).periods).toEqual(
+      [
+        { fromMs: -10, toMs: 5, state: "master" },
+        { fromMs: 5, toMs: 20, state: "down" },
+      ],
+    );
   });
 
   it("sorts failure reasons by frequency", () => {

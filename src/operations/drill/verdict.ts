@@ -5,7 +5,7 @@ import type { DrillExpectations, MetricCheckMode, DrillScenario } from "./scenar
 /** The measurements from which a drill run's checks are evaluated. */
 export type DrillEvidence = Pick<
   DrillRun,
-  "promoted" | "promotedUnhealed" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
+  "promoted" | "promotedDuringFault" | "writes" | "secondMaster" | "nodes" | "missing" | "after" | "alert"
 > & {
   /** True if every step of the scenario finished without a timeout. */
   completed: boolean;
@@ -42,7 +42,7 @@ function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck
     : "the event that the scenario waits for did not happen";
   return {
     id: "recovered",
-    what: "the cluster takes writes again",
+    description: "the cluster takes writes again",
     expected: "yes",
     measured: ok ? "yes" : `no: ${reason}`,
     ok,
@@ -51,18 +51,18 @@ function checkRecovered({ completed, writes, after }: DrillEvidence): DrillCheck
 
 function checkPromotions(
   { expects }: DrillScenario,
-  { promoted: names, promotedUnhealed }: DrillEvidence,
+  { promoted: names, promotedDuringFault }: DrillEvidence,
 ): DrillCheck {
   const { promotions } = expects;
   const check = {
     id: "promotions",
-    what: "nodes promoted",
+    description: "nodes promoted",
     measured: names.length === 0 ? "none" : `${names.length} (${names.join(", ")})`,
   } as const;
   if (promotions === null) return { ...check, expected: "at most 1", ok: names.length <= 1 };
   if (promotions === "healed") {
     const expected = "none before the Sentinels are back, then at most 1";
-    return { ...check, expected, ok: promotedUnhealed.length === 0 && names.length <= 1 };
+    return { ...check, expected, ok: promotedDuringFault.length === 0 && names.length <= 1 };
   }
   return { ...check, expected: promotions === 0 ? "none" : "exactly 1", ok: names.length === promotions };
 }
@@ -71,7 +71,7 @@ function checkWriteGap(slo: Topology["slo"], mode: MetricCheckMode, { writes }: 
   const { gapMs } = writes;
   return {
     id: "writeGap",
-    what: "longest time without an acknowledged write",
+    description: "longest time without an acknowledged write",
     expected: mode.check ? `at most ${formatSeconds(slo.writeGapMs)}` : `not judged: ${mode.reason}`,
     measured: gapMs === null ? "no write came through" : formatSeconds(gapMs),
     ok: mode.check ? gapMs !== null && gapMs <= slo.writeGapMs : null,
@@ -84,7 +84,7 @@ function checkLostWrites(
   { writes }: DrillEvidence,
 ): DrillCheck {
   const { lost, lostOnDisk, lostReplicated, acknowledged, confirmedBy } = writes;
-  const check = { id: "lostWrites", what: "acknowledged writes lost" } as const;
+  const check = { id: "lostWrites", description: "acknowledged writes lost" } as const;
   if (lost === null || lostOnDisk === null || lostReplicated === null)
     return {
       ...check,
@@ -117,7 +117,7 @@ function checkSplitBrain(
   const { writes, nodes, ms } = splitBrain;
   const check = {
     id: "secondMaster",
-    what: "writes taken by a second master",
+    description: "writes taken by a second master",
     measured: writes === 0 ? "none" : `${writes} within ${ms} ms (${nodes.join(", ")})`,
   } as const;
   if (mode.check === "returning") {
@@ -132,7 +132,7 @@ function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck
   const diverged = nodes.filter(({ node, missing }) => node !== after.master && missing !== writes.lost);
   return {
     id: "replicas",
-    what: "replicas that differ from the master",
+    description: "replicas that differ from the master",
     expected: "none",
     measured: diverged.length === 0 ? "none" : diverged.map((replica) => replica.node).join(", "),
     ok: diverged.length === 0,
@@ -142,7 +142,7 @@ function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck
 function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
   return {
     id: "whole",
-    what: "the cluster is whole again",
+    description: "the cluster is whole again",
     expected: "yes",
     measured: missing.length === 0 ? "yes" : missing.join("; "),
     ok: missing.length === 0,
@@ -155,9 +155,9 @@ function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
  */
 function checkAlertFired({ alert: status }: DrillEvidence): DrillCheck[] {
   if (status === null) return [];
-  const check = { id: "alert", what: `alert ${status.name}` } as const;
+  const check = { id: "alert", description: `alert ${status.name}` } as const;
   if (status.state === "unknown")
-    return [{ ...check, expected: `not judged: ${status.why}`, measured: "not known", ok: null }];
+    return [{ ...check, expected: `not judged: ${status.reason}`, measured: "not known", ok: null }];
   const fired = status.state === "fired";
   const measured = fired ? `fired after ${formatSeconds(status.afterMs)}` : "stayed silent";
   return [{ ...check, expected: "fires", measured, ok: fired }];

@@ -19,7 +19,7 @@ it("closes all subscriptions when one log cannot be read, so that the command ca
   const pointAtFakeRedis = (node: SentinelNode): SentinelNode => ({
     ...node,
     ...redis.address,
-    reach: redis.address,
+    connectAddress: redis.address,
   });
   const [first, ...others] = topology.sentinel.nodes;
   const sentinel = {

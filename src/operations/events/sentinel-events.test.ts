@@ -22,7 +22,7 @@ let notifications: string[];
 beforeEach(async () => {
   sentinel = await FakeRedis.start(() => "OK");
   const [first] = buildDefaultCluster().topology.sentinel.nodes;
-  node = { ...first, ...sentinel.address, reach: sentinel.address };
+  node = { ...first, ...sentinel.address, connectAddress: sentinel.address };
   stop = new AbortController();
   notifications = [];
 });

@@ -45,7 +45,7 @@ async function queryNodeAccess(ctx: Context, node: ClusterNode): Promise<NodeAcc
  * Sends a plaintext PING to the proxy. Any Redis reply, including NOAUTH, means that the proxy forwarded it.
  */
 async function probeProxyPlaintext({ topology: { proxy } }: Context, snapshot: Snapshot): Promise<boolean> {
-  if (proxy === null || !snapshot.companions.some(({ kind, pid }) => kind === "proxy" && pid !== null))
+  if (proxy === null || !snapshot.auxServices.some(({ kind, pid }) => kind === "proxy" && pid !== null))
     return false;
   const options = {
     ...NO_CREDENTIALS,

@@ -21,20 +21,24 @@ export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiag
     const good = backups.find((each) => hasPassedVerification(each));
     return {
       newest: toBackupStatus(backups[0]),
-      newestGood: toBackupStatus(good),
-      ahead: all.slice(backups.length).map(({ id, time }) => ({ id, time: Date.parse(time) })),
-      expectedEveryMs: getLongestScheduleInterval(
+      newestVerified: toBackupStatus(good),
+      futureDated: all.slice(backups.length).map(({ id, time }) => ({ id, time: Date.parse(time) })),
+      expectedIntervalMs: getLongestScheduleInterval(
         topology.backup.schedule,
         topology.backup.timeZone,
         clock.now(),
       ),
     };
   } catch (error) {
-    return { failed: describeError(error) };
+    return { error: describeError(error) };
   }
 }
 
 function toBackupStatus(manifest: BackupManifest | undefined): BackupStatus | null {
   if (manifest === undefined) return null;
-  return { time: Date.parse(manifest.time), bytes: manifest.bytes, good: hasPassedVerification(manifest) };
+  return {
+    time: Date.parse(manifest.time),
+    bytes: manifest.bytes,
+    isVerified: hasPassedVerification(manifest),
+  };
 }

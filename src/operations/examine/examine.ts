@@ -37,7 +37,7 @@ const PROXY_CHECK_TIMEOUT_MS = 2_000;
 export async function collectDiagnostics(
   ctx: Context,
   { sampleIntervalMs = 1_000, root = "/" }: Partial<DiagnosticsOptions> = {},
-): Promise<{ snapshot: Snapshot; examination: ClusterDiagnostics }> {
+): Promise<{ snapshot: Snapshot; diagnostics: ClusterDiagnostics }> {
   const started = await Promise.all(ctx.topology.redis.nodes.map((node) => startNodeDiagnostics(ctx, node)));
   const collectors = started.filter((each) => each !== null);
   try {
@@ -56,7 +56,7 @@ export async function collectDiagnostics(
       const status = snapshot.nodes.find(({ node }) => node === collector.id);
       return collector.finish({
         pid: status?.pid ?? null,
-        masterHost: status?.follows?.host ?? null,
+        masterHost: status?.replicaOf?.host ?? null,
         shouldSampleKeys: selectNodeToSample(snapshot) === collector.id,
         healthCheck: healthChecks.get(collector.id) ?? null,
         files: hasDataByNode.get(collector.id) ?? null,
@@ -65,28 +65,28 @@ export async function collectDiagnostics(
     };
     const nodes = await Promise.all(collectors.filter(({ id }) => isManagedAndUp(snapshot, id)).map(finish));
     const diagnostics: ClusterDiagnostics = {
-      examinedAt: ctx.clock.now(),
+      collectedAt: ctx.clock.now(),
       host: collectHostDiagnostics(root),
       nodes: nodes.filter((each) => each !== null),
       sentinels: sentinels
         .filter((each) => each !== null)
         .filter(({ node }) => isManagedAndUp(snapshot, node)),
       access: await collectAccessDiagnostics(ctx, snapshot),
-      deadAddresses: await findUnreachableAddresses(ctx, snapshot),
-      proxyLeads: await checkProxyReachesMaster(ctx, snapshot),
+      unreachableAddresses: await findUnreachableAddresses(ctx, snapshot),
+      proxyReachesMaster: await checkProxyReachesMaster(ctx, snapshot),
       backups,
       installed,
       service: collectServiceDiagnostics(ctx.topology, snapshot, root),
       serverPath: await findServerPath(ctx),
     };
-    return { snapshot, examination: diagnostics };
+    return { snapshot, diagnostics };
   } finally {
     for (const collector of collectors) collector.close();
   }
 }
 
 async function findServerPath({ runtime }: Context): Promise<string | null> {
-  if (!runtime.runsHere) return null;
+  if (!runtime.isLocal) return null;
   try {
     return await realpath((await runtime.resolveBinary("redis-server")).path);
   } catch {
@@ -98,8 +98,8 @@ async function findServerPath({ runtime }: Context): Promise<string | null> {
  * Returns whether the proxy routes to a master, or null if no proxy is running. Retries briefly, because the
  * proxy may have just started or may still be discovering a new master.
  */
-async function checkProxyReachesMaster(ctx: Context, { companions }: Snapshot): Promise<boolean | null> {
-  const isRunning = companions.some(({ kind, state }) => kind === "proxy" && state === "running");
+async function checkProxyReachesMaster(ctx: Context, { auxServices }: Snapshot): Promise<boolean | null> {
+  const isRunning = auxServices.some(({ kind, state }) => kind === "proxy" && state === "running");
   if (!isRunning) return null;
   const pollOptions = { timeoutMs: PROXY_CHECK_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock };
   return (await pollUntil(() => isProxyRoutingToMaster(ctx), pollOptions)) === true;
@@ -118,7 +118,7 @@ function isManagedAndUp(snapshot: Snapshot, id: NodeId): boolean {
  * a container starts.
  */
 async function checkDataFiles({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
-  if (!runtime.runsHere) return new Map();
+  if (!runtime.isLocal) return new Map();
   const { redis } = await runtime.readRecords();
   return new Map(redis.map(({ node, hasData }) => [node, hasData]));
 }
@@ -174,7 +174,7 @@ function parseAnnouncedAddress(settings: ReadonlyMap<string, string>): SentinelD
 async function findUnreachableAddresses(
   ctx: Context,
   snapshot: Snapshot,
-): Promise<ClusterDiagnostics["deadAddresses"]> {
+): Promise<ClusterDiagnostics["unreachableAddresses"]> {
   const advertised = snapshot.sentinels.flatMap(({ master, replicas }) => [
     ...(master === null ? [] : [master]),
     ...replicas,
@@ -182,7 +182,8 @@ async function findUnreachableAddresses(
   const byKey = new Map(advertised.map(({ host, port }) => [`${host} ${port}`, { host, port }]));
   const probes = [...byKey.values()].map(async (address) => {
     const node = findNodeByAddress(ctx.topology, address.host, address.port);
-    if (node === null || !isNodeUp(snapshot, node.id) || isSameAddress(node.reach, address)) return null;
+    if (node === null || !isNodeUp(snapshot, node.id) || isSameAddress(node.connectAddress, address))
+      return null;
     const reason = await probeTcpAddress(address);
     return reason === null ? null : { ...address, node: node.id, reason };
   });

@@ -104,27 +104,27 @@ async function finishNodeDiagnostics(
   // writes with READONLY.
   const isWrittenTo = measuredRates !== null && measuredRates.readOnlyErrors > 0;
   const normalClients = isWrittenTo ? await redis.call("CLIENT", "LIST", "TYPE", "normal") : "";
-  const { runsHere } = ctx.runtime;
+  const { isLocal } = ctx.runtime;
   const { settings, isMasterAuthValid } = parseConfigReply(config, ctx);
   return {
     node: node.id,
     settings,
-    figures: second.metrics,
+    metrics: second.metrics,
     rates: measuredRates,
-    slow: parseSlowCommands(slowlog),
+    slowLog: parseSlowCommands(slowlog),
     bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
     users: await collectUserDiagnostics(ctx, node, redis, aclList),
-    refusals: parseAclLog(aclLog, ctx.clock.now()),
-    astray: findMisdirectedClients(normalClients).map(({ client }) => client),
+    aclDenials: parseAclLog(aclLog, ctx.clock.now()),
+    misdirectedWriters: findMisdirectedClients(normalClients).map(({ client }) => client),
     replicaBuffers: parseReplicaBuffers(replicaClients),
     clockAheadMs,
     log: await readNodeLogTail(ctx, node.id),
-    fileLimit: runsHere && pid !== null ? await readOpenFileLimit(pid, root) : null,
-    disk: runsHere ? await readDiskSpace(node.dataDir) : null,
-    files,
-    masterLogin: isMasterAuthValid,
+    fileLimit: isLocal && pid !== null ? await readOpenFileLimit(pid, root) : null,
+    disk: isLocal ? await readDiskSpace(node.dataDir) : null,
+    hasDataFiles: files,
+    isMasterAuthValid,
     pendingUsers: await listPendingUsers(ctx, node.id),
-    unknownMaster: await findUnresolvableHost(masterHost),
+    unresolvedMasterHost: await findUnresolvableHost(masterHost),
     healthCheck,
   };
 }
@@ -134,7 +134,7 @@ async function finishNodeDiagnostics(
  * its startup configuration is in its volume, which is only read when it starts.
  */
 async function listPendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
-  const pending = runtime.runsHere ? await runtime.getPendingChanges(id) : [];
+  const pending = runtime.isLocal ? await runtime.getPendingChanges(id) : [];
   return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
 }
 
@@ -156,7 +156,7 @@ function computeRates(first: MetricsSample, second: MetricsSample): NodeActivity
     connections: computeRate("total_connections_received"),
     evicted: computeRate("evicted_keys"),
     readOnlyErrors: computeRate("errorstat_READONLY"),
-    written: computeRate("master_repl_offset"),
+    writtenBytes: computeRate("master_repl_offset"),
   };
 }
 

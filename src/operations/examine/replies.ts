@@ -48,13 +48,13 @@ function hasValidMasterAuth(
   raw: ReadonlyMap<string, string>,
   { topology, secrets }: Context,
 ): boolean | null {
-  const { passwords, also } = secrets;
+  const { passwords, alternatePasswords } = secrets;
   const masterAuth = raw.get("masterauth");
   if (masterAuth === undefined) return null;
   const user = topology.security.auth === "acl" ? "replication" : "";
   if ((raw.get("masteruser") ?? "") !== user) return false;
   if (passwords === null) return masterAuth === "";
-  return masterAuth === passwords.replication || masterAuth === also.replication;
+  return masterAuth === passwords.replication || masterAuth === alternatePasswords.replication;
 }
 
 /** Parses the reply to `ACL LIST`. The result omits anything that would help an attacker guess a password. */
@@ -69,7 +69,12 @@ export function parseAclUsers(reply: unknown, ctx: Context): AclUserDiagnostics[
     const fingerprint = createHash("sha256").update(normalizedRules.join(" ")).digest("hex");
     const [isEnabled, expectedHash] = [rules.includes("on"), expectedHashes.get(name)];
     const rejectsLogin = expectedHash !== undefined && !(isEnabled && rules.includes(expectedHash));
-    return { name, open: isEnabled && rules.includes("nopass"), mark: fingerprint, refused: rejectsLogin };
+    return {
+      name,
+      isPasswordless: isEnabled && rules.includes("nopass"),
+      fingerprint,
+      isRejected: rejectsLogin,
+    };
   });
 }
 
@@ -111,7 +116,7 @@ export function parseAclLog(reply: unknown, now: number): AclDenial[] {
     return [
       {
         reason: fields.get("reason") ?? "",
-        what: fields.get("object") ?? "",
+        object: fields.get("object") ?? "",
         user: fields.get("username") ?? "",
         count: Number(fields.get("count") ?? 1),
         time: now - age * 1000,

@@ -47,7 +47,7 @@ export function collectServiceDiagnostics(
       user,
       missing: parseUnitExecutables(text).filter((program) => !existsSync(program)),
       nodesOutside: [...snapshot.nodes, ...snapshot.sentinels].filter(isOutside).map(({ node }) => node),
-      supervisorPidOutside: isOutside(snapshot.steward) ? snapshot.steward.pid : null,
+      supervisorPidOutside: isOutside(snapshot.supervisor) ? snapshot.supervisor.pid : null,
     };
   }
   return null;

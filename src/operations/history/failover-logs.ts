@@ -26,7 +26,7 @@ export interface SentinelFailoverLog {
   /** The number of Sentinels that agreed that the master was down, and the quorum, such as `3/2`. */
   quorumVotes: string | null;
   /** When the Sentinel received `SENTINEL FAILOVER`. */
-  askedAt: number | null;
+  requestedAt: number | null;
   attemptedAt: number | null;
   electedAt: number | null;
   /** Number of failover attempts by this Sentinel, including the current one. */
@@ -77,7 +77,7 @@ class SentinelLogParser {
       const event = parseSentinelLogEvent(line);
       if (event !== null) this.handleEvent(event, line.time);
       else if (line.message === `Executing user requested FAILOVER of '${this.topology.name}'`)
-        this.pending.askedAt = line.time;
+        this.pending.requestedAt = line.time;
     }
     // The leader announces the promoted replica before it finishes the failover, so report an unfinished
     // failover too.
@@ -166,7 +166,7 @@ function createPendingFailover(attempts: number): PendingFailover {
     downAt: null,
     agreedAt: null,
     quorumVotes: null,
-    askedAt: null,
+    requestedAt: null,
     attemptedAt: null,
     electedAt: null,
     attempts,

@@ -8,7 +8,7 @@ import type { FailoverEvidence } from "./failover-times.ts";
 export interface PromotionExplanation {
   /** The deciding rule of `sentinelSelectSlave` (sentinel.c). */
   rule: PromotionRule | null;
-  why: string | null;
+  reason: string | null;
   /** Approximate replication lag of the promoted replica behind the old master, in bytes. */
   behindBytes: number | null;
   candidates: HistoryCandidate[] | null;
@@ -39,8 +39,8 @@ export function findFailoverInitiator(
   return operation?.by ?? "unknown";
 }
 
-function isFailoverRequest({ kind, askedAt }: HistoryEvent): boolean {
-  return kind === "switchover" || askedAt !== undefined;
+function isFailoverRequest({ kind, requestedAt }: HistoryEvent): boolean {
+  return kind === "switchover" || requestedAt !== undefined;
 }
 
 /**
@@ -84,7 +84,7 @@ export function explainPromotion(
   const choice = candidates === null || to === null ? null : explainPromotionChoice(candidates, to);
   return {
     rule: choice?.rule ?? null,
-    why: choice?.reason ?? null,
+    reason: choice?.reason ?? null,
     behindBytes: candidates?.find((each) => each.node === to)?.lagBytes ?? null,
     candidates,
   };

@@ -99,13 +99,13 @@ function isEpochMismatch(group: FailoverGroup, record: SentinelFailoverLog): boo
   );
 }
 
-function getEarliestTime({ downAt, askedAt, attemptedAt, announcedAt }: SentinelFailoverLog): number {
-  return Math.min(...[downAt, askedAt, attemptedAt, announcedAt].filter((time) => time !== null));
+function getEarliestTime({ downAt, requestedAt, attemptedAt, announcedAt }: SentinelFailoverLog): number {
+  return Math.min(...[downAt, requestedAt, attemptedAt, announcedAt].filter((time) => time !== null));
 }
 
 function addHistoryEvent(groups: FailoverGroup[], event: HistoryEvent & { to: NodeId }): void {
   const { to } = event;
-  const at = event.faultAt ?? event.askedAt ?? event.time;
+  const at = event.faultAt ?? event.requestedAt ?? event.time;
   const epoch = event.epoch ?? null;
   const group =
     groups.find((each) => each.to === to && matchesEpochOrTime(each, { epoch, at })) ??

@@ -21,7 +21,7 @@ export interface FailoverTimes {
   /** A quorum of Sentinels agreed that the master was down. */
   agreed: number | null;
   /** A failover was requested from a Sentinel. */
-  asked: number | null;
+  requested: number | null;
   elected: number | null;
   /** The selected replica became master. */
   promoted: number | null;
@@ -31,7 +31,7 @@ export interface FailoverTimes {
   /** All replicas except the old master were in sync with the new master. */
   reconfigured: number | null;
   /** The old master was in sync again, as a replica of the new master. */
-  back: number | null;
+  rejoined: number | null;
 }
 
 /**
@@ -54,17 +54,18 @@ export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes 
   const getRecordedTime = (name: string) => findMilestoneInHistory(evidence, name);
   const promoted =
     findPromotionEvent(evidence)?.time ?? getRecordedTime("promoted") ?? leader?.promotedAt ?? null;
-  const requestedAt = findEarliest([...sentinelLogs, ...events].map((each) => each.askedAt));
+  const requestedAt = findEarliest([...sentinelLogs, ...events].map((each) => each.requestedAt));
   return {
     detected: findEarliest([...sentinelLogs.map((each) => each.downAt), requestedAt]),
     agreed: findEarliest(sentinelLogs.map((each) => each.agreedAt)),
-    asked: requestedAt,
+    requested: requestedAt,
     elected: leader?.electedAt ?? getRecordedTime("elected"),
     promoted,
-    switched: findMajoritySwitchTime(evidence) ?? getRecordedTime("switched") ?? getRecordedTime("spread"),
+    switched:
+      findMajoritySwitchTime(evidence) ?? getRecordedTime("switched") ?? getRecordedTime("propagated"),
     firstWrite: getRecordedTime("firstWrite"),
     reconfigured: findReconfiguredTime(evidence, promoted) ?? getRecordedTime("reconfigured"),
-    back: findSyncTime(evidence, from, promoted) ?? getRecordedTime("back"),
+    rejoined: findSyncTime(evidence, from, promoted) ?? getRecordedTime("rejoined"),
   };
 }
 
@@ -75,8 +76,8 @@ export function findFailoverStart(
 ): { time: number; countedFrom: FailoverTimeOrigin } {
   const faultAt = evidence.kind === "switchover" ? null : findFaultTime(evidence, times);
   if (faultAt !== null) return { time: faultAt, countedFrom: "fault" };
-  if (times.asked !== null && times.asked === times.detected)
-    return { time: times.asked, countedFrom: "asked" };
+  if (times.requested !== null && times.requested === times.detected)
+    return { time: times.requested, countedFrom: "asked" };
   if (times.detected !== null) return { time: times.detected, countedFrom: "detected" };
   return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
 }
@@ -145,8 +146,8 @@ function findReconfiguredTime(evidence: FailoverEvidence, promotedAt: number | n
 }
 
 function findMilestoneInHistory({ group }: FailoverEvidence, name: string): number | null {
-  for (const { faultAt, askedAt, durationsMs } of group.events) {
-    const base = faultAt ?? askedAt;
+  for (const { faultAt, requestedAt, durationsMs } of group.events) {
+    const base = faultAt ?? requestedAt;
     const ms = durationsMs?.[name];
     if (base !== undefined && ms !== undefined) return base + ms;
   }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
-import { reconstructFailovers, type FailoverRecord } from "./failovers.ts";
+import { buildFailoverTimeline, reconstructFailovers, type FailoverRecord } from "./failovers.ts";
 import type { HistoryEvent } from "../../runtimes/history.ts";
 import { parseLogLine, type LogLine } from "../../runtimes/logs/log-lines.ts";
 
@@ -116,38 +116,38 @@ describe("failover recorded only in Sentinel and node logs", () => {
     expect(expectSingle(reconstruct([], crashLogs))).toMatchObject({
       kind: "failover",
       time: toTimestamp("12:33:32.076"),
-      countedFrom: "fault",
+      timeOrigin: "fault",
       from: "redis-master",
       to: "redis-slave-1",
       epoch: 1,
-      askedBy: "sentinel",
+      initiator: "sentinel",
       cause: "the Sentinels heard nothing of redis-master (3 agreed, 2 had to)",
       leader: "redis-sentinel-3",
       attempts: 1,
       durationsMs: {
         detected: 1605,
         agreed: 1691,
-        asked: null,
+        requested: null,
         elected: 1764,
         promoted: 1925,
         switched: 2296,
         firstWrite: null,
         reconfigured: 3329,
-        back: 3187,
+        rejoined: 3187,
       },
       writeGapMs: null,
     });
   });
 
   it("reports the logged offsets and leaves the priorities unknown", () => {
-    const { chosen } = expectSingle(reconstruct([], crashLogs));
-    expect(chosen.candidates?.map(({ node, offset, priority }) => [node, offset, priority])).toEqual([
+    const { promotion } = expectSingle(reconstruct([], crashLogs));
+    expect(promotion.candidates?.map(({ node, offset, priority }) => [node, offset, priority])).toEqual([
       ["redis-slave-1", 428, null],
       ["redis-slave-2", 308, null],
       ["redis-slave-3", 428, null],
     ]);
-    expect(chosen).toMatchObject({ rule: null, behindBytes: null });
-    expect(chosen.why).toContain("priorities not known");
+    expect(promotion).toMatchObject({ rule: null, behindBytes: null });
+    expect(promotion.reason).toContain("priorities not known");
   });
 
   it("reports a failover that the leader has not finished yet", () => {
@@ -167,13 +167,13 @@ describe("failover recorded only in Sentinel and node logs", () => {
   it("measures from the detection if no replica lost its link (hung master)", () => {
     const nodes = crashLogs.nodes.filter((line) => !line.message.startsWith("Connection"));
     const result = expectSingle(reconstruct([], { ...crashLogs, nodes }));
-    expect(result).toMatchObject({ countedFrom: "detected", time: toTimestamp("12:33:33.681") });
+    expect(result).toMatchObject({ timeOrigin: "detected", time: toTimestamp("12:33:33.681") });
     expect(result.durationsMs).toMatchObject({ detected: 0, promoted: 320 });
   });
 
   it("does not use a much earlier link loss as the start of the failover", () => {
     const nodes = parseLog("redis-slave-2", "12:20:00.000 Connection with master lost.");
-    expect(expectSingle(reconstruct([], { ...crashLogs, nodes })).countedFrom).toBe("detected");
+    expect(expectSingle(reconstruct([], { ...crashLogs, nodes })).timeOrigin).toBe("detected");
   });
 
   it("reports one failover if a Sentinel learned of a later epoch before the switch", () => {
@@ -212,15 +212,15 @@ describe("failover recorded by several sources", () => {
     expect(result).toMatchObject({
       from: "redis-master",
       time: toTimestamp("12:33:32.076"),
-      askedBy: "sentinel",
+      initiator: "sentinel",
       cause: "the Sentinels heard nothing of redis-master (3 agreed, 2 had to)",
       sources: ["steward", "redis-sentinel-3", "redis-sentinel-1", "redis-sentinel-2", "redis-slave-1"],
     });
   });
 
   const requestedEvent = createFailoverEvent("12:33:34.500", {
-    askedAt: toTimestamp("12:33:32.100"),
-    durationsMs: { asked: 2, promoted: 235, spread: 242 },
+    requestedAt: toTimestamp("12:33:32.100"),
+    durationsMs: { requested: 2, promoted: 235, propagated: 242 },
     cause: "master process died; failover started immediately",
     candidates: [
       { node: "redis-slave-1", priority: 100, offset: 500, runId: "a", linked: true, lagBytes: 20 },
@@ -229,34 +229,49 @@ describe("failover recorded by several sources", () => {
   });
   const testEvent = createFailoverEvent("12:33:40", {
     faultAt: toTimestamp("12:33:32.070"),
-    durationsMs: { firstWrite: 271.5, switched: 268.9, reconfigured: 271.1, back: 2057.6, writeGap: 277.8 },
+    durationsMs: {
+      firstWrite: 271.5,
+      switched: 268.9,
+      reconfigured: 271.1,
+      rejoined: 2057.6,
+      writeGap: 277.8,
+    },
     cause: "test-failover (kill): 0 of 204 acknowledged writes lost",
     by: "vedette test-failover",
+  });
+
+  it("uses the supervisor's propagation time as the switch time if there are no Sentinel logs", () => {
+    expect(expectSingle(reconstruct([requestedEvent], NO_LOGS)).durationsMs.switched).toBe(242);
+  });
+
+  it("lists the request once in a timeline that starts with it", () => {
+    const timeline = buildFailoverTimeline(expectSingle(reconstruct([requestedEvent], NO_LOGS)));
+    expect(timeline.map(({ ms }) => ms)).toEqual([0, 235, 242]);
   });
 
   it("merges the supervisor's request with the entry of the test that caused the failover", () => {
     const result = expectSingle(reconstruct([requestedEvent, testEvent], NO_LOGS));
     expect(result).toMatchObject({
       time: toTimestamp("12:33:32.070"),
-      countedFrom: "fault",
-      askedBy: "steward",
+      timeOrigin: "fault",
+      initiator: "steward",
       cause:
         "master process died; failover started immediately; test-failover (kill): 0 of 204 acknowledged writes lost",
       durationsMs: {
         detected: 30,
         agreed: null,
-        asked: 30,
+        requested: 30,
         elected: null,
         promoted: 265,
         switched: 268.9,
         firstWrite: 271.5,
         reconfigured: 271.1,
-        back: 2057.6,
+        rejoined: 2057.6,
       },
       writeGapMs: 277.8,
-      chosen: {
+      promotion: {
         rule: "offset",
-        why: "equal priorities; most advanced offset (120 bytes ahead of redis-slave-2)",
+        reason: "equal priorities; most advanced offset (120 bytes ahead of redis-slave-2)",
         behindBytes: 20,
       },
       sources: ["steward", "vedette test-failover"],
@@ -266,7 +281,7 @@ describe("failover recorded by several sources", () => {
   it("attributes a failover caused by a test to Sentinel if none was requested", () => {
     const result = expectSingle(reconstruct([testEvent], crashLogs));
     expect(result).toMatchObject({
-      askedBy: "sentinel",
+      initiator: "sentinel",
       cause:
         "the Sentinels heard nothing of redis-master (3 agreed, 2 had to); test-failover (kill): 0 of 204 acknowledged writes lost",
       time: toTimestamp("12:33:32.070"),
@@ -290,13 +305,13 @@ describe("failover recorded by several sources", () => {
     );
     expect(result).toMatchObject({
       kind: "switchover",
-      askedBy: "vedette switchover",
+      initiator: "vedette switchover",
       cause: "maintenance",
-      countedFrom: "asked",
+      timeOrigin: "asked",
       time: toTimestamp("12:33:33.700"),
       writeGapMs: 120,
     });
-    expect(result.durationsMs).toMatchObject({ asked: 0, promoted: 301 });
+    expect(result.durationsMs).toMatchObject({ requested: 0, promoted: 301 });
   });
 });
 
@@ -308,9 +323,9 @@ describe("failover initiator", () => {
 
   it("reports an unknown initiator for a request from outside Vedette", () => {
     expect(expectSingle(reconstruct([], { sentinels, nodes: [] }))).toMatchObject({
-      askedBy: "unknown",
+      initiator: "unknown",
       cause: "SENTINEL FAILOVER was sent",
-      countedFrom: "asked",
+      timeOrigin: "asked",
     });
   });
 
@@ -322,7 +337,7 @@ describe("failover initiator", () => {
       durationsMs: { total: 20_000 },
       by: "vedette up",
     };
-    expect(expectSingle(reconstruct([operation], { sentinels, nodes: [] })).askedBy).toBe("vedette up");
+    expect(expectSingle(reconstruct([operation], { sentinels, nodes: [] })).initiator).toBe("vedette up");
   });
 });
 
@@ -340,7 +355,7 @@ describe("multiple failovers", () => {
       [3, "redis-slave-1"],
     ]);
     expect(result[0]?.leader).toBe("redis-sentinel-3");
-    expect(result[2]).toMatchObject({ leader: null, countedFrom: "noticed", askedBy: null });
+    expect(result[2]).toMatchObject({ leader: null, timeOrigin: "noticed", initiator: null });
   });
 
   it("merges records without an epoch only if they are close in time", () => {
@@ -369,7 +384,7 @@ describe("multiple failovers", () => {
       attempts: 2,
       epoch: 1,
       time: toTimestamp("12:33:20"),
-      countedFrom: "detected",
+      timeOrigin: "detected",
     });
   });
 });

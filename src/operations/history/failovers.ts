@@ -26,7 +26,7 @@ export interface FailoverRecord {
   kind: "failover" | "switchover";
   /** Start of the failover (Unix ms). */
   time: number;
-  countedFrom: FailoverTimeOrigin;
+  timeOrigin: FailoverTimeOrigin;
   from: NodeId | null;
   to: NodeId | null;
   epoch: number | null;
@@ -34,7 +34,7 @@ export interface FailoverRecord {
    * Who initiated the failover: `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover,
    * or `unknown` for a request from outside Vedette.
    */
-  askedBy: string | null;
+  initiator: string | null;
   cause: string;
   /** The Sentinel that led the failover. */
   leader: NodeId | null;
@@ -44,7 +44,7 @@ export interface FailoverRecord {
   durationsMs: FailoverTimes;
   /** How long no write was acknowledged. Only tests, drills and switchovers measure this. */
   writeGapMs: number | null;
-  chosen: PromotionExplanation;
+  promotion: PromotionExplanation;
   /** The sources that recorded the failover: Sentinels, nodes, the supervisor (`steward`) or commands. */
   sources: string[];
 }
@@ -76,21 +76,21 @@ function buildFailoverRecord(evidence: FailoverEvidence, history: readonly Histo
   const leader = sentinelLogs.find((each) => each.isLeader);
   const times = computeFailoverTimes(evidence);
   const { time, countedFrom } = findFailoverStart(evidence, times);
-  const initiator = findFailoverInitiator(group, times.asked, history);
+  const initiator = findFailoverInitiator(group, times.requested, history);
   return {
     kind,
     time: Math.round(time),
-    countedFrom,
+    timeOrigin: countedFrom,
     from,
     to,
     epoch,
-    askedBy: initiator,
+    initiator,
     cause: describeFailoverCause(group, initiator),
     leader: leader?.sentinel ?? null,
     attempts: leader?.attempts ?? null,
     durationsMs: toRelativeTimes(time, times),
     writeGapMs: findWriteGapMs(events),
-    chosen: explainPromotion(evidence, times.promoted),
+    promotion: explainPromotion(evidence, times.promoted),
     sources: [
       ...new Set([
         ...events.map((each) => each.by),
@@ -121,24 +121,24 @@ function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
  * write gap. Omits unknown details.
  */
 export function describeFailoverDetails(failover: FailoverRecord): [string, string][] {
-  const { chosen, writeGapMs } = failover;
-  const lagBytes = chosen.behindBytes;
+  const { promotion, writeGapMs } = failover;
+  const lagBytes = promotion.behindBytes;
   const details: [string, string | null][] = [
     ["why", describeCauseAndInitiator(failover)],
-    ["chosen", chosen.why],
+    ["chosen", promotion.reason],
     ["behind", lagBytes === null ? null : `about ${lagBytes} bytes, by the last look at the old master`],
     ["no writes", writeGapMs === null ? null : `for ${writeGapMs} ms`],
   ];
   return details.flatMap(([label, text]) => (text === null || text === "" ? [] : [[label, text]]));
 }
 
-function describeCauseAndInitiator({ cause, askedBy, attempts, leader }: FailoverRecord): string {
+function describeCauseAndInitiator({ cause, initiator, attempts, leader }: FailoverRecord): string {
   const initiatorText =
-    askedBy === null || askedBy === "sentinel"
+    initiator === null || initiator === "sentinel"
       ? ""
-      : askedBy === "unknown"
+      : initiator === "unknown"
         ? "; nobody of ours asked for it"
-        : `; asked by ${askedBy}`;
+        : `; asked by ${initiator}`;
   const leaderText = leader === null ? "" : `; led by ${leader}`;
   return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, at attempt ${attempts}` : ""}`;
 }
@@ -152,27 +152,28 @@ const ORIGIN_LABELS = {
 
 /** Returns the steps of a failover in chronological order, each with its time in ms since the start. */
 export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; text: string }[] {
-  const { countedFrom, durationsMs } = failover;
+  const { timeOrigin, durationsMs } = failover;
   const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
   const labels: Record<keyof FailoverTimes, string> = {
     detected: "it is detected",
     agreed: "a quorum of the Sentinels agrees",
-    asked: "a Sentinel is asked for a failover",
+    requested: "a Sentinel is asked for a failover",
     elected: "a Sentinel is elected to lead",
     promoted: `${to} is master`,
     switched: "a majority of the Sentinels names it",
     firstWrite: "the first write is acknowledged",
     reconfigured: "all other replicas follow it",
-    back: `${from} is back as a replica`,
+    rejoined: `${from} is back as a replica`,
   };
+  const originMilestone = timeOrigin === "asked" ? "requested" : timeOrigin;
   const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
-    .filter((name) => name !== countedFrom)
+    .filter((name) => name !== originMilestone)
     // For a requested failover, detection and request are the same moment, so show only the request.
-    .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.asked)
+    .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.requested)
     .flatMap((name) => {
       const ms = durationsMs[name];
       return ms === null ? [] : [{ ms, text: labels[name] }];
     })
     .sort((a, b) => a.ms - b.ms);
-  return [{ ms: 0, text: ORIGIN_LABELS[countedFrom](from) }, ...milestones];
+  return [{ ms: 0, text: ORIGIN_LABELS[timeOrigin](from) }, ...milestones];
 }

@@ -92,7 +92,7 @@ function formatFailoverRow({
   to,
   epoch,
   cause,
-  askedBy,
+  initiator,
   durationsMs,
 }: FailoverRecord): HistoryRow {
   const { promoted, firstWrite, reconfigured } = durationsMs;
@@ -101,7 +101,7 @@ function formatFailoverRow({
     ["all linked after", reconfigured],
   ];
   const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));
-  const by = askedBy?.startsWith("vedette") === true ? `by ${askedBy}` : "";
+  const by = initiator?.startsWith("vedette") === true ? `by ${initiator}` : "";
   return {
     kind,
     nodes: `${from ?? "?"} → ${to ?? "?"}`,

@@ -39,7 +39,7 @@ it("excludes intentional shutdowns and events of other months from the report", 
   expect(report).toMatchObject({
     availability: 0.9,
     stoppedMs: HOUR,
-    backups: { made: 2, good: 1 },
+    backups: { created: 2, verified: 1 },
     drills: [{ ok: false }, { ok: true }],
   });
   expect(report.gaps.map(({ reason }) => reason)).toEqual(["redis-master was down"]);

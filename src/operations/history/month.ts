@@ -25,8 +25,8 @@ export interface MonthlyReport {
   /** How long the cluster was stopped with `vedette down`, in ms. */
   stoppedMs: number;
   failovers: FailoverRecord[];
-  drills: { time: number; what: string; ok: boolean }[];
-  backups: { made: number; good: number };
+  drills: { time: number; summary: string; ok: boolean }[];
+  backups: { created: number; verified: number };
   /** Number of failovers that lost writes. */
   lostWrites: number;
   roles: ReadonlyMap<NodeId, readonly StatePeriod[]>;
@@ -72,7 +72,7 @@ export function buildMonthlyReport(
       timelines,
       failovers,
       shutdowns,
-      findObservedOutages(history, snapshot.steward.running ? now : null),
+      findObservedOutages(history, snapshot.supervisor.running ? now : null),
     ),
   );
   const stoppedMs = sumSpanDurations(clipAll(shutdowns));
@@ -90,11 +90,11 @@ export function buildMonthlyReport(
     stoppedMs,
     failovers: failovers.filter(({ time }) => time >= span.fromMs && time < span.toMs),
     drills: monthEvents.flatMap(({ kind, time, cause = "" }) =>
-      kind === "drill" ? [{ time, what: cause, ok: cause.includes(": passed") }] : [],
+      kind === "drill" ? [{ time, summary: cause, ok: cause.includes(": passed") }] : [],
     ),
     backups: {
-      made: backups.length,
-      good: backups.filter(({ cause }) => cause?.includes(", verified")).length,
+      created: backups.length,
+      verified: backups.filter(({ cause }) => cause?.includes(", verified")).length,
     },
     // An entry for replayed writes has no epoch, and is not counted.
     lostWrites: monthEvents.filter(({ kind, epoch }) => kind === "lost-writes" && epoch !== undefined).length,
@@ -132,7 +132,7 @@ export function toMonthlyReportJson(month: MonthlyReport) {
     gaps: gaps.map(({ fromMs, toMs, reason }) => ({
       from: toIsoString(fromMs),
       until: toIsoString(toMs),
-      why: reason,
+      reason,
     })),
     failovers: failovers.filter(({ kind }) => kind === "failover").length,
     switchovers: failovers.filter(({ kind }) => kind === "switchover").length,

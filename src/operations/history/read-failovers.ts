@@ -37,7 +37,9 @@ export async function findUnparsableSentinelLogs({ runtime, topology }: Context)
   const unparsable = await Promise.all(
     topology.sentinel.nodes.map(async ({ id }) => {
       const lines = await new LogReader(id, () => runtime.listLogFiles(id)).tail(SAMPLE_LINES);
-      return lines.some(({ message }) => message !== "") && !lines.some(({ stamped }) => stamped) ? [id] : [];
+      return lines.some(({ message }) => message !== "") && !lines.some(({ hasTimestamp }) => hasTimestamp)
+        ? [id]
+        : [];
     }),
   );
   return unparsable.flat();

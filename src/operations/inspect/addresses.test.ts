@@ -30,7 +30,10 @@ it("sends no password to an advertised address that is not in the topology", asy
   servers.push(foreignServer, sentinel);
 
   const { topology } = buildDefaultCluster();
-  const pointAtFakeSentinel = (node: SentinelNode): SentinelNode => ({ ...node, reach: sentinel.address });
+  const pointAtFakeSentinel = (node: SentinelNode): SentinelNode => ({
+    ...node,
+    connectAddress: sentinel.address,
+  });
   const [first, ...others] = topology.sentinel.nodes;
   const nodes = [pointAtFakeSentinel(first), ...others.map(pointAtFakeSentinel)];
   const testTopology = { ...topology, sentinel: { ...topology.sentinel, nodes } } as Topology;

@@ -25,20 +25,20 @@ export interface AddressStatus extends Address {
   /** The node at this address, or null if the address is not in the topology. */
   node: NodeId | null;
   role: AddressRole;
-  toldBy: NodeId[];
+  advertisedBy: NodeId[];
   /** Time to connect and receive a reply to PING, in ms, or null if the probe failed. */
-  answeredMs: number | null;
+  pingMs: number | null;
   error: string | null;
   /**
    * Another address of the same node that is reachable from this host. Set only if the advertised address is
    * not.
    */
-  instead: Address | null;
+  fallbackAddress: Address | null;
 }
 
 export interface AddressReport {
   /** For each Sentinel, the address at which it was queried and the error if it did not reply. */
-  sentinels: { node: NodeId; asked: Address; error: string | null }[];
+  sentinels: { node: NodeId; address: Address; error: string | null }[];
   addresses: AddressStatus[];
 }
 
@@ -57,7 +57,7 @@ export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressRep
   const advertised = replies.flatMap((reply) => reply.advertised);
   const distinct = new Map(advertised.map((each) => [`${each.role} ${each.host} ${each.port}`, each]));
   return {
-    sentinels: replies.map(({ node, address, error }) => ({ node, asked: address, error })),
+    sentinels: replies.map(({ node, address, error }) => ({ node, address, error })),
     addresses: await Promise.all([...distinct.values()].map((each) => probeAddress(ctx, each, advertised))),
   };
 }
@@ -70,13 +70,13 @@ export function getRequiredNatMap(
   topology: Topology,
   { addresses }: AddressReport,
 ): Record<string, Address> | null {
-  if (addresses.every(({ instead }) => instead === null)) return null;
+  if (addresses.every(({ fallbackAddress }) => fallbackAddress === null)) return null;
   return createNatMap(topology);
 }
 
 async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
   const { name } = ctx.topology;
-  const sentinel = { node: node.id, address: node.reach };
+  const sentinel = { node: node.id, address: node.connectAddress };
   try {
     const [master, replicas, peers] = await withNode(ctx, node, (redis) =>
       redis.callPipelined([
@@ -121,24 +121,24 @@ async function probeAddress(
     port,
     node: node?.id ?? null,
     role,
-    toldBy: matching.map(({ sentinel }) => sentinel),
+    advertisedBy: matching.map(({ sentinel }) => sentinel),
     ...probe,
-    instead: probe.error === null || node === null ? null : await findFallbackAddress(ctx, node),
+    fallbackAddress: probe.error === null || node === null ? null : await findFallbackAddress(ctx, node),
   };
 }
 
 async function findFallbackAddress(
   ctx: Context,
-  { host, port, reach }: ClusterNode,
+  { host, port, connectAddress }: ClusterNode,
 ): Promise<Address | null> {
-  if (reach.host === host && reach.port === port) return null;
-  return (await ping(ctx, reach)).error === null ? reach : null;
+  if (connectAddress.host === host && connectAddress.port === port) return null;
+  return (await ping(ctx, connectAddress)).error === null ? connectAddress : null;
 }
 
 async function ping(
   ctx: Context,
   address: Address,
-): Promise<{ answeredMs: number | null; error: string | null }> {
+): Promise<{ pingMs: number | null; error: string | null }> {
   const startedAt = ctx.clock.monotonic();
   try {
     const access = getCredentialsForAddress(ctx.topology, address, ctx.access);
@@ -149,8 +149,8 @@ async function ping(
         if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
       }),
     );
-    return { answeredMs: ctx.clock.monotonic() - startedAt, error: null };
+    return { pingMs: ctx.clock.monotonic() - startedAt, error: null };
   } catch (error) {
-    return { answeredMs: null, error: describeError(error) };
+    return { pingMs: null, error: describeError(error) };
   }
 }

@@ -94,8 +94,8 @@ function isReachable(status: RedisStatus | SentinelStatus): boolean {
   return status.state === "up" || status.state === "loading";
 }
 
-function suggestNextStep({ node, authError, pid, foreign }: RedisStatus | SentinelStatus): string {
-  if (foreign !== null) return getForeignListenerHint(foreign);
+function suggestNextStep({ node, authError, pid, foreignListener }: RedisStatus | SentinelStatus): string {
+  if (foreignListener !== null) return getForeignListenerHint(foreignListener);
   if (authError)
     return "the node runs with another password than security of vedette.yaml says: vedette restart --all-at-once has all nodes take it";
   return pid === null ? `start it with \`vedette start ${node}\`` : `look at \`vedette logs ${node}\``;
@@ -118,8 +118,8 @@ function describeCurrentRole(
     : "calls itself master, but the Sentinels do not name it";
 }
 
-function describeReplicationLink(topology: Topology, { follows, link, lagBytes }: RedisStatus): string {
-  const master = follows === null ? "" : ` of ${formatNodeOrAddress(topology, follows)}`;
+function describeReplicationLink(topology: Topology, { replicaOf, link, lagBytes }: RedisStatus): string {
+  const master = replicaOf === null ? "" : ` of ${formatNodeOrAddress(topology, replicaOf)}`;
   if (link !== "up") return `${master} (link ${link ?? "unknown"})`;
   return `${master} (${lagBytes === null ? "linked" : `${lagBytes} bytes behind`})`;
 }

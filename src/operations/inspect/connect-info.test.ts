@@ -8,11 +8,11 @@ const { topology } = parseTopology(
   "/vedette.yaml",
   "vedette.yaml",
 );
-const [master, replica] = topology.redis.nodes.map(({ id, host, port, reach }) => ({
+const [master, replica] = topology.redis.nodes.map(({ id, host, port, connectAddress }) => ({
   id,
   host,
   port,
-  reach,
+  connectAddress,
 }));
 if (master === undefined || replica === undefined) throw new Error("two nodes");
 
@@ -24,39 +24,42 @@ const createAddressStatus = (
   port,
   node: id,
   role: "master",
-  toldBy: ["redis-sentinel-1"],
-  answeredMs: 1,
+  advertisedBy: ["redis-sentinel-1"],
+  pingMs: 1,
   error: null,
-  instead: null,
+  fallbackAddress: null,
   ...overrides,
 });
 const createSentinelResults = (error: string | null): AddressReport["sentinels"] =>
-  topology.sentinel.nodes.map(({ id, reach }) => ({ node: id, asked: reach, error }));
+  topology.sentinel.nodes.map(({ id, connectAddress }) => ({ node: id, address: connectAddress, error }));
 
 describe("client addresses", () => {
   it("uses the advertised addresses if they are reachable from this host", () => {
     const addresses = [createAddressStatus(replica, {}), createAddressStatus(master, { role: "replica" })];
     const result = resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses });
     expect(result).toMatchObject({ master: { host: replica.host, port: replica.port }, nat: [] });
-    expect(result.sentinels).toEqual(topology.sentinel.nodes.map(({ reach }) => reach));
+    expect(result.sentinels).toEqual(topology.sentinel.nodes.map(({ connectAddress }) => connectAddress));
   });
 
   it("maps every address if one node is reachable only through a fallback address", () => {
-    const viaFallback = { answeredMs: null, error: "timed out", instead: replica.reach };
+    const viaFallback = { pingMs: null, error: "timed out", fallbackAddress: replica.connectAddress };
     const addresses = [
       createAddressStatus(replica, viaFallback),
       createAddressStatus(master, { role: "replica" }),
     ];
     const result = resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses });
-    expect(result.master).toEqual(replica.reach);
+    expect(result.master).toEqual(replica.connectAddress);
     expect(result.nat).toHaveLength(5);
-    expect(result.nat).toContainEqual({ told: { host: master.host, port: master.port }, use: master.reach });
+    expect(result.nat).toContainEqual({
+      advertised: { host: master.host, port: master.port },
+      reachable: master.connectAddress,
+    });
   });
 
   it("uses the master that most Sentinels report if they disagree", () => {
     const addresses = [
       createAddressStatus(master, {}),
-      createAddressStatus(replica, { toldBy: ["redis-sentinel-2", "redis-sentinel-3"] }),
+      createAddressStatus(replica, { advertisedBy: ["redis-sentinel-2", "redis-sentinel-3"] }),
     ];
     expect(
       resolveClientAddresses(topology, { sentinels: createSentinelResults(null), addresses }).master?.port,

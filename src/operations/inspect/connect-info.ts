@@ -35,7 +35,8 @@ export async function fetchConnectInfo(ctx: Context): Promise<ConnectInfo> {
     reachableSentinels: report.sentinels.filter(({ error }) => error === null).length,
     unreachable: report.addresses
       .filter(
-        ({ answeredMs, instead, role }) => answeredMs === null && instead === null && role !== "sentinel",
+        ({ pingMs, fallbackAddress, role }) =>
+          pingMs === null && fallbackAddress === null && role !== "sentinel",
       )
       .map(({ host, port }) => `${host}:${port}`),
     proxy: getProxyAddresses(ctx.topology),
@@ -59,7 +60,7 @@ export function resolveClientAddresses(topology: Topology, report: AddressReport
   const needsNat = getRequiredNatMap(topology, report) !== null;
   const advertisedMaster = report.addresses
     .filter(({ role }) => role === "master")
-    .toSorted((a, b) => b.toldBy.length - a.toldBy.length)[0];
+    .toSorted((a, b) => b.advertisedBy.length - a.advertisedBy.length)[0];
   // Never direct a client to a server outside the topology, even a master: the client would send it the
   // password.
   const node = advertisedMaster && findNodeByAddress(topology, advertisedMaster.host, advertisedMaster.port);
@@ -67,7 +68,7 @@ export function resolveClientAddresses(topology: Topology, report: AddressReport
     advertisedMaster && { host: advertisedMaster.host, port: advertisedMaster.port };
   return {
     sentinels: defaults.sentinels,
-    master: (needsNat ? node?.reach : directAddress) ?? null,
+    master: (needsNat ? node?.connectAddress : directAddress) ?? null,
     nat: needsNat ? defaults.nat : [],
   };
 }
@@ -81,18 +82,18 @@ export function toConnectInfoJson(
   return {
     schema: 1,
     cluster: name,
-    answering: info.reachableSentinels,
-    unreached: info.unreachable,
+    reachableSentinels: info.reachableSentinels,
+    unreachable: info.unreachable,
     sentinels,
     master,
     nat,
     auth,
     tls,
-    patience: timeouts,
+    timeouts,
     proxy: info.proxy,
     clients: (selectedClient === null ? CLIENT_SNIPPETS : [selectedClient]).map((client) => ({
       name: client.name,
-      what: client.description,
+      description: client.description,
       language: client.language,
       code: client.render(info.cluster),
     })),

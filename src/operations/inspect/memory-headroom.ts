@@ -47,6 +47,6 @@ function formatSize(bytes: number): string {
  * Returns the memory available to the nodes. Cgroup limits are read only for local processes, because
  * containers have their own cgroups.
  */
-export function readFreeMemory({ runsHere }: Runtime, leaving: readonly ExitingProcess[] = []): FreeMemory {
-  return computeFreeMemory((path) => (runsHere ? tryReadText(`/${path}`) : null), freemem(), leaving);
+export function readFreeMemory({ isLocal }: Runtime, leaving: readonly ExitingProcess[] = []): FreeMemory {
+  return computeFreeMemory((path) => (isLocal ? tryReadText(`/${path}`) : null), freemem(), leaving);
 }

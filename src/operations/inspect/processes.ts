@@ -31,8 +31,8 @@ export function buildProcessRows(
       startedAt: supervisor.startedAt,
       reason: null,
       // The supervisor is expected to run only if at least one other process is.
-      wanted: processes.some(({ wanted }) => wanted),
-      gaveUp: false,
+      shouldRun: processes.some(({ shouldRun }) => shouldRun),
+      isInBackoff: false,
     }),
   ];
 }
@@ -43,18 +43,20 @@ export function toProcessListJson(cluster: string, rows: readonly ProcessRow[], 
     schema: 1,
     cluster,
     observedAt: new Date(now).toISOString(),
-    processes: rows.map(({ node, kind, pid, state, reason, wanted, gaveUp, startedAt, rssBytes, cpuMs }) => ({
-      node,
-      kind,
-      pid,
-      state,
-      reason,
-      wanted,
-      gaveUp,
-      startedAt: startedAt === null ? null : new Date(startedAt).toISOString(),
-      uptimeSeconds: startedAt === null ? null : Math.max(0, Math.round((now - startedAt) / 1000)),
-      rssBytes,
-      cpuSeconds: cpuMs === null ? null : cpuMs / 1000,
-    })),
+    processes: rows.map(
+      ({ node, kind, pid, state, reason, shouldRun, isInBackoff, startedAt, rssBytes, cpuMs }) => ({
+        node,
+        kind,
+        pid,
+        state,
+        reason,
+        shouldRun,
+        isInBackoff,
+        startedAt: startedAt === null ? null : new Date(startedAt).toISOString(),
+        uptimeSeconds: startedAt === null ? null : Math.max(0, Math.round((now - startedAt) / 1000)),
+        rssBytes,
+        cpuSeconds: cpuMs === null ? null : cpuMs / 1000,
+      }),
+    ),
   };
 }

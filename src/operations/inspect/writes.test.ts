@@ -3,7 +3,7 @@ import { createClusterBuilder } from "../../../test/kit/cluster.ts";
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { evaluateServingChecks } from "./writes.ts";
 
-const WRITES_OK = { ok: true, reason: null, since: null, tookMs: 1 };
+const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 1 };
 
 const createSnapshot = (firstLink: "up" | "down", secondLink: "up" | "down") =>
   createClusterBuilder()

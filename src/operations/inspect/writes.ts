@@ -21,7 +21,7 @@ export interface WriteAvailability {
   /** When writes started to fail (Unix ms), or null if that was not recorded. */
   since: number | null;
   /** Duration of the write probe, in ms, or null if it failed. */
-  tookMs: number | null;
+  latencyMs: number | null;
 }
 
 /** Converts write availability to its JSON output form, with times in ISO 8601 (UTC). */
@@ -60,14 +60,14 @@ const WRITE_ERROR_REASONS: Record<string, string> = {
 export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): Promise<WriteAvailability> {
   const { master, nodes } = snapshot;
   const externalMaster =
-    master !== null && isExternalMaster(snapshot, master) ? { ...master, reach: master } : null;
+    master !== null && isExternalMaster(snapshot, master) ? { ...master, connectAddress: master } : null;
   const id =
     externalMaster === null ? (master?.node ?? null) : `${externalMaster.host}:${externalMaster.port}`;
   const node = externalMaster ?? (id === null ? null : findNode(ctx.topology, id));
   // Skip the probe if a different node may be listening at the topology's address. Never send the password to
   // an address outside the topology.
   const unknownReason =
-    snapshot.elsewhere ?? (master !== null && node === null ? describeMissingMaster(snapshot) : null);
+    snapshot.addressMismatch ?? (master !== null && node === null ? describeMissingMaster(snapshot) : null);
   if (unknownReason !== null) return createUnknownResult(unknownReason);
   if (id === null || node === null) return createFailedResult(describeMissingMaster(snapshot), null);
   const state = nodes.find((each) => each.node === id)?.state;
@@ -79,7 +79,7 @@ export async function probeWriteAvailability(ctx: Context, snapshot: Snapshot): 
   const startedAt = clock.monotonic();
   const response = await queryNodeBatch({ ...node, id }, [command], options);
   if ("replies" in response)
-    return { ok: true, reason: null, since: null, tookMs: clock.monotonic() - startedAt };
+    return { ok: true, reason: null, since: null, latencyMs: clock.monotonic() - startedAt };
   const errorCode = response.error.reply;
   if (errorCode === null)
     return createFailedResult(`the master ${id} does not answer`, await readOutageStart(ctx, snapshot));
@@ -95,21 +95,21 @@ const createUnknownResult = (reason: string): WriteAvailability => ({
   ok: null,
   reason,
   since: null,
-  tookMs: null,
+  latencyMs: null,
 });
 const createFailedResult = (reason: string, since: number | null): WriteAvailability => ({
   ok: false,
   reason,
   since,
-  tookMs: null,
+  latencyMs: null,
 });
 
 /**
  * Returns the start of the write outage that the supervisor recorded. Returns null if no supervisor is
  * running, because the record could then be stale.
  */
-async function readOutageStart({ runtime }: Context, { steward }: Snapshot): Promise<number | null> {
-  return steward.running ? ((await runtime.store.read(WRITE_OUTAGE_RECORD))?.since ?? null) : null;
+async function readOutageStart({ runtime }: Context, { supervisor }: Snapshot): Promise<number | null> {
+  return supervisor.running ? ((await runtime.store.read(WRITE_OUTAGE_RECORD))?.since ?? null) : null;
 }
 
 async function findNodeDownTime({ runtime }: Context, id: NodeId): Promise<number | null> {

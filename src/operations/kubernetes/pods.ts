@@ -40,45 +40,40 @@ export const restartPodsOperation: Operation<
       waitMs === null ? STARTUP_TIMEOUT : `${waitMs}ms`,
     );
     // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
-    const { out, complaint: stderr } = await tryRunInSupervisorPod(
-      topology,
-      action,
-      "sentinel-status",
-      "--json",
-    );
-    if (out === "") throw new VedetteError(`${action}: ${stderr}`, { next: "vedette status" });
-    const master = (JSON.parse(out) as Pick<Snapshot, "master">).master?.node ?? null;
+    const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
+    if (stdout === "") throw new VedetteError(`${action}: ${stderr}`, { next: "vedette status" });
+    const master = (JSON.parse(stdout) as Pick<Snapshot, "master">).master?.node ?? null;
     return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
   },
 };
 
 async function proposeRestart(topology: Topology, node: NodeId | null): Promise<Proposal<RestartPlan>> {
   const argv = ["restart", ...(node === null ? [] : [requireNode(topology, node).id]), "--dry-run", "--json"];
-  const {
-    code,
-    out,
-    complaint: stderr,
-  } = await tryRunInSupervisorPod(topology, `restarting ${topology.name}`, ...argv);
+  const { code, stdout, stderr } = await tryRunInSupervisorPod(
+    topology,
+    `restarting ${topology.name}`,
+    ...argv,
+  );
   // Pass the error on unchanged: it already includes the suggested command.
   if (code !== 0) throw new (code === 2 ? UsageError : VedetteError)(stderr.replace(/^vedette: /m, ""));
-  const { way, order, handsOver, asMaster, costs, question } = JSON.parse(out) as RestartPlan & {
+  const { strategy, order, switchoverFrom, asMaster, costs, question } = JSON.parse(stdout) as RestartPlan & {
     question: ConfirmationPrompt | null;
   };
-  return { plan: { way, order, handsOver, costs, ...(asMaster && { asMaster }) }, question };
+  return { plan: { strategy, order, switchoverFrom, costs, ...(asMaster && { asMaster }) }, question };
 }
 
 /** Stops all pods and keeps their volumes. */
 export const stopPodsOperation: Operation<
   null,
   object,
-  { state: "down"; seconds: number; kept: string },
+  { state: "down"; seconds: number; retainedData: string },
   KubectlContext
 > = {
   propose: async () => ({ plan: {}, question: null }),
   run: async ({ topology }) => {
     const startedAt = performance.now();
     await scaleClusterToZero(topology);
-    return { state: "down", seconds: secondsSince(startedAt), kept: "its data is on its disks" };
+    return { state: "down", seconds: secondsSince(startedAt), retainedData: "its data is on its disks" };
   },
 };
 

@@ -62,8 +62,8 @@ export async function startOnKubernetes(
  */
 async function startStoppedNodes(topology: Topology, report: (line: string) => void): Promise<void> {
   const output = await runInSupervisorPod(topology, "looking for stopped nodes", "ps", "--json");
-  const { processes } = JSON.parse(output) as { processes: { node: NodeId; wanted: boolean }[] };
-  for (const { node } of processes.filter(({ wanted }) => !wanted)) {
+  const { processes } = JSON.parse(output) as { processes: { node: NodeId; shouldRun: boolean }[] };
+  for (const { node } of processes.filter(({ shouldRun }) => !shouldRun)) {
     report(`starts ${node}`);
     await runInSupervisorPod(topology, `starting ${node}`, "start", node);
   }
@@ -83,7 +83,7 @@ async function prepareImageUpgrade(
   isRollback: boolean,
 ): Promise<void> {
   if (images !== null) checkImageChange(topology, images, topology.docker.images.redis);
-  if (images?.isWhole !== true || images.now === topology.docker.images.redis) return;
+  if (images?.isRolledOut !== true || images.current === topology.docker.images.redis) return;
   const [{ id }] = topology.redis.nodes;
   const action = `making ${id} master before the upgrade`;
   const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
@@ -91,7 +91,7 @@ async function prepareImageUpgrade(
     report(`makes ${id} master, whose pod is the last to be replaced`);
     await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
   }
-  if (!isRollback) await recordRollbackImage(topology, images.now);
+  if (!isRollback) await recordRollbackImage(topology, images.current);
 }
 
 /**
@@ -102,11 +102,11 @@ async function prepareImageUpgrade(
  */
 function checkImageChange(
   { name }: Topology,
-  { now, previous, isWhole }: DeployedImages,
+  { current, previous, isRolledOut }: DeployedImages,
   to: string,
 ): PreflightReport | null {
   // After an interrupted upgrade the master, which is replaced last, can still run the previous image.
-  if (to === now || (!isWhole && to === previous)) return null;
+  if (to === current || (!isRolledOut && to === previous)) return null;
   const describeImage = (image: string) => ({
     ...parseImageRelease(image),
     settings: null,
@@ -115,7 +115,7 @@ function checkImageChange(
   });
   const report = buildPreflightReport({
     kind: "upgrade",
-    source: describeImage(now),
+    source: describeImage(current),
     clients: [],
     targets: [describeImage(to)],
     // Private images and tags such as `latest` do not identify a release. The report shows their
@@ -169,12 +169,12 @@ export const upgradePodsOperation: Operation<
 > = {
   propose: async ({ topology }, request) => {
     const images = await requireRunningImages(topology);
-    const [from, to] = [images.now, resolveTargetImage(topology, request, images)];
+    const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
     prepareServerChange(topology, to); // throws if the image name is invalid
     const preflight = checkImageChange(topology, images, to);
     const changeRisks = [
       "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
-      ...(images.isWhole ? [] : [PODS_NOT_READY_RISK]),
+      ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
     ];
     const costs = from === to ? [] : changeRisks;
     const question = createImpactPrompt(
@@ -184,11 +184,12 @@ export const upgradePodsOperation: Operation<
     return { plan: { images: { from, to }, costs, preflight }, question };
   },
   run: async (ctx, { rollback }, { images, costs, preflight }) => {
-    const { now, isWhole } = await requireRunningImages(ctx.topology);
+    const { current, isRolledOut } = await requireRunningImages(ctx.topology);
     const createRefusal = (reason: string) =>
       createRefusalError(`upgrading ${ctx.topology.name}: ${reason}`, "vedette status, then type it again");
-    if (now !== images.from) throw createRefusal(`its pods have ${now} by now, and no longer ${images.from}`);
-    if (now !== images.to && !isWhole && !costs.includes(PODS_NOT_READY_RISK))
+    if (current !== images.from)
+      throw createRefusal(`its pods have ${current} by now, and no longer ${images.from}`);
+    if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
       throw createRefusal(`by now ${PODS_NOT_READY_RISK}`);
     const { topology, write } = prepareServerChange(ctx.topology, images.to);
     if (images.to !== ctx.topology.docker.images.redis) write();

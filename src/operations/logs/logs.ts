@@ -106,7 +106,7 @@ async function searchLogFile(node: NodeId, file: string, pattern: RegExp, since:
   const lines = text.slice(0, text.lastIndexOf("\n") + 1).split("\n");
   const last = parseLogLine(
     node,
-    lines.findLast((line) => parseLogLine(node, line, null).stamped) ?? "",
+    lines.findLast((line) => parseLogLine(node, line, null).hasTimestamp) ?? "",
     null,
   );
   const shift = inferTimeZoneShiftMs(last.time, modifiedAt);

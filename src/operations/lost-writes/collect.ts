@@ -88,8 +88,8 @@ async function storeLostWrites(
   tail: UnreplicatedTail,
 ): Promise<lostWritesSchema | null> {
   const { node, divergence } = tail;
-  const { increments, place: position } = await locateUnreplicatedWrites(ctx, tail);
-  const unrecoverable = tail.files.length === 0 && position === null ? divergence.gone : 0;
+  const { increments, position } = await locateUnreplicatedWrites(ctx, tail);
+  const unrecoverable = tail.files.length === 0 && position === null ? divergence.minLostChanges : 0;
   const entry: lostWritesSchema = {
     schema: 1,
     // The ID derives from the failover, so a retry after an interruption overwrites the same entry.
@@ -98,13 +98,13 @@ async function storeLostWrites(
     epoch: divergence.epoch,
     node: node.id,
     to: divergence.to,
-    from: divergence.place?.observedAt ?? divergence.at,
+    from: divergence.aofPosition?.observedAt ?? divergence.at,
     until: divergence.at,
     commands: null,
-    doubtful: 0,
-    gone: unrecoverable,
+    uncertainCount: 0,
+    unrecoverable,
     bytes: 0,
-    missing:
+    incompleteReason:
       unrecoverable === 0
         ? "nobody can tell any more where they begin"
         : `${node.id} had them in memory alone: it has no append-only file`,
@@ -132,14 +132,14 @@ async function storeLostWrites(
 async function locateUnreplicatedWrites(
   ctx: Context,
   tail: UnreplicatedTail,
-): Promise<{ increments: AofIncrement[]; place: DivergencePosition | null }> {
+): Promise<{ increments: AofIncrement[]; position: DivergencePosition | null }> {
   const stream = getSavedStreamBlob(ctx.runtime.store, tail.divergence);
   if (await stream.exists()) {
     const read = async () => stream.read();
-    return { increments: [{ bytes: 0, read }], place: { file: 0, at: 0, db: 0 } };
+    return { increments: [{ bytes: 0, read }], position: { fileIndex: 0, byteOffset: 0, db: 0 } };
   }
   const layout = await readAofLayout(ctx, tail);
-  return { increments: layout.increments, place: await locateDivergence(tail.divergence, layout) };
+  return { increments: layout.increments, position: await locateDivergence(tail.divergence, layout) };
 }
 
 /**
@@ -203,9 +203,9 @@ async function copyLostCommands(
         return;
       commandCount += 1;
       if (keys.size >= MAX_TRACKED_KEYS) return;
-      for (const id of findReplayKeys(table, { db: command.db ?? position.db, words: command.words }) ?? []) {
+      for (const id of findReplayKeys(table, { db: command.db ?? position.db, argv: command.argv }) ?? []) {
         keys.add(id);
-        if (scannedCount <= (position.doubtful ?? 0)) uncertainKeys.add(id);
+        if (scannedCount <= (position.uncertainCommands ?? 0)) uncertainKeys.add(id);
       }
     },
   });
@@ -214,8 +214,8 @@ async function copyLostCommands(
   async function* readLostBytes(): AsyncGenerator<Buffer> {
     yield encodeRespCommand(["SELECT", String(position.db)]);
     for (const [index, increment] of increments.entries()) {
-      let skip = index === position.file ? position.at : 0;
-      if (index < position.file) continue;
+      let skip = index === position.fileIndex ? position.byteOffset : 0;
+      if (index < position.fileIndex) continue;
       for await (const chunk of await increment.read()) {
         const part = chunk.subarray(Math.min(skip, chunk.length));
         skip -= chunk.length - part.length;
@@ -235,9 +235,9 @@ async function copyLostCommands(
   }
   return {
     commands: commandCount,
-    doubtful: Math.min(commandCount, position.doubtful ?? 0),
+    uncertainCount: Math.min(commandCount, position.uncertainCommands ?? 0),
     bytes: scan.completeBytes,
-    missing: bytes > maxBytes ? `there were more than lostWrites.maxSize allows` : null,
+    incompleteReason: bytes > maxBytes ? `there were more than lostWrites.maxSize allows` : null,
     ...(scan.firstTime !== null && { from: scan.firstTime * 1000 }),
     ...(scan.lastTime !== null && { until: scan.lastTime * 1000 }),
   };

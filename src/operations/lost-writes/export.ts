@@ -13,8 +13,8 @@ export async function* encodeLostWritesForExport(
   table: CommandTable,
   omitted: Set<string>,
 ): AsyncGenerator<Buffer> {
-  const isForbidden = ({ words }: StoredCommand) => {
-    const info = findCommand(table, words);
+  const isForbidden = ({ argv }: StoredCommand) => {
+    const info = findCommand(table, argv);
     return info === null || !isDataWrite(info);
   };
   for await (const unit of groupIntoReplayUnits(commands, table)) {

@@ -30,9 +30,9 @@ function getFingerprints(...commands: string[]): string[] {
 }
 
 function createDivergence(
-  place: DivergencePoint["place"],
+  place: DivergencePoint["aofPosition"],
   ending: string[],
-  around: DivergencePoint["around"] = null,
+  around: DivergencePoint["checkpoints"] = null,
 ): DivergencePoint {
   return {
     epoch: 1,
@@ -40,13 +40,13 @@ function createDivergence(
     to: "b",
     at: 0,
     offset: 0,
-    place,
-    around,
-    ending,
+    aofPosition: place,
+    checkpoints: around,
+    lastSharedCommands: ending,
     db: null,
-    gone: 0,
+    minLostChanges: 0,
     replId: null,
-    copied: null,
+    didFullResync: null,
   };
 }
 
@@ -57,12 +57,14 @@ async function findLostText(divergence: DivergencePoint, ...files: string[]): Pr
     increments: files.map(createIncrement),
   });
   if (position === null) return null;
-  return [files[position.file]?.slice(position.at), ...files.slice(position.file + 1)].join("");
+  return [files[position.fileIndex]?.slice(position.byteOffset), ...files.slice(position.fileIndex + 1)].join(
+    "",
+  );
 }
 
 const createCheckpoint = (text: string, commands: number, rewritten = BASE_BYTES) => ({
   bytes: (rewritten === 0 ? 0 : BASE_BYTES) + text.length,
-  rewritten,
+  baseBytes: rewritten,
   commands,
   observedAt: 0,
 });
@@ -120,19 +122,19 @@ describe("locating the divergence point", () => {
       encodeSet("b") + encodeSet("c"),
       encodeSet("d") + encodeSet("e"),
     ];
-    const createBounds = (stream: number, after: NonNullable<DivergencePoint["around"]>["after"]) => ({
+    const createBounds = (stream: number, after: NonNullable<DivergencePoint["checkpoints"]>["after"]) => ({
       bytes: BASE_BYTES + before.length,
-      rewritten: BASE_BYTES,
-      seenAt: 0,
-      stream,
+      baseBytes: BASE_BYTES,
+      observedAt: 0,
+      streamBytes: stream,
       after,
     });
     const createSecondObservation = (text: string, overheadBytes: number) => ({
       bytes: BASE_BYTES + before.length + text.length,
-      stream: text.length + overheadBytes,
+      streamBytes: text.length + overheadBytes,
     });
     const files = [before + common, encodeCommand("SELECT", "0") + unreplicated];
-    const locate = async (bounds: DivergencePoint["around"]) =>
+    const locate = async (bounds: DivergencePoint["checkpoints"]) =>
       locateDivergence(createDivergence(null, [], bounds), {
         baseBytes: BASE_BYTES,
         increments: files.map(createIncrement),
@@ -141,7 +143,7 @@ describe("locating the divergence point", () => {
     it("finds the exact position if the stream contained only writes", async () => {
       const bounds = createBounds(common.length, createSecondObservation(common, 0));
       expect(await findLostText(createDivergence(null, [], bounds), ...files)).toBe(files[1]);
-      expect(await locate(bounds)).toMatchObject({ doubtful: 0 });
+      expect(await locate(bounds)).toMatchObject({ uncertainCommands: 0 });
     });
 
     it("errs on the early side if the position of other stream traffic is unknown", async () => {
@@ -153,11 +155,11 @@ describe("locating the divergence point", () => {
         createSecondObservation(common + select + encodeSet("d"), pingBytes - select.length),
       );
       expect(await findLostText(createDivergence(null, [], late), ...files)).toBe(encodeSet("c") + files[1]);
-      expect(await locate(late)).toMatchObject({ doubtful: 1 });
+      expect(await locate(late)).toMatchObject({ uncertainCommands: 1 });
       // There is no second observation.
       const unbounded = createBounds(common.length, null);
       expect(await findLostText(createDivergence(null, [], unbounded), ...files)).toBe(common + files[1]);
-      expect(await locate(unbounded)).toMatchObject({ doubtful: 2 });
+      expect(await locate(unbounded)).toMatchObject({ uncertainCommands: 2 });
     });
 
     it("returns null if the files were rewritten since the observation", async () => {

@@ -18,12 +18,12 @@ export interface AofLayout {
 /** The position in the append-only files of the first command that the new master never received. */
 export interface DivergencePosition {
   /** Index in the list of incremental files. */
-  file: number;
-  at: number;
+  fileIndex: number;
+  byteOffset: number;
   /** The database that is selected at this position. */
   db: number;
   /** Number of commands after this position that the new master may have received after all. */
-  doubtful?: number;
+  uncertainCommands?: number;
 }
 
 /**
@@ -32,14 +32,14 @@ export interface DivergencePosition {
  * three fail.
  */
 export async function locateDivergence(
-  { place, ending: fingerprints, around }: DivergencePoint,
+  { aofPosition, lastSharedCommands: fingerprints, checkpoints }: DivergencePoint,
   layout: AofLayout,
 ): Promise<DivergencePosition | null> {
-  const position = place && (await locateByCommandCount(place, fingerprints, layout));
+  const position = aofPosition && (await locateByCommandCount(aofPosition, fingerprints, layout));
   return (
     position ??
     (await locateByFingerprints(fingerprints, layout.increments)) ??
-    (around && locateByByteCount(around, layout))
+    (checkpoints && locateByByteCount(checkpoints, layout))
   );
 }
 
@@ -52,13 +52,13 @@ export async function locateDivergence(
  * may be slightly too early.
  */
 async function locateByByteCount(
-  { bytes, rewritten, stream, after }: CheckpointRange,
+  { bytes, baseBytes, streamBytes, after }: CheckpointRange,
   layout: AofLayout,
 ): Promise<DivergencePosition | null> {
   const { increments } = layout;
-  const start = toFilePosition({ bytes, rewritten }, layout);
+  const start = toFilePosition({ bytes, baseBytes }, layout);
   if (start === null) return null;
-  const end = after === null ? null : toFilePosition({ bytes: after.bytes, rewritten }, layout);
+  const end = after === null ? null : toFilePosition({ bytes: after.bytes, baseBytes }, layout);
   const isPast = ({ end: to }: ScannedCommand, file: number, boundary: typeof start) =>
     file > boundary.file || (file === boundary.file && to > boundary.at);
   const getDataBytes = (command: ScannedCommand) =>
@@ -68,19 +68,21 @@ async function locateByByteCount(
     await scanIncrements(increments, start.file, (command, file) => {
       if (isPast(command, file, start) && !isPast(command, file, end)) dataBytes += getDataBytes(command);
     });
-  const overheadBytes = after === null || end === null ? stream : Math.max(0, after.stream - dataBytes);
+  const overheadBytes =
+    after === null || end === null ? streamBytes : Math.max(0, after.streamBytes - dataBytes);
   let scannedBytes = 0;
   let position: DivergencePosition | null = null;
   let uncertainCommands = 0;
   await scanIncrements(increments, start.file, (command, file, db) => {
     if (!isPast(command, file, start)) return;
-    position ??= { file, at: command.start, db };
+    position ??= { fileIndex: file, byteOffset: command.start, db };
     if (!isDataCommand(command)) return;
     scannedBytes += getDataBytes(command);
-    if (scannedBytes <= stream - overheadBytes) position = { file, at: command.end, db };
-    else if (scannedBytes <= stream) uncertainCommands += 1;
+    if (scannedBytes <= streamBytes - overheadBytes)
+      position = { fileIndex: file, byteOffset: command.end, db };
+    else if (scannedBytes <= streamBytes) uncertainCommands += 1;
   });
-  return { ...(position ?? getEndPosition(increments)), doubtful: uncertainCommands };
+  return { ...(position ?? getEndPosition(increments)), uncertainCommands };
 }
 
 /**
@@ -88,17 +90,17 @@ async function locateByByteCount(
  * match the observation.
  */
 function toFilePosition(
-  { bytes, rewritten }: { bytes: number; rewritten: number },
+  { bytes, baseBytes }: { bytes: number; baseBytes: number },
   { baseBytes: baseSize, increments }: AofLayout,
 ): { file: number; at: number } | null {
   // A server that started without any files excludes its first base file from the size, until it rewrites the
   // AOF or restarts.
-  let cumulativeBytes = rewritten === 0 ? 0 : baseSize;
+  let cumulativeBytes = baseBytes === 0 ? 0 : baseSize;
   const file = increments.findIndex((increment) => {
     cumulativeBytes += increment.bytes;
     return bytes <= cumulativeBytes;
   });
-  if (file === -1 || (rewritten > 0 && bytes < baseSize)) return null;
+  if (file === -1 || (baseBytes > 0 && bytes < baseSize)) return null;
   return { file, at: bytes - (cumulativeBytes - (increments[file]?.bytes ?? 0)) };
 }
 
@@ -107,7 +109,7 @@ function toFilePosition(
  * files no longer match the checkpoint.
  */
 async function locateByCommandCount(
-  { commands, ...checkpoint }: NonNullable<DivergencePoint["place"]>,
+  { commands, ...checkpoint }: NonNullable<DivergencePoint["aofPosition"]>,
   fingerprints: readonly string[],
   layout: AofLayout,
 ): Promise<DivergencePosition | null> {
@@ -118,11 +120,11 @@ async function locateByCommandCount(
   let position: DivergencePosition | null = null;
   await scanIncrements(increments, start.file, (command, file, db) => {
     if (position !== null || (file === start.file && command.end <= start.at)) return;
-    if (remaining === 0) position = { file, at: command.start, db };
+    if (remaining === 0) position = { fileIndex: file, byteOffset: command.start, db };
     else if (isDataCommand(command)) {
       remaining -= 1;
       if (remaining === 0 && fingerprintCommand(command) === fingerprints.at(-1))
-        position = { file, at: command.end, db };
+        position = { fileIndex: file, byteOffset: command.end, db };
       else if (remaining === 0) remaining = -1; // mismatch: this is not the last shared command
     }
   });
@@ -150,13 +152,13 @@ async function locateByFingerprints(
       matchLength += 1;
     if (matchLength === 0 || matchLength < longestMatch) return;
     longestMatch = matchLength;
-    position = { file, at: command.end, db };
+    position = { fileIndex: file, byteOffset: command.end, db };
   });
   return position;
 }
 
 function getEndPosition(increments: readonly AofIncrement[]): DivergencePosition {
-  return { file: increments.length - 1, at: increments.at(-1)?.bytes ?? 0, db: 0 };
+  return { fileIndex: increments.length - 1, byteOffset: increments.at(-1)?.bytes ?? 0, db: 0 };
 }
 
 /** Calls back for each command in the incremental files, with its file index and database. */

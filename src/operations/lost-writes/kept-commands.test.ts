@@ -41,7 +41,7 @@ it("throws at an inline command after yielding the preceding commands", async ()
     Readable.from([encodeRespCommand(["DEL", "a"]), Buffer.from("CONFIG SET port 1\r\n")]),
   );
   const commands = readStoredCommands(store, entry, 10);
-  expect((await commands.next()).value.words.map(String)).toEqual(["DEL", "a"]);
+  expect((await commands.next()).value.argv.map(String)).toEqual(["DEL", "a"]);
   await expect(commands.next()).rejects.toThrow("damaged after byte 20");
 });
 

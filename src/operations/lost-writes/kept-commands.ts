@@ -16,7 +16,7 @@ import { encodeRespCommand } from "../../redis/replication-stream.ts";
 export interface StoredCommand {
   db: number;
   /** The command name and arguments, each truncated to the length that the caller requested. */
-  words: Buffer[];
+  argv: Buffer[];
   /**
    * Time of the write (Unix ms, with a precision of one second), or null if the node did not record
    * timestamps.
@@ -51,9 +51,9 @@ export async function* readStoredCommands(
   const scan = new AofScanner({
     maxArgBytes,
     onCommand: (command) => {
-      const { db, words, time } = command;
+      const { db, argv, time } = command;
       if (isDataCommand(command) && !isDrillWrite(command))
-        parsed.push({ db: db ?? 0, words, time: time === null ? null : time * 1000 });
+        parsed.push({ db: db ?? 0, argv, time: time === null ? null : time * 1000 });
     },
   });
   for await (const chunk of getLostCommandsBlob(store, entry).read()) {
@@ -126,13 +126,13 @@ function createReplayUnit(commands: StoredCommand[], table: CommandTable): Repla
   const keysByCommand = commands.map((command) => findReplayKeys(table, command));
   const keys = [...new Set(keysByCommand.flatMap((each) => each ?? []))];
   const unsupported = commands.filter((_, index) => keysByCommand[index] === null).map(getCommandName);
-  const bytes = commands.flatMap(({ words }) => words).reduce((sum, { length }) => sum + length, 0);
+  const bytes = commands.flatMap(({ argv }) => argv).reduce((sum, { length }) => sum + length, 0);
   return { commands, keys, unsupported, bytes };
 }
 
 /** Encodes a unit in AOF format, with a `SELECT` before each command. */
 export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
-  const writes = commands.flatMap(({ db, words }) => [["SELECT", String(db)], words]);
+  const writes = commands.flatMap(({ db, argv }) => [["SELECT", String(db)], argv]);
   return Buffer.concat(
     (commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encodeRespCommand),
   );

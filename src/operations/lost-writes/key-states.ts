@@ -133,8 +133,8 @@ export async function findKeysWrittenSince(
   let written: Set<string> | null = new Set();
   const scan = new AofScanner({
     maxArgBytes: MAX_DIGEST_VALUE_BYTES,
-    onCommand: ({ db, words }) => {
-      const keys = isDataCommand({ words }) ? findAffectedKeys(table, { db: db ?? 0, words }) : [];
+    onCommand: ({ db, argv }) => {
+      const keys = isDataCommand({ argv }) ? findAffectedKeys(table, { db: db ?? 0, argv }) : [];
       if (keys === null) written = null;
       else for (const key of keys) written?.add(key);
     },

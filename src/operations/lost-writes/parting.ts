@@ -32,14 +32,14 @@ const BACKLOG_READ_TIMEOUT_MS = 5_000;
  * Returns true unless the command is replication traffic that changes no data, such as `PING`, `SELECT` or
  * `PUBLISH`.
  */
-export function isDataCommand({ words }: Pick<ScannedCommand, "words">): boolean {
-  return words.length > 0 && !NON_DATA_COMMANDS.has(getCommandName({ words }));
+export function isDataCommand({ argv }: Pick<ScannedCommand, "argv">): boolean {
+  return argv.length > 0 && !NON_DATA_COMMANDS.has(getCommandName({ argv }));
 }
 
 /** Returns a short hash that identifies a command without revealing its content. */
-export function fingerprintCommand({ words }: Pick<ScannedCommand, "words">): string {
+export function fingerprintCommand({ argv }: Pick<ScannedCommand, "argv">): string {
   const hash = createHash("sha256");
-  for (const arg of words) hash.update(`${arg.length}:`).update(arg.subarray(0, FINGERPRINT_ARG_BYTES));
+  for (const arg of argv) hash.update(`${arg.length}:`).update(arg.subarray(0, FINGERPRINT_ARG_BYTES));
   return hash.digest("base64").slice(0, 12);
 }
 
@@ -75,8 +75,8 @@ export async function recordDivergence(
     from: checkpointLog.master,
     to: master.node,
     offset,
-    gone: countChangesAfter(checkpointLog.checkpoints, offset),
-    around: findSurroundingCheckpoints(checkpointLog.checkpoints, offset),
+    minLostChanges: countChangesAfter(checkpointLog.checkpoints, offset),
+    checkpoints: findSurroundingCheckpoints(checkpointLog.checkpoints, offset),
     replId: checkpointLog.replId,
   };
   const outcome = await classify(baseFields);
@@ -88,10 +88,15 @@ export async function recordDivergence(
           reason = describeError(error);
           return UNKNOWN_ENDING;
         });
-  let divergence: DivergencePoint = { ...baseFields, ...sharedEnding, at: ctx.clock.now(), copied: null };
+  let divergence: DivergencePoint = {
+    ...baseFields,
+    ...sharedEnding,
+    at: ctx.clock.now(),
+    didFullResync: null,
+  };
   await updateDivergencePoints(ctx.runtime.store, (divergences) => {
-    const { at, copied } = divergences.find((each) => each.epoch === epoch) ?? divergence;
-    divergence = { ...divergence, at, copied: outcome === "lossless" ? false : copied };
+    const { at, didFullResync } = divergences.find((each) => each.epoch === epoch) ?? divergence;
+    divergence = { ...divergence, at, didFullResync: outcome === "lossless" ? false : didFullResync };
     return [...divergences.filter((each) => each.epoch !== epoch), divergence];
   });
   if (outcome === "lossless" || sharedEnding !== UNKNOWN_ENDING) return true;
@@ -101,8 +106,8 @@ export async function recordDivergence(
   return true;
 }
 
-type SharedEnding = Pick<DivergencePoint, "place" | "ending" | "db">;
-const UNKNOWN_ENDING: SharedEnding = { place: null, ending: [], db: null };
+type SharedEnding = Pick<DivergencePoint, "aofPosition" | "lastSharedCommands" | "db">;
+const UNKNOWN_ENDING: SharedEnding = { aofPosition: null, lastSharedCommands: [], db: null };
 
 /**
  * Reads the fingerprints of the last commands that both masters have, and counts the shared commands after
@@ -134,8 +139,8 @@ async function readSharedEnding(
   await scanBacklog(scan, ctx, source, { replId, from, until: offset + 1 });
   if (lastCheckpoint === null && scan.parseError !== null) return UNKNOWN_ENDING; // the backlog starts in the middle of a command
   return {
-    place: lastCheckpoint && toAofPosition(lastCheckpoint, checkpoints, commandCount),
-    ending: fingerprints,
+    aofPosition: lastCheckpoint && toAofPosition(lastCheckpoint, checkpoints, commandCount),
+    lastSharedCommands: fingerprints,
     db,
   };
 }
@@ -148,9 +153,9 @@ function toAofPosition(
   { appended, at }: OffsetCheckpoint,
   checkpoints: readonly OffsetCheckpoint[],
   commands: number,
-): DivergencePoint["place"] {
+): DivergencePoint["aofPosition"] {
   const latest = checkpoints.at(-1)?.appended;
-  if (appended === null || latest?.rewritten !== appended.rewritten) return null;
+  if (appended === null || latest?.baseBytes !== appended.baseBytes) return null;
   return { ...appended, commands, observedAt: at };
 }
 

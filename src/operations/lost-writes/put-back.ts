@@ -41,11 +41,11 @@ const REPLAY_ACTION = "putting lost writes back";
 
 export interface ReplayResult {
   /** Number of writes that were replayed, or would be in a preview. */
-  back: number;
+  replayed: number;
   /** Number of writes that were skipped and remain in the store. */
-  left: number;
+  skipped: number;
   /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
-  changed: string[];
+  changedKeys: string[];
   /** The names of commands that are never applied, such as FLUSHALL. */
   unsupported: string[];
 }
@@ -53,7 +53,7 @@ export interface ReplayResult {
 type EntryReplayResult = readonly [lostWritesSchema, ReplayResult];
 interface ReplayPlan {
   master: NodeId;
-  found: EntryReplayResult[];
+  previews: EntryReplayResult[];
 }
 
 /** Replays the lost writes of the given entries on the current master. */
@@ -67,12 +67,12 @@ export const replayLostWritesOperation: Operation<
     const previews = await processInOrder(entries, async (entry) => previewReplay(ctx, master, entry));
     const text = `Put ${countReplayedWrites(previews)} writes back, through ${master}?`;
     return {
-      plan: { master, found: previews },
+      plan: { master, previews },
       question: countReplayedWrites(previews) === 0 ? null : { text, answer: "yes" },
     };
   },
-  run: async (ctx, { entries }, { master, found }) => {
-    if (countReplayedWrites(found) === 0) return { results: found };
+  run: async (ctx, { entries }, { master, previews }) => {
+    if (countReplayedWrites(previews) === 0) return { results: previews };
     return withLease(ctx, "lost-writes", "change", async () => {
       const results = await processInOrder(entries, async (entry) => replayEntry(ctx, master, entry));
       const cause = `${countReplayedWrites(results)} lost writes were put back`;
@@ -81,13 +81,18 @@ export const replayLostWritesOperation: Operation<
     });
   },
   toJson: ({ results }) => ({
-    applied: results.map(([{ id }, { back, left, changed }]) => ({ id, back, left, changed })),
+    applied: results.map(([{ id }, { replayed, skipped, changedKeys }]) => ({
+      id,
+      replayed,
+      skipped,
+      changedKeys,
+    })),
   }),
 };
 
 /** Returns the total number of replayed writes across all entries. */
 export function countReplayedWrites(results: readonly EntryReplayResult[]): number {
-  return results.reduce((sum, [, { back }]) => sum + back, 0);
+  return results.reduce((sum, [, { replayed }]) => sum + replayed, 0);
 }
 
 /**
@@ -179,7 +184,7 @@ async function replayOrSkipUnits(
   const markSkipped = (unit: ReplayUnit) => {
     skipped.push({
       ...unit,
-      commands: unit.commands.map((each) => ({ ...each, words: each.words.slice(0, 1) })),
+      commands: unit.commands.map((each) => ({ ...each, argv: each.argv.slice(0, 1) })),
     });
     return unit;
   };
@@ -205,9 +210,9 @@ async function replayOrSkipUnits(
   const unsupported = new Set(skipped.flatMap((unit) => unit.unsupported));
   const changed = new Set(skipped.flatMap(({ keys }) => keys.filter(isChanged)));
   return {
-    back: replayed,
-    left: countCommands(skipped),
-    changed: [...changed],
+    replayed,
+    skipped: countCommands(skipped),
+    changedKeys: [...changed],
     unsupported: [...unsupported],
   };
 }
@@ -269,7 +274,7 @@ class GuardedReplayWriter {
     const applicable = units.filter((unit) => !hasChangedKey(unit));
     const commands = applicable
       .flatMap((unit) => unit.commands)
-      .flatMap(({ db, words: [name, ...args] }): [string, ...RedisArgument[]][] => [
+      .flatMap(({ db, argv: [name, ...args] }): [string, ...RedisArgument[]][] => [
         ["SELECT", db],
         [name?.toString("latin1") ?? "", ...args],
       ]);

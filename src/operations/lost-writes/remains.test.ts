@@ -12,13 +12,13 @@ it("finds the tail of a node that was promoted again before it was observed as a
   const createDivergence = (epoch: number, from: string, to: string) => {
     const unknown = {
       offset: 1,
-      place: null,
-      around: null,
-      ending: [],
+      aofPosition: null,
+      checkpoints: null,
+      lastSharedCommands: [],
       db: null,
-      gone: 0,
+      minLostChanges: 0,
       replId: "a",
-      copied: null,
+      didFullResync: null,
     };
     return { epoch, from, to, at: epoch, ...unknown };
   };

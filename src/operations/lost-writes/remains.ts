@@ -37,7 +37,7 @@ export function hasFullyResynced(
   divergence: DivergencePoint,
   status: RedisStatus | undefined,
 ): boolean | null {
-  if (divergence.copied !== null) return divergence.copied;
+  if (divergence.didFullResync !== null) return divergence.didFullResync;
   if (status?.role !== "replica" || status.link !== "up" || !status.replId2) return null;
   return divergence.replId === null ? /^0+$/.test(status.replId2) : status.replId2 !== divergence.replId;
 }
@@ -106,7 +106,10 @@ async function hasUnreportedMemoryWrites(
   divergence: DivergencePoint,
 ): Promise<boolean> {
   if (await isDivergenceHandled(store, divergence)) return false;
-  return (await getSavedStreamBlob(store, divergence).exists()) || (!node.appendOnly && divergence.gone > 0);
+  return (
+    (await getSavedStreamBlob(store, divergence).exists()) ||
+    (!node.appendOnly && divergence.minLostChanges > 0)
+  );
 }
 
 function groupFilesByEpoch(files: readonly DataFile[]): Map<number, (DataFile & { storedName: string })[]> {
@@ -128,15 +131,15 @@ function createUnknownDivergence(
   { epoch, master }: Snapshot,
   { id }: RedisNode,
 ): DivergencePoint {
-  const unknown = { offset: -1, place: null, around: null, ending: [], db: null };
+  const unknown = { offset: -1, aofPosition: null, checkpoints: null, lastSharedCommands: [], db: null };
   return {
     epoch: epoch ?? 0,
     from: id,
     to: master?.node ?? id,
     at: clock.now(),
     ...unknown,
-    gone: 0,
+    minLostChanges: 0,
     replId: null,
-    copied: null,
+    didFullResync: null,
   };
 }

@@ -12,7 +12,7 @@ export interface OffsetCheckpoint {
    * The total size of the append-only files, currently and after the last rewrite, in bytes. Null without
    * AOF.
    */
-  appended: { bytes: number; rewritten: number } | null;
+  appended: { bytes: number; baseBytes: number } | null;
   /**
    * The number of key changes since the last save. The offset cannot provide this, because the stream also
    * carries Sentinel hello messages.
@@ -44,8 +44,8 @@ export function appendCheckpoint(
   const status = nodes.find(({ node }) => node === master?.node);
   if (status?.state !== "up" || status.role !== "master" || status.offset === null || status.replId === null)
     return log;
-  const { appended = null, changed = null } = status.persistence ?? {};
-  const checkpoint = { at: observedAt, offset: status.offset, appended, changed };
+  const { aofSize = null, sinceLastSave = null } = status.persistence ?? {};
+  const checkpoint = { at: observedAt, offset: status.offset, appended: aofSize, changed: sinceLastSave };
   const isSameHistory = log !== null && log.master === status.node && log.replId === status.replId;
   const checkpoints = [...(isSameHistory ? log.checkpoints : []), checkpoint];
   const replicas = nodes.filter(({ node }) => node !== status.node);
@@ -100,15 +100,17 @@ export function findSurroundingCheckpoints(
   offset: number,
 ): CheckpointRange | null {
   const before = checkpoints.findLast((checkpoint) => checkpoint.offset <= offset);
-  const rewritten = checkpoints.at(-1)?.appended?.rewritten;
-  if (before?.appended == null || before.appended.rewritten !== rewritten) return null;
+  const rewritten = checkpoints.at(-1)?.appended?.baseBytes;
+  if (before?.appended == null || before.appended.baseBytes !== rewritten) return null;
   const after = checkpoints.find((checkpoint) => checkpoint.offset >= offset);
   return {
     ...before.appended,
-    seenAt: before.at,
-    stream: offset - before.offset,
+    observedAt: before.at,
+    streamBytes: offset - before.offset,
     after:
-      after?.appended == null ? null : { bytes: after.appended.bytes, stream: after.offset - before.offset },
+      after?.appended == null
+        ? null
+        : { bytes: after.appended.bytes, streamBytes: after.offset - before.offset },
   };
 }
 

@@ -25,9 +25,9 @@ type ReplacementDiagnosis = Pick<lostWritesSchema, "cause" | "advice">;
 export async function diagnoseMasterReplacement(
   ctx: Context,
   node: RedisNode,
-  { at, place }: DivergencePoint,
+  { at, aofPosition }: DivergencePoint,
 ): Promise<ReplacementDiagnosis> {
-  const since = place?.observedAt ?? at;
+  const since = aofPosition?.observedAt ?? at;
   const [info, slowlog, latency] = await withNode(
     ctx,
     node,

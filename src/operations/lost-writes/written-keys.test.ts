@@ -3,7 +3,7 @@ import { createCommandTable } from "../../../test/kit/command-table.ts";
 import { findAffectedKeys, findReplayKeys } from "./written-keys.ts";
 
 const table = createCommandTable();
-const parse = (line: string) => ({ db: 0, words: line.split(" ").map((arg) => Buffer.from(arg)) });
+const parse = (line: string) => ({ db: 0, argv: line.split(" ").map((arg) => Buffer.from(arg)) });
 
 it.each([
   ["SET a 1", ["0:a"]],

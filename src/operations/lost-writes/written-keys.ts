@@ -8,13 +8,13 @@ import type { ScannedCommand } from "../backup/archive/aof-format.ts";
 export const DRILL_KEY_PREFIX = "vedette:";
 
 /** Returns true if the command writes a key of a drill, test or benchmark. */
-export function isDrillWrite({ words: [, key] }: Pick<ScannedCommand, "words">): boolean {
+export function isDrillWrite({ argv: [, key] }: Pick<ScannedCommand, "argv">): boolean {
   return key?.toString("latin1", 0, DRILL_KEY_PREFIX.length) === DRILL_KEY_PREFIX;
 }
 
 interface DatabaseCommand {
   db: number;
-  words: readonly Buffer[];
+  argv: readonly Buffer[];
 }
 
 /**
@@ -23,22 +23,22 @@ interface DatabaseCommand {
  *
  * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
  */
-export function findReplayKeys(table: CommandTable, { db, words }: DatabaseCommand): string[] | null {
-  const info = findCommand(table, words);
+export function findReplayKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
+  const info = findCommand(table, argv);
   if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
-  const keys = findCommandKeys(info, words) ?? [];
+  const keys = findCommandKeys(info, argv) ?? [];
   if (keys.length === 0) return null;
-  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, words)];
+  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
 }
 
 /** Returns the IDs of all keys that a command may have changed, or null if it may have changed any key (`FLUSHALL`, an unknown command). */
-export function findAffectedKeys(table: CommandTable, { db, words }: DatabaseCommand): string[] | null {
-  const info = findCommand(table, words);
+export function findAffectedKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
+  const info = findCommand(table, argv);
   if (info === null) return null;
   if (info.categories.includes("@transaction") || /^(?:function|script)\b/.test(info.name)) return [];
-  const keys = findCommandKeys(info, words) ?? words.slice(1);
+  const keys = findCommandKeys(info, argv) ?? argv.slice(1);
   if (keys.length === 0) return null;
-  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, words)];
+  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
 }
 
 /**

@@ -10,10 +10,10 @@ const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 
 /** Alertmanager's delivery counters for all channels of one kind, since it started. */
 export interface NotificationCounters {
-  made: number;
+  attempted: number;
   failed: number;
   /** Number of notifications that Alertmanager has stopped retrying. */
-  givenUp: number;
+  abandoned: number;
 }
 
 export type NotificationCountersByKind = Partial<Record<AlertChannelKind, NotificationCounters>>;
@@ -61,9 +61,9 @@ export class AlertmanagerApi {
 }
 
 const COUNTER_BY_METRIC: Record<string, keyof NotificationCounters> = {
-  notification_requests_total: "made",
+  notification_requests_total: "attempted",
   notification_requests_failed_total: "failed",
-  notifications_failed_total: "givenUp",
+  notifications_failed_total: "abandoned",
 };
 
 /**
@@ -77,7 +77,7 @@ export function parseNotificationCounters(metrics: string): NotificationCounters
   )) {
     const counter = COUNTER_BY_METRIC[name];
     if (counter === undefined) continue;
-    const counters = (countersByKind[kind as AlertChannelKind] ??= { made: 0, failed: 0, givenUp: 0 });
+    const counters = (countersByKind[kind as AlertChannelKind] ??= { attempted: 0, failed: 0, abandoned: 0 });
     counters[counter] += Number(value);
   }
   return countersByKind;

@@ -10,9 +10,9 @@ const createWebhook = (index: number): AlertChannel => ({
 });
 const mail: AlertChannel = { id: "email[0]", kind: "email", name: "ops@example.com" };
 const createCounters = (attempted: number, failed: number, abandoned: number): NotificationCounters => ({
-  made: attempted,
+  attempted,
   failed,
-  givenUp: abandoned,
+  abandoned,
 });
 const reason = "no such host";
 

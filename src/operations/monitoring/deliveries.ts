@@ -2,7 +2,7 @@ import type { NotificationFailure } from "../../runtimes/logs/deliveries.ts";
 import type { AlertChannel, AlertChannelKind } from "../../topology/monitoring.ts";
 import type { NotificationCounters, NotificationCountersByKind } from "./alertmanager.ts";
 
-const ZERO_COUNTERS: NotificationCounters = { made: 0, failed: 0, givenUp: 0 };
+const ZERO_COUNTERS: NotificationCounters = { attempted: 0, failed: 0, abandoned: 0 };
 
 /**
  * Returns the notifications delivered and abandoned on one kind of channel between two samples. Accounts for
@@ -15,10 +15,10 @@ function diffCounters(
 ) {
   const latest = current[kind] ?? ZERO_COUNTERS;
   const previous = before[kind] ?? ZERO_COUNTERS;
-  const baseline = latest.made < previous.made ? ZERO_COUNTERS : previous;
+  const baseline = latest.attempted < previous.attempted ? ZERO_COUNTERS : previous;
   return {
-    delivered: latest.made - latest.failed - (baseline.made - baseline.failed),
-    abandoned: latest.givenUp - baseline.givenUp,
+    delivered: latest.attempted - latest.failed - (baseline.attempted - baseline.failed),
+    abandoned: latest.abandoned - baseline.abandoned,
   };
 }
 
@@ -81,11 +81,11 @@ export function toDeliveriesJson(cluster: string, deliveries: readonly ChannelDe
   return {
     schema: 1,
     cluster,
-    ways: deliveries.map(({ id, name, state, reason }) => ({
+    receivers: deliveries.map(({ id, name, state, reason }) => ({
       id,
       name,
       delivered: state === "delivered",
-      why: reason,
+      reason,
     })),
   };
 }

@@ -9,8 +9,8 @@ import { listAuxServices } from "../../topology/companions.ts";
 export interface KeyMetrics {
   source: "prometheus" | "nodes";
   /** The time window over which rates are computed. */
-  overSeconds: number;
-  whole: {
+  windowSeconds: number;
+  totals: {
     commandsPerSecond: number | null;
     /** The keyspace hit ratio, from 0 to 1. Also null if there were no lookups. */
     hitRatio: number | null;
@@ -50,7 +50,7 @@ export async function collectKeyMetrics(ctx: Context): Promise<KeyMetrics> {
     try {
       const metrics = await queryPrometheusMetrics(ctx, await requirePrometheus(ctx));
       // Before its second scrape, Prometheus knows the roles but has no rates.
-      if (metrics.whole.commandsPerSecond !== null) return metrics;
+      if (metrics.totals.commandsPerSecond !== null) return metrics;
       ctx.report("Prometheus has no rates of this cluster yet: these figures are from the nodes");
     } catch (error) {
       ctx.report(`${describeError(error)}; these figures are from the nodes`);
@@ -114,8 +114,8 @@ async function queryPrometheusMetrics({ topology }: Context, api: PrometheusApi)
   });
   return {
     source: "prometheus",
-    overSeconds: rateWindowMs / 1000,
-    whole: {
+    windowSeconds: rateWindowMs / 1000,
+    totals: {
       commandsPerSecond: clusterCommands[0]?.value ?? null,
       hitRatio: clusterHitRatio[0]?.value ?? null,
       masters: nodes.filter((each) => each.role === "master").length,
@@ -152,8 +152,8 @@ function buildMetricsFromNodes({ snapshot, seconds, rates }: RateMeasurement): K
   const master = nodes.find((each) => each.role === "master");
   return {
     source: "nodes",
-    overSeconds: seconds,
-    whole: {
+    windowSeconds: seconds,
+    totals: {
       // Count only the master's commands: on a replica, client commands cannot be separated from replicated
       // ones.
       commandsPerSecond: master?.commandsPerSecond ?? null,

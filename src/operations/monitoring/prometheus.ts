@@ -166,11 +166,12 @@ export async function requireMonitoringServiceUrl(
       next: `${settingKey} is off in vedette.yaml: switch it on and type vedette up`,
     });
   }
-  const status = (await runtime.companions.inspect()).find(({ node }) => node === service.id);
+  const status = (await runtime.auxServices.inspect()).find(({ node }) => node === service.id);
   if (status?.pid != null) return getMonitoringUrl(service);
-  const reason = status?.missing ?? status?.blocked ?? status?.reason ?? null;
+  const reason = status?.unavailableReason ?? status?.portConflict ?? status?.reason ?? null;
   throw new VedetteError(`${action}: it does not run${reason === null ? "" : `: ${reason}`}`, {
-    next: status?.blocked == null ? "vedette up" : "vedette status has the keys that give it another port",
+    next:
+      status?.portConflict == null ? "vedette up" : "vedette status has the keys that give it another port",
   });
 }
 

@@ -44,7 +44,7 @@ export async function sendTestAlert(
     throw new VedetteError(`${action}: nobody is to get alerts`, {
       next: "name somebody under monitoring.alertmanager in vedette.yaml, then vedette up",
     });
-  if ((await runtime.companions.getPendingChanges()).some(({ id }) => id === ALERTMANAGER_ID))
+  if ((await runtime.auxServices.getPendingChanges()).some(({ id }) => id === ALERTMANAGER_ID))
     throw new VedetteError(`${action}: Alertmanager does not know yet what vedette.yaml says of it`, {
       next: "vedette up",
     });

@@ -5,7 +5,12 @@ import { findCapacityProblems } from "./capacity-problems.ts";
 
 const GB = 1_000_000_000;
 const size = { memoryBytes: 2 * GB, rdbBytes: GB, databases: 16 };
-const createDiskSpace = (disk: string, freeBytes: number) => ({ disk, freeBytes, bytes: 0, aside: [] });
+const createDiskSpace = (disk: string, freeBytes: number) => ({
+  disk,
+  freeBytes,
+  bytes: 0,
+  asideLocations: [],
+});
 
 it("reports a data set that exceeds maxmemory, the host's memory or a disk", () => {
   const withMaxMemory = (maxmemory: string) => ({ directives: { maxmemory: [maxmemory] } });

@@ -10,10 +10,10 @@ function createRedisRecord(id: string, overrides: Partial<RedisRecord> = {}): Re
   const follows = id === "redis-master" ? null : (MASTER ?? null);
   return {
     node: id,
-    known: true,
-    follows,
+    hasConfig: true,
+    replicaOf: follows,
     hasData: true,
-    unread: null,
+    orphanedData: null,
     format: null,
     dataId: "d",
     epoch: 0,
@@ -22,10 +22,10 @@ function createRedisRecord(id: string, overrides: Partial<RedisRecord> = {}): Re
 }
 
 function createSentinelRecord(n: number, overrides: Partial<SentinelRecord> = {}): SentinelRecord {
-  return { node: `redis-sentinel-${n}`, known: true, master: MASTER ?? null, epoch: 0, ...overrides };
+  return { node: `redis-sentinel-${n}`, hasConfig: true, master: MASTER ?? null, epoch: 0, ...overrides };
 }
 
-const NO_STATE = { known: false, master: null };
+const NO_STATE = { hasConfig: false, master: null };
 
 /**
  * Creates the records of a cluster that has never failed over. `nodes` and `sentinels` override them by
@@ -45,16 +45,16 @@ function createRecords(
 
 const createEmptyRecords = (): NodeRecords =>
   createRecords(
-    Array.from({ length: 4 }, () => ({ known: false, follows: null, hasData: false, dataId: null })),
+    Array.from({ length: 4 }, () => ({ hasConfig: false, replicaOf: null, hasData: false, dataId: null })),
     [NO_STATE, NO_STATE, NO_STATE],
   );
 
 /** The node records after a failover to `redis-slave-1` at epoch 1, which all nodes have seen. */
 const afterFailover: Partial<RedisRecord>[] = [
-  { follows: SLAVE_1 ?? null, epoch: 1 },
-  { follows: null, epoch: 1 },
-  { follows: SLAVE_1 ?? null, epoch: 1 },
-  { follows: SLAVE_1 ?? null, epoch: 1 },
+  { replicaOf: SLAVE_1 ?? null, epoch: 1 },
+  { replicaOf: null, epoch: 1 },
+  { replicaOf: SLAVE_1 ?? null, epoch: 1 },
+  { replicaOf: SLAVE_1 ?? null, epoch: 1 },
 ];
 
 function getRefusalReason(input: NodeRecords): string | null {
@@ -67,7 +67,7 @@ describe("initial master", () => {
     expect(chooseInitialMaster(topology, createEmptyRecords(), null)).toEqual({
       master: MASTER,
       epoch: 0,
-      newborn: true,
+      bootstrap: true,
     });
   });
 
@@ -126,7 +126,7 @@ describe("initial master", () => {
     // The Sentinel's master is outdated too: it went down before the failover and still considers itself
     // master.
     const bothOutdated = createRecords(
-      [{ follows: null, epoch: 0 }, ...afterFailover.slice(1)],
+      [{ replicaOf: null, epoch: 0 }, ...afterFailover.slice(1)],
       [NO_STATE, {}, NO_STATE],
     );
     expect(chooseInitialMaster(topology, bothOutdated, null)).toEqual({ master: SLAVE_1, epoch: 1 });
@@ -142,20 +142,23 @@ describe("initial master when all Sentinels have lost their state", () => {
   const lost = [NO_STATE, NO_STATE, NO_STATE];
 
   it("follows the majority of the nodes, at the highest epoch of any record", () => {
-    const input = createRecords([...afterFailover.slice(0, 3), { follows: SLAVE_1 ?? null, epoch: 2 }], lost);
+    const input = createRecords(
+      [...afterFailover.slice(0, 3), { replicaOf: SLAVE_1 ?? null, epoch: 2 }],
+      lost,
+    );
     expect(chooseInitialMaster(topology, input, null)).toEqual({ master: SLAVE_1, epoch: 2 });
   });
 
   it("refuses if only half of the nodes agree", () => {
     const input = createRecords(
-      [...afterFailover.slice(0, 2), { follows: MASTER ?? null }, { known: false, follows: null }],
+      [...afterFailover.slice(0, 2), { replicaOf: MASTER ?? null }, { hasConfig: false, replicaOf: null }],
       lost,
     );
     expect(getRefusalReason(input)).toMatch(/do not agree/);
   });
 
   it("refuses a node that was a replica according to its own record", () => {
-    const input = createRecords([{ follows: SLAVE_2 ?? null }, {}, {}, {}], lost);
+    const input = createRecords([{ replicaOf: SLAVE_2 ?? null }, {}, {}, {}], lost);
     expect(getRefusalReason(input)).toBe(
       "most nodes followed redis-master, but by its own record it is no master",
     );
@@ -172,7 +175,7 @@ describe("initial master when all Sentinels have lost their state", () => {
   it("refuses if a single node was promoted at a later epoch", () => {
     // The cluster stopped before the other replicas learned of the failover.
     const input = createRecords(
-      [{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { follows: null, epoch: 2 }],
+      [{ epoch: 1 }, { epoch: 1 }, { epoch: 1 }, { replicaOf: null, epoch: 2 }],
       lost,
     );
     expect(getRefusalReason(input)).toMatch(/redis-slave-3 has lived through a later failover/);
@@ -199,8 +202,8 @@ describe("initial master when all Sentinels have lost their state", () => {
       [
         afterFailover[0]!,
         afterFailover[1]!,
-        { known: false, hasData: false },
-        { follows: { host: "h", port: 1 } },
+        { hasConfig: false, hasData: false },
+        { replicaOf: { host: "h", port: 1 } },
       ],
       lost,
       positions,

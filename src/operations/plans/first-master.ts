@@ -32,7 +32,7 @@ export function chooseInitialMaster(
   const epoch = findHighestEpoch(records);
   if (force !== null) return chooseForcedMaster(topology, records, force, epoch);
   if (isNewCluster(records))
-    return { master: getNodeAddress(topology, topology.redis.nodes[0].id), epoch: 0, newborn: true };
+    return { master: getNodeAddress(topology, topology.redis.nodes[0].id), epoch: 0, bootstrap: true };
   return chooseFromSentinelState(topology, records, epoch) ?? chooseFromNodeRecords(topology, records, epoch);
 }
 
@@ -68,7 +68,8 @@ export function isInitialMasterRefusal(
 /** Returns true if no Sentinel or node has any persisted state or data. */
 function isNewCluster(records: NodeRecords): boolean {
   return (
-    !records.sentinels.some((each) => each.known) && !records.redis.some((each) => each.known || each.hasData)
+    !records.sentinels.some((each) => each.hasConfig) &&
+    !records.redis.some((each) => each.hasConfig || each.hasData)
   );
 }
 
@@ -85,13 +86,13 @@ function chooseFromSentinelState(
   if (last === null) return null;
   if (last.sentinelCount >= getSentinelMajority(topology)) return { master: last.master, epoch: last.epoch };
   if (last.epoch < epoch || records.redis.some((each) => each.epoch === null)) return null;
-  const isConfirmedByNode = findRecordByAddress(topology, records, last.master)?.follows === null;
+  const isConfirmedByNode = findRecordByAddress(topology, records, last.master)?.replicaOf === null;
   return isConfirmedByNode ? { master: last.master, epoch: last.epoch } : null;
 }
 
 /** Returns the master at the highest epoch in the surviving Sentinel files, and the number of those files. */
 function findLastRecordedMaster(records: NodeRecords): (InitialMaster & { sentinelCount: number }) | null {
-  const known = records.sentinels.filter((each) => each.known && each.master !== null);
+  const known = records.sentinels.filter((each) => each.hasConfig && each.master !== null);
   const highest = Math.max(-1, ...known.map((each) => each.epoch));
   const master = known.find((each) => each.epoch === highest)?.master;
   return master ? { master, epoch: highest, sentinelCount: known.length } : null;
@@ -123,7 +124,7 @@ function chooseFromNodeRecords(
   }
   const [chosen] = best;
   const record = records.redis.find((each) => each.node === chosen);
-  if (record?.follows !== null)
+  if (record?.replicaOf !== null)
     return refuse(`most nodes followed ${chosen}, but by its own record it is no master`);
   if (!record.hasData && records.redis.some((each) => each.hasData)) {
     return refuse(`most nodes followed ${chosen}, but its data directory is empty while others hold data`);
@@ -151,9 +152,9 @@ function chooseFromNodeRecords(
 }
 
 function getRecordedMaster(topology: Topology, record: RedisRecord): NodeId | null {
-  if (!record.known) return null;
-  if (record.follows === null) return record.node;
-  return findNodeByAddress(topology, record.follows.host, record.follows.port)?.id ?? null;
+  if (!record.hasConfig) return null;
+  if (record.replicaOf === null) return record.node;
+  return findNodeByAddress(topology, record.replicaOf.host, record.replicaOf.port)?.id ?? null;
 }
 
 /**
@@ -171,20 +172,22 @@ export function findHighestEpoch(records: NodeRecords): number {
 
 function describeRecords(topology: Topology, records: NodeRecords): string[] {
   const sentinels = records.sentinels.map((sentinel) =>
-    sentinel.known && sentinel.master !== null
+    sentinel.hasConfig && sentinel.master !== null
       ? `${sentinel.node}: names ${formatNodeOrAddress(topology, sentinel.master)} at config epoch ${sentinel.epoch}`
       : `${sentinel.node}: has no state`,
   );
   const nodes = records.redis.map((record) => {
     const role =
-      record.follows === null ? "was master" : `followed ${formatNodeOrAddress(topology, record.follows)}`;
+      record.replicaOf === null
+        ? "was master"
+        : `followed ${formatNodeOrAddress(topology, record.replicaOf)}`;
     const data = record.hasData ? "has data" : "has no data";
     const lastPosition = records.positions?.nodes[record.node];
     const position =
       lastPosition === undefined
         ? ""
         : `, last seen as ${lastPosition.role} at offset ${lastPosition.offset} with ${lastPosition.keys} keys`;
-    return record.known
+    return record.hasConfig
       ? `${record.node}: ${role} (config epoch ${record.epoch === null ? "unknown" : `${record.epoch} or later`}), ${data}${position}`
       : `${record.node}: has no record, ${data}${position}`;
   });

@@ -15,7 +15,7 @@ export interface AdoptPlan {
    * Set only for a rollback: true if the cluster detaches from the external server, false if that server
    * becomes master again.
    */
-  leaves?: boolean;
+  isDetach?: boolean;
   /** Set only when an adoption starts. */
   preflight?: PreflightReport;
   steps: Step[];
@@ -42,14 +42,14 @@ export function planMasterReassignment(topology: Topology, to: Address | NodeId,
   const sentinels = sentinel.nodes.map(({ id }) => id);
   return [
     // Stop the Sentinels first: while they monitor the old master, they would point the nodes back to it.
-    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", deadlineMs: STOP_TIMEOUT_MS })),
+    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", timeoutMs: STOP_TIMEOUT_MS })),
     ...(managedMaster === null ? [] : [{ do: "follow", node: managedMaster.id, master: null } as const]),
     ...replicas.map(({ id }): Step => ({ do: "follow", node: id, master: address })),
-    ...sentinels.map((node): Step => ({ do: "appoint", node, first: { master: address, epoch } })),
+    ...sentinels.map((node): Step => ({ do: "appoint", node, initialMaster: { master: address, epoch } })),
     ...sentinels.map((node): Step => ({ do: "start", node, force: false })),
-    { do: "await", condition: "sentinels-answer", patienceMs: STOP_TIMEOUT_MS },
+    { do: "await", condition: "sentinels-answer", stallTimeoutMs: STOP_TIMEOUT_MS },
     { do: "hurry-sentinels" },
-    { do: "await", condition: "settled", patienceMs: SYNC_STALL_TIMEOUT_MS },
+    { do: "await", condition: "settled", stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
     { do: "set-periods" },
   ];
 }

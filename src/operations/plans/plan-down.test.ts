@@ -48,7 +48,7 @@ describe("shutdown plan", () => {
     const pids = snapshot.nodes.map(({ pid }) => pid);
     const monitored = {
       ...snapshot,
-      companions: [
+      auxServices: [
         createAuxServiceStatus({ pid: pids[0] ?? 1 }),
         createAuxServiceStatus({ node: "off", pid: null }),
       ],

@@ -13,7 +13,7 @@ export const NODE_STOP_TIMEOUT_MS = 60_000;
 
 /** Creates the step that stops a process, with the default timeout. */
 export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step {
-  return { do: "stop", node, mode, deadlineMs: NODE_STOP_TIMEOUT_MS };
+  return { do: "stop", node, mode, timeoutMs: NODE_STOP_TIMEOUT_MS };
 }
 
 /**
@@ -43,9 +43,9 @@ export function planDown(
   const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
     { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
-    { do: "stop-steward", deadlineMs: 10_000 },
+    { do: "stop-steward", timeoutMs: 10_000 },
     // Stop the auxiliary services first, so that monitoring raises no alerts.
-    ...snapshot.companions.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
+    ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),
     ...droppedNodes.map(stop),
     ...redis.flatMap(({ id }) => [...(force ? [] : planBeforeStop(snapshot, id)), stop(id)]),
@@ -63,8 +63,8 @@ export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
 }
 
 /** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
-export function planAuxServiceUpdate({ id, how }: AuxServiceChange): Step[] {
-  return how === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
+export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
+  return action === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
 }
 
 /**

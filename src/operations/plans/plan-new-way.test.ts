@@ -34,18 +34,27 @@ it("migrates nodes from last to first when all ports increase by one", () => {
   const topology = parseYaml("redis: { port: 6380 }");
   expect(findOnlineMigrationBlocker(topology, createInputs())).toBeNull();
   const order = planAccessMigration(topology, createInputs(), null).flatMap((step) =>
-    step.do === "go-over" ? step.together : [],
+    step.do === "go-over" ? step.batches : [],
   );
   expect(order).toEqual([["redis-slave-3"], ["redis-slave-2"], ["redis-slave-1"], ["redis-master"]]);
   // Only the first of the old ports becomes unused.
   expect(planLegacyAccess(topology, createInputs())).toMatchObject({
-    doors: [{ node: "redis-master", host: "127.0.0.1", port: 6379 }],
+    forwarders: [{ node: "redis-master", host: "127.0.0.1", port: 6379 }],
   });
   // Forwarders from an earlier migration are kept, unless a node now uses their port.
-  const createForwarder = (port: number) => ({ node: "redis-master", host: "127.0.0.1", port, plain: false });
-  const before = { since: 1, doors: [createForwarder(7001), createForwarder(6381)], users: createUsers() };
+  const createForwarder = (port: number) => ({
+    node: "redis-master",
+    host: "127.0.0.1",
+    port,
+    isPlaintext: false,
+  });
+  const before = {
+    since: 1,
+    forwarders: [createForwarder(7001), createForwarder(6381)],
+    users: createUsers(),
+  };
   expect(planLegacyAccess(topology, createInputs({ previousLegacyAccess: before }))).toMatchObject({
-    doors: [createForwarder(6379), createForwarder(7001)],
+    forwarders: [createForwarder(6379), createForwarder(7001)],
   });
 });
 
@@ -104,7 +113,7 @@ it("requires new ports when TLS is enabled, and suggests them", () => {
     "redis: { port: 7000 }\nsentinel: { port: 27000 }\nsecurity: { tls: on, auth: acl }",
   );
   expect(planLegacyAccess(newPorts, createInputs())).toMatchObject({
-    doors: Array.from({ length: 7 }, () => ({ plain: true })),
+    forwarders: Array.from({ length: 7 }, () => ({ isPlaintext: true })),
   });
   expect(planLegacyAccess(newPorts, createInputs({ hasSupervisor: false }))).toHaveProperty("reason");
 });
@@ -116,15 +125,15 @@ it("keeps the client protocol of each forwarder across repeated TLS changes", ()
     reason: expect.stringContaining("would find plain text"),
   });
   const forwarder = { node: "redis-master", host: "127.0.0.1", port: 5000 };
-  const before = { since: 1, doors: [{ ...forwarder, plain: true }], users: createUsers() };
+  const before = { since: 1, forwarders: [{ ...forwarder, isPlaintext: true }], users: createUsers() };
   const newPorts = "redis: { port: 7000 }\nsentinel: { port: 27000 }\n";
   const afterTlsOff = planLegacyAccess(
     parseYaml(newPorts),
     createInputs({ tls, previousLegacyAccess: before }),
   ) as LegacyAccess;
-  expect([afterTlsOff.doors[0], afterTlsOff.doors.at(-1)]).toEqual([
-    { ...forwarder, port: 6379, plain: false, tls },
-    { ...forwarder, plain: false },
+  expect([afterTlsOff.forwarders[0], afterTlsOff.forwarders.at(-1)]).toEqual([
+    { ...forwarder, port: 6379, isPlaintext: false, tls },
+    { ...forwarder, isPlaintext: false },
   ]);
 
   // Clients may already be using the current ports.
@@ -142,10 +151,10 @@ it("keeps the client protocol of each forwarder across repeated TLS changes", ()
     tlsOnNewPorts,
     createInputs({ running: tlsOnSamePorts, previousLegacyAccess: afterTlsOff }),
   ) as LegacyAccess;
-  expect(afterTlsOn.doors.filter(({ node }) => node === forwarder.node)).toEqual([
-    { ...forwarder, port: 7000, plain: true },
-    { ...forwarder, port: 6379, plain: false },
-    { ...forwarder, plain: true },
+  expect(afterTlsOn.forwarders.filter(({ node }) => node === forwarder.node)).toEqual([
+    { ...forwarder, port: 7000, isPlaintext: true },
+    { ...forwarder, port: 6379, isPlaintext: false },
+    { ...forwarder, isPlaintext: true },
   ]);
 });
 
@@ -171,6 +180,6 @@ it("refuses legacy access that combines one side's users with the other side's l
     reason: expect.stringContaining("neither a password nor a client certificate"),
   });
   // In these cases, the old or the new settings are already equally permissive.
-  expect(planLegacyAccess(certificatesOnly, createInputs())).toHaveProperty("doors");
-  expect(planLegacyAccess(parseYaml(ports), createInputs({ tls, users: acl }))).toHaveProperty("doors");
+  expect(planLegacyAccess(certificatesOnly, createInputs())).toHaveProperty("forwarders");
+  expect(planLegacyAccess(parseYaml(ports), createInputs({ tls, users: acl }))).toHaveProperty("forwarders");
 });

@@ -58,7 +58,8 @@ export function findOnlineMigrationBlocker(
 /** Returns why the current state of the cluster does not allow changing nodes, or null if it does. */
 function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string | null {
   if (snapshot.pause !== null) return "failover is paused, which its Sentinels would forget";
-  if (snapshot.guest) return `${snapshot.guest.host}:${snapshot.guest.port} is being adopted`;
+  if (snapshot.externalMaster)
+    return `${snapshot.externalMaster.host}:${snapshot.externalMaster.port} is being adopted`;
   const problem = findUnsettledReason(running, snapshot);
   if (problem !== null) return problem;
   return snapshot.master?.node == null ? "its master is no node of this cluster" : null;
@@ -70,7 +71,7 @@ function findClusterStateBlocker(running: Topology, snapshot: Snapshot): string 
  */
 export function findUnsettledReason(running: Topology, snapshot: Snapshot): string | null {
   const members = [...snapshot.nodes, ...snapshot.sentinels];
-  const stopped = members.filter(({ pid, wanted }) => pid === null && !wanted).map(({ node }) => node);
+  const stopped = members.filter(({ pid, shouldRun }) => pid === null && !shouldRun).map(({ node }) => node);
   return listConvergenceIssues(running, snapshot).find((line) => !doesMentionNode(line, stopped)) ?? null;
 }
 
@@ -114,7 +115,7 @@ export function planLegacyAccess(
   const { security } = topology;
   const vacated = hasSupervisor ? listVacatedAddresses(topology, running) : [];
   // Keep the forwarders of the previous migration as well. Its users are already among the current users.
-  const inherited = (previousLegacyAccess?.doors ?? []).filter((forwarder) =>
+  const inherited = (previousLegacyAccess?.forwarders ?? []).filter((forwarder) =>
     canForwardPort(topology, forwarder),
   );
   const reason = findTlsConflict(topology, tls, vacated);
@@ -134,7 +135,7 @@ export function planLegacyAccess(
   );
   const legacyAccess = {
     since: now,
-    doors: forwarders,
+    forwarders,
     users: selectLegacyUsers(topology, inputs),
     exposure: describeExposure(topology),
   };
@@ -154,15 +155,15 @@ function explainCertificateBypass(
   inputs: AccessMigrationInputs,
   legacyAccess: LegacyAccess,
 ): string | null {
-  const skipsCertificate = ({ plain, tls }: LegacyEndpoint) =>
-    plain || (tls !== undefined && tls.clients !== "required");
+  const skipsCertificate = ({ isPlaintext, tls }: LegacyEndpoint) =>
+    isPlaintext || (tls !== undefined && tls.clients !== "required");
   const requiredBefore =
-    inputs.tls?.clients === "required" && !inputs.previousLegacyAccess?.doors.some(skipsCertificate);
+    inputs.tls?.clients === "required" && !inputs.previousLegacyAccess?.forwarders.some(skipsCertificate);
   const requiredAfter = security.tls?.clients === "required";
   if (requiredBefore && !requiredAfter && security.auth !== "off" && legacyAccess.users.redis.length > 0)
     return "the previous users would be accepted without the client certificate that they need now";
   const wasOpen = !requiredBefore && hasAnonymousUser(inputs.users.redis);
-  if (requiredAfter && security.auth === "off" && !wasOpen && legacyAccess.doors.some(skipsCertificate))
+  if (requiredAfter && security.auth === "off" && !wasOpen && legacyAccess.forwarders.some(skipsCertificate))
     return "the previous ports would accept clients with neither a password nor a client certificate";
   return null;
 }
@@ -192,19 +193,19 @@ function findTlsConflict(
  * nodes switch to the desired TLS settings.
  */
 function adaptForwarderTls(
-  { plain, tls, ...address }: LegacyEndpoint,
+  { isPlaintext, tls, ...address }: LegacyEndpoint,
   currentTls: TlsSettings | null,
   desiredTls: TlsSettings | null,
 ): LegacyEndpoint {
-  const clientTls = plain ? null : (tls ?? currentTls);
-  if (clientTls === null) return { ...address, plain: desiredTls !== null };
-  return { ...address, plain: false, ...(desiredTls === null && { tls: clientTls }) };
+  const clientTls = isPlaintext ? null : (tls ?? currentTls);
+  if (clientTls === null) return { ...address, isPlaintext: desiredTls !== null };
+  return { ...address, isPlaintext: false, ...(desiredTls === null && { tls: clientTls }) };
 }
 
 /** Lists the nodes' current addresses whose ports are unused in the new topology. */
 function listVacatedAddresses(topology: Topology, running: Topology): LegacyEndpoint[] {
   return listAllNodes(running)
-    .map(({ id, host, port }) => ({ node: id, host, port, plain: false }))
+    .map(({ id, host, port }) => ({ node: id, host, port, isPlaintext: false }))
     .filter((forwarder) => canForwardPort(topology, forwarder));
 }
 
@@ -243,10 +244,7 @@ function selectLegacyUsers(
  */
 export function planAccessMigration(
   topology: Topology,
-  {
-    running,
-    snapshot: { nodes, companions: auxServices },
-  }: Pick<AccessMigrationInputs, "running" | "snapshot">,
+  { running, snapshot: { nodes, auxServices } }: Pick<AccessMigrationInputs, "running" | "snapshot">,
   legacyAccess: LegacyAccess | null,
 ): Step[] {
   const sentinels = topology.sentinel.nodes.map(({ id }) => id);
@@ -260,12 +258,12 @@ export function planAccessMigration(
   const isProxyRunning = auxServices.some(({ node, pid }) => node === PROXY_ID && pid !== null);
   const holdProxySteps: Step[] = isProxyRunning ? [{ do: "hold-proxy" }] : [];
   return [
-    { do: "stop-steward", deadlineMs: NODE_STOP_TIMEOUT_MS },
-    { do: "begin-new-way", oldWay: legacyAccess },
+    { do: "stop-steward", timeoutMs: NODE_STOP_TIMEOUT_MS },
+    { do: "begin-new-way", legacyAccess },
     // Hold the proxy: it would disconnect all clients once no majority of the Sentinels reports a master,
     // although the master itself keeps serving.
     ...holdProxySteps,
-    { do: "go-over", resting: sentinels, together: batches, deadlineMs: NODE_STOP_TIMEOUT_MS },
+    { do: "go-over", stoppedNodes: sentinels, batches, timeoutMs: NODE_STOP_TIMEOUT_MS },
     { do: "note-places" },
     // The proxy may need different credentials or TLS settings now.
     ...(isProxyRunning ? [{ do: "prepare-companions" } as const] : []),

@@ -15,7 +15,7 @@ describe("failover pause", () => {
       reason: "new kernel",
       since: FIXTURE_NOW,
       until: FIXTURE_NOW + 1_800_000,
-      previous: { "redis-sentinel-1": 5000, "redis-sentinel-2": 5000, "redis-sentinel-3": 5000 },
+      previousDownAfterMs: { "redis-sentinel-1": 5000, "redis-sentinel-2": 5000, "redis-sentinel-3": 5000 },
     });
   });
 
@@ -42,7 +42,7 @@ describe("failover pause", () => {
       since: FIXTURE_NOW,
       until: FIXTURE_NOW + 2_400_000,
     });
-    expect(extended.previous).toEqual(first.previous);
+    expect(extended.previousDownAfterMs).toEqual(first.previousDownAfterMs);
     expect(planPause(topology, extended)).toContainEqual({ do: "raise-down-after", ms: 2_400_000 });
   });
 

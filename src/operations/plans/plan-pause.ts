@@ -34,7 +34,7 @@ export function buildPauseRecord(
     reason,
     since: activePause?.since ?? now,
     until: now + durationMs,
-    previous: activePause?.previous ?? previous,
+    previousDownAfterMs: activePause?.previousDownAfterMs ?? previous,
   };
 }
 

@@ -50,7 +50,7 @@ describe("replica reinit", () => {
     const createDiskSpace = (freeBytes: number, bytes: number) => ({
       freeBytes,
       bytes,
-      aside: [],
+      asideLocations: [],
       disk: "a",
     });
     expect(checkReinitDiskSpace(snapshot, createDiskSpace(200, 0), true)).toBeNull();

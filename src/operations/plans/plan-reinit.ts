@@ -28,7 +28,7 @@ export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, 
     { do: "set-aside", node, stamp },
     ...(keepOldData ? [] : [{ do: "delete-aside", node } as const]),
     { do: "start", node, force: false },
-    { do: "await-synced", node, patienceMs: SYNC_STALL_TIMEOUT_MS },
+    { do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
     ...(keepOldData ? [{ do: "delete-aside", node } as const] : []),
   ];
 }

@@ -3,7 +3,7 @@ import { createClusterBuilder, buildDefaultCluster } from "../../../test/kit/clu
 import { planSentinelReset, RESET_SPACING_MS, findStaleSentinelEntries } from "./plan-reset.ts";
 
 const ADDRESS = "127.0.0.1";
-const peers = [26380, 26381].map((port) => ({ host: ADDRESS, port, up: true, silentMs: 0 }));
+const peers = [26380, 26381].map((port) => ({ host: ADDRESS, port, up: true, lastPingReplyMs: 0 }));
 
 describe("stale Sentinel entries", () => {
   it("finds none in a healthy cluster", () => {
@@ -25,7 +25,7 @@ describe("stale Sentinel entries", () => {
       .master("redis-master")
       .sentinel("redis-sentinel-1", {
         replicas: [replica],
-        peers: [...peers, { host: "10.0.0.9", port: 26379, up: false, silentMs: null }],
+        peers: [...peers, { host: "10.0.0.9", port: 26379, up: false, lastPingReplyMs: null }],
         otherSentinels: 4,
       })
       .sentinel("redis-sentinel-2", { peers: [], otherSentinels: 1 })

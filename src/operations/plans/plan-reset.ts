@@ -54,7 +54,7 @@ export function planSentinelReset(nodes: readonly NodeId[], spacingMs: number): 
     {
       do: "await",
       condition: i < nodes.length - 1 ? "rediscovered" : "settled",
-      patienceMs: REDISCOVERY_TIMEOUT_MS,
+      stallTimeoutMs: REDISCOVERY_TIMEOUT_MS,
     },
   ]);
 }

@@ -7,11 +7,11 @@ export interface RestartPlan {
    * `one-by-one` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
    * starts it. `start` applies when nothing is running.
    */
-  way: "one-by-one" | "all-at-once" | "start";
+  strategy: "one-by-one" | "all-at-once" | "start";
   /** The order in which the nodes are restarted. */
   order: NodeId[];
   /** The master, if it is switched over before its restart; otherwise null. */
-  handsOver: NodeId | null;
+  switchoverFrom: NodeId | null;
   /** Set if the single node to restart is the master and it restarts without a switchover. */
   asMaster?: true;
   /** The risks to the cluster during the restart, one clause each. */
@@ -28,9 +28,9 @@ export function planRollingRestart(
   const master = snapshot.master?.node ?? null;
   const costs = new Set(order.flatMap((id) => listReplicaDowntimeRisks(topology, snapshot, id)));
   return {
-    way: "one-by-one",
+    strategy: "one-by-one",
     order,
-    handsOver: master !== null && nodeIds.includes(master) ? master : null,
+    switchoverFrom: master !== null && nodeIds.includes(master) ? master : null,
     costs: [...costs],
   };
 }

@@ -87,7 +87,7 @@ describe("restore plan", () => {
     expect(install.filter((step) => step.do === "install-data").map((step) => step.node)).toEqual([
       "redis-master",
     ]);
-    expect(install.filter((step) => step.do === "appoint" && step.first.epoch === 5)).toHaveLength(5);
+    expect(install.filter((step) => step.do === "appoint" && step.initialMaster.epoch === 5)).toHaveLength(5);
     for (const step of [...steps, ...install]) expect(describeStep(step)).not.toMatch(/delete/);
   });
 

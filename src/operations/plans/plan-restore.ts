@@ -100,7 +100,7 @@ export function planRestoreRollback(
  * downtime.
  */
 function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
-  return planDown(topology, { ...snapshot, companions: [] }, droppedNodes, false);
+  return planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
 }
 
 /**
@@ -116,7 +116,7 @@ function planSetInitialMaster(
   return [...redis.nodes, ...sentinel.nodes].map(({ id }): Step => ({
     do: "appoint",
     node: id,
-    first: initialMaster,
+    initialMaster,
   }));
 }
 
@@ -139,7 +139,7 @@ export function batchReplicaStarts(
     batchSteps.push(
       { do: "want", nodes, up: true },
       ...nodes.map((node): Step => ({ do: "start", node, force: false })),
-      ...nodes.map((node): Step => ({ do: "await-synced", node, patienceMs: SYNC_STALL_TIMEOUT_MS })),
+      ...nodes.map((node): Step => ({ do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS })),
     );
   }
   return steps.flatMap((step, index): Step[] => {

@@ -13,7 +13,7 @@ import type { Step } from "../steps.ts";
 const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
 const NODES = [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => id);
 const CONSUMERS = {
-  auxServices: [{ id: "redis-exporter-master", how: "restart" as const }],
+  auxServices: [{ id: "redis-exporter-master", action: "restart" as const }],
   supervisor: true,
 };
 

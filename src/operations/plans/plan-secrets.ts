@@ -41,7 +41,7 @@ export function planUseNewPasswords(
       ...planMarkConfigApplied(topology, node),
     ]),
     // Update the credentials that the start script uses.
-    ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, first: null })),
+    ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, initialMaster: null })),
     // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
     // from whole seconds (catClientInfoString), so it can be off by one second either way.
     { do: "rest", ms: 2_000 },
@@ -126,7 +126,7 @@ export function listSecretConsumers(
 ): AuxServiceChange[] {
   return auxServices
     .filter(({ kind, pid }) => pid !== null && ["exporter", "proxy", "console"].includes(kind))
-    .map(({ node, kind }) => ({ id: node, how: renewal(kind) }));
+    .map(({ node, kind }) => ({ id: node, action: renewal(kind) }));
 }
 
 /**
@@ -138,7 +138,7 @@ export function planSecretConsumerRestart({ auxServices, supervisor }: SecretCon
     ...(auxServices.length > 0 ? [{ do: "prepare-companions" } as const] : []),
     ...auxServices.flatMap(planAuxServiceUpdate),
     ...(supervisor
-      ? ([{ do: "stop-steward", deadlineMs: NODE_STOP_TIMEOUT_MS }, { do: "start-steward" }] as const)
+      ? ([{ do: "stop-steward", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-steward" }] as const)
       : []),
   ];
 }
@@ -151,9 +151,9 @@ function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
   const hasPeers = sentinel.nodes.length > 1;
   return [
     createStopStep(node),
-    { do: "prepare", node, first: null },
+    { do: "prepare", node, initialMaster: null },
     { do: "start", node, force: false },
-    { do: "await", condition: hasPeers ? "settled" : "sentinels-answer", patienceMs: SETTLE_TIMEOUT_MS },
+    { do: "await", condition: hasPeers ? "settled" : "sentinels-answer", stallTimeoutMs: SETTLE_TIMEOUT_MS },
     { do: "set-periods" },
   ];
 }

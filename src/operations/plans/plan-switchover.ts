@@ -49,7 +49,7 @@ export function planSwitchover(
       { do: "move-master", from, to, pauseMs },
       { do: "restore-settings" },
       { do: "hurry-sentinels" },
-      { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
+      { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
       { do: "set-periods" },
     ],
   };

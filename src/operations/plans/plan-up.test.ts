@@ -17,17 +17,17 @@ function createRecords(topology: Topology, known: boolean): NodeRecords {
   return {
     redis: topology.redis.nodes.map(({ id }, index) => ({
       node: id,
-      known,
-      follows: index === 0 || !known ? null : MASTER,
+      hasConfig: known,
+      replicaOf: index === 0 || !known ? null : MASTER,
       hasData: known,
-      unread: null,
+      orphanedData: null,
       format: null,
       dataId: null,
       epoch: 0,
     })),
     sentinels: topology.sentinel.nodes.map(({ id }) => ({
       node: id,
-      known,
+      hasConfig: known,
       master: known ? MASTER : null,
       epoch: 0,
     })),
@@ -56,7 +56,7 @@ function plan(topology: Topology, overrides: Partial<UpPlanInputs> = {}): Step[]
 
 function createProcess(node: string, state: "running" | "waiting" | "stopped") {
   const pid = state === "stopped" ? null : 7;
-  return { node, state, pid, startedAt: null, reason: null, wanted: true, gaveUp: false };
+  return { node, state, pid, startedAt: null, reason: null, shouldRun: true, isInBackoff: false };
 }
 
 /** Formats a step briefly, such as `start redis-master`, `start redis-master by force` or `await settled`. */
@@ -91,7 +91,7 @@ describe("first start", () => {
       up: true,
     });
     expect(steps.find((step) => step.do === "prepare")).toMatchObject({
-      first: { master: MASTER, epoch: 0 },
+      initialMaster: { master: MASTER, epoch: 0 },
     });
   });
 
@@ -168,12 +168,17 @@ describe("up on a running cluster", () => {
 describe("up when the master is ambiguous", () => {
   const sentinelStateLost: NodeRecords = {
     ...createRecords(topology, true),
-    sentinels: topology.sentinel.nodes.map(({ id }) => ({ node: id, known: false, master: null, epoch: 0 })),
+    sentinels: topology.sentinel.nodes.map(({ id }) => ({
+      node: id,
+      hasConfig: false,
+      master: null,
+      epoch: 0,
+    })),
   };
   const conflicting: NodeRecords = {
     ...sentinelStateLost,
     redis: sentinelStateLost.redis.map((each, index) =>
-      index < 2 ? { ...each, follows: null } : { ...each, known: false },
+      index < 2 ? { ...each, replicaOf: null } : { ...each, hasConfig: false },
     ),
   };
 
@@ -197,7 +202,9 @@ describe("up when the master is ambiguous", () => {
     expect(starts.filter((each) => each.includes("force"))).toEqual(["start redis-slave-1 by force"]);
     expect(starts[3]).toBe("start redis-slave-1 by force");
     expect(steps.map(summarizeStep)).not.toContain("promote-only redis-slave-1");
-    expect(steps.find((step) => step.do === "prepare")).toMatchObject({ first: { master: { port: 6380 } } });
+    expect(steps.find((step) => step.do === "prepare")).toMatchObject({
+      initialMaster: { master: { port: 6380 } },
+    });
   });
 
   it("resets a damaged start record only when a master is forced", () => {
@@ -251,14 +258,14 @@ describe("auxiliary services", () => {
   const auxServices = [
     createAuxService("redis-exporter-master", { state: "running", pid: 5 }),
     createAuxService("redis-prometheus", {}),
-    createAuxService("redis-grafana", { missing: "there is none" }),
-    createAuxService("redis-alertmanager", { blocked: "somebody has its port" }),
+    createAuxService("redis-grafana", { unavailableReason: "there is none" }),
+    createAuxService("redis-alertmanager", { portConflict: "somebody has its port" }),
   ];
 
   it("starts available services, applies changes, and waits for them only after the cluster settles", () => {
     const steps = plan(topology, {
       auxServices,
-      auxServiceChanges: [{ id: "redis-exporter-master", how: "restart" }],
+      auxServiceChanges: [{ id: "redis-exporter-master", action: "restart" }],
     });
     const summaries = steps.map((step) => ("node" in step ? `${step.do} ${step.node}` : step.do));
     const serviceSteps = summaries.filter((each) => /companion|exporter|prometheus|grafana/.test(each));
@@ -279,7 +286,7 @@ describe("auxiliary services", () => {
   it("reloads a service instead of restarting it if that is sufficient", () => {
     const steps = plan(topology, {
       auxServices,
-      auxServiceChanges: [{ id: "redis-exporter-master", how: "reload" }],
+      auxServiceChanges: [{ id: "redis-exporter-master", action: "reload" }],
     });
     expect(steps).toContainEqual({ do: "reload-companion", node: "redis-exporter-master" });
     expect(steps.some((step) => step.do === "stop")).toBe(false);

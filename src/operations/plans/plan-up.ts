@@ -62,7 +62,7 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   const sentinelIds = topology.sentinel.nodes.map(({ id }) => id);
   const nodeIds = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
   const availableServices = inputs.auxServices
-    .filter((each) => each.missing === null)
+    .filter((each) => each.unavailableReason === null)
     .map((each) => each.node);
   const changed = inputs.changed.filter((id) => serving.has(id));
   // A forced master that the Sentinels do not report starts as a normal replica, and Sentinel is then asked
@@ -75,12 +75,12 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     // command is killed.
     ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
     ...planPreserveOtherNodes(inputs),
-    ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, first: initialMaster })),
+    ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
     ...findNodesToReset(inputs).map((node): Step => ({ do: "forget", node })),
     { do: "want", nodes: [...nodeIds, ...availableServices], up: true },
     ...createStartSteps(sentinels, null),
     ...(inputs.steward ? [{ do: "start-steward" } as const] : []),
-    { do: "await", condition: "sentinels-answer", patienceMs: 15_000 },
+    { do: "await", condition: "sentinels-answer", stallTimeoutMs: 15_000 },
     { do: "hurry-sentinels" },
     ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),
     ...inputs.droppedNodes.map((node) => createStopStep(node)),
@@ -89,14 +89,14 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
     // healthy.
     ...planAuxServices(inputs),
-    { do: "await", condition: "settled", patienceMs: SETTLE_TIMEOUT_MS },
+    { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
     { do: "set-periods" },
     { do: "set-down-after" },
     ...(inputs.closesLegacyAccess === true ? [{ do: "end-old-way" } as const] : []),
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
     // forever.
     ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
-    ...(availableServices.length > 0 ? [{ do: "await-companions", deadlineMs: 10_000 } as const] : []),
+    ...(availableServices.length > 0 ? [{ do: "await-companions", timeoutMs: 10_000 } as const] : []),
   ];
 }
 
@@ -110,7 +110,7 @@ export function planNodeStart(
   force = false,
 ): Step[] {
   return [
-    { do: "prepare", node: id, first: initialMaster },
+    { do: "prepare", node: id, initialMaster },
     { do: "want", nodes: [id], up: true },
     { do: "start", node: id, force },
     { do: "await-started", node: id },
@@ -136,13 +136,13 @@ export function planPreserveOtherNodes({
 /** Plans applying configuration changes to running auxiliary services and starting the stopped ones. */
 function planAuxServices({ auxServices, auxServiceChanges }: UpPlanInputs): Step[] {
   if (auxServices.length === 0) return [];
-  const stopped = auxServices.filter((each) => each.state === "stopped" && each.missing === null);
+  const stopped = auxServices.filter((each) => each.state === "stopped" && each.unavailableReason === null);
   return [
     { do: "prepare-companions" },
     ...auxServiceChanges.flatMap(planAuxServiceUpdate),
     // The supervisor starts a blocked service once its port is free.
     ...stopped
-      .filter(({ blocked }) => blocked === null)
+      .filter(({ portConflict }) => portConflict === null)
       .map(({ node }): Step => ({ do: "start-companion", node })),
   ];
 }
@@ -174,7 +174,7 @@ function requireMasterInTopology(
   const { host, port } = initialMaster.master;
   if (
     findNodeByAddress(topology, host, port) !== null ||
-    isExternalMaster({ guest: externalMaster }, initialMaster.master)
+    isExternalMaster({ externalMaster }, initialMaster.master)
   )
     return initialMaster;
   const isAnyRunning = processes.some(({ pid }) => pid !== null);
@@ -194,7 +194,7 @@ function requireMasterInTopology(
  */
 function findNodesToReset(inputs: UpPlanInputs): NodeId[] {
   if (inputs.force === null) return [];
-  const known = inputs.records.sentinels.filter((each) => each.known);
+  const known = inputs.records.sentinels.filter((each) => each.hasConfig);
   const epoch = known.length === 0 ? Infinity : Math.max(0, ...known.map((each) => each.epoch));
   return inputs.records.redis
     .filter((each) => each.epoch === null || each.epoch > epoch)

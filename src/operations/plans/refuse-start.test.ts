@@ -4,14 +4,17 @@ import type { DataFormat } from "../../runtimes/data-format.ts";
 import { assertDataFormatSupported, type ServerFormatSupport } from "./refuse-start.ts";
 
 const { topology } = buildDefaultCluster();
-const INSTALLED: ServerFormatSupport = { version: "7.0.15", refuses: new Set(["REDIS0012", "VALKEY080"]) };
+const INSTALLED: ServerFormatSupport = {
+  version: "7.0.15",
+  unsupportedFormats: new Set(["REDIS0012", "VALKEY080"]),
+};
 
 function getRefusal(
   format: Partial<DataFormat>,
   server: ServerFormatSupport = INSTALLED,
   testTopology = topology,
 ): string | null {
-  const fullFormat = { rdb: "REDIS0010", by: "7.0.15", inParts: true, ...format };
+  const fullFormat = { rdbHeader: "REDIS0010", serverVersion: "7.0.15", isMultiPartAof: true, ...format };
   try {
     assertDataFormatSupported(testTopology, server, [{ node: "redis-master", format: fullFormat }]);
     return null;
@@ -22,28 +25,30 @@ function getRefusal(
 }
 
 it("names the server that wrote unloadable data and suggests reinstalling it", () => {
-  const message = getRefusal({ rdb: "REDIS0012", by: "7.4.1" });
+  const message = getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" });
   expect(message).toContain("a format that the server (7.0.15) cannot load; nothing was touched");
   expect(message).toContain("redis-master: it has the format REDIS0012, by Redis 7.4.1");
   expect(message).toContain("install Redis 7.4.1 again, then vedette up: the data is well");
-  expect(getRefusal({ rdb: "VALKEY080", by: "9.0.0" })).toContain("install Valkey 9.0.0 again");
-  expect(getRefusal({ rdb: "REDIS0012" })).toContain("install the newer one again");
+  expect(getRefusal({ rdbHeader: "VALKEY080", serverVersion: "9.0.0" })).toContain(
+    "install Valkey 9.0.0 again",
+  );
+  expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("install the newer one again");
   const inDocker = { ...topology, runtime: "docker" as const };
-  expect(getRefusal({ rdb: "REDIS0012", by: "7.4.1" }, INSTALLED, inDocker)).toContain(
+  expect(getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" }, INSTALLED, inDocker)).toContain(
     "set docker.images.redis to",
   );
 });
 
 it("refuses a multi-part AOF for a Redis older than 7, which would start empty", () => {
-  const old = { version: "6.2.14", refuses: new Set<string>() };
+  const old = { version: "6.2.14", unsupportedFormats: new Set<string>() };
   expect(getRefusal({}, old)).toContain(
     "its append-only file is in parts, as Redis 7 writes it, by Redis 7.0.15",
   );
-  expect(getRefusal({ inParts: false }, old)).toBeNull();
+  expect(getRefusal({ isMultiPartAof: false }, old)).toBeNull();
 });
 
 it("allows all other formats", () => {
   expect(getRefusal({})).toBeNull();
-  expect(getRefusal({ rdb: null, by: null })).toBeNull();
-  expect(getRefusal({ by: "7.2.4" })).toBeNull();
+  expect(getRefusal({ rdbHeader: null, serverVersion: null })).toBeNull();
+  expect(getRefusal({ serverVersion: "7.2.4" })).toBeNull();
 });

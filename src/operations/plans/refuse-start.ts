@@ -20,42 +20,43 @@ export function assertDataWillBeLoaded(
   // A running node counts even without files, because it saves its data when it shuts down.
   const running = new Set(processes.filter(({ state }) => state === "running").map(({ node }) => node));
   const affected = records.redis.filter(
-    ({ node, unread }) => starting.includes(node) && unread !== null && (unread.written || running.has(node)),
+    ({ node, orphanedData }) =>
+      starting.includes(node) && orphanedData !== null && (orphanedData.hasData || running.has(node)),
   );
   const [first] = affected;
-  if (first?.unread == null) return;
+  if (first?.orphanedData == null) return;
   throw new UsageError(
     `starting cluster ${topology.name}: it would not read the data that it has written\n${affected.map(formatNodeLine).join("\n")}`,
-    { next: suggestFix(first.unread) },
+    { next: suggestFix(first.orphanedData) },
   );
 }
 
-function formatNodeLine({ node, unread }: RedisRecord): string {
-  return unread === null ? `  ${node}` : `  ${node}: ${describeUnreadData(unread)}`;
+function formatNodeLine({ node, orphanedData }: RedisRecord): string {
+  return orphanedData === null ? `  ${node}` : `  ${node}: ${describeUnreadData(orphanedData)}`;
 }
 
-function describeUnreadData({ setting, was, is, move }: OrphanedData): string {
+function describeUnreadData({ setting, oldValue, newValue, move }: OrphanedData): string {
   if (setting === "rename-command")
-    return `its append-only file has ${was}, which it would not know any more`;
-  if (move === null) return `${setting} was ${was} and is now ${is}`;
-  const conflictText = move.taken ? ", where older data is" : "";
+    return `its append-only file has ${oldValue}, which it would not know any more`;
+  if (move === null) return `${setting} was ${oldValue} and is now ${newValue}`;
+  const conflictText = move.targetHasData ? ", where older data is" : "";
   return `its data is in ${move.from}, and it would look in ${move.to}${conflictText}`;
 }
 
-function suggestFix({ setting, was, is, move }: OrphanedData): string {
+function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string {
   switch (setting) {
     case "dir":
     case "appenddirname":
     case "dbfilename":
-      return `${move?.taken === true ? "set the older data aside, " : ""}stop the cluster if it runs, and move each of these to its new place (mkdir -p, then mv); or put the setting back`;
+      return `${move?.targetHasData === true ? "set the older data aside, " : ""}stop the cluster if it runs, and move each of these to its new place (mkdir -p, then mv); or put the setting back`;
     case "appendonly":
-      return `put appendonly: ${was} back and start; on the running cluster \`vedette up\` switches to ${is} without a loss`;
+      return `put appendonly: ${oldValue} back and start; on the running cluster \`vedette up\` switches to ${newValue} without a loss`;
     case "appendfilename":
-      return `put appendfilename: ${was} back: Redis keeps a list of its files under that name`;
+      return `put appendfilename: ${oldValue} back: Redis keeps a list of its files under that name`;
     case "rename-command":
-      return `leave ${was} its name until the append-only files are written anew: on the running cluster, \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
+      return `leave ${oldValue} its name until the append-only files are written anew: on the running cluster, \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
     case "databases":
-      return `put databases: ${was} back: keys of a database that is no more would go into another one`;
+      return `put databases: ${oldValue} back: keys of a database that is no more would go into another one`;
   }
 }
 
@@ -64,7 +65,7 @@ export interface ServerFormatSupport {
   /** The server version, such as `7.0.15`, or null if it is unknown. */
   version: string | null;
   /** The RDB formats that would make the server exit. */
-  refuses: ReadonlySet<string>;
+  unsupportedFormats: ReadonlySet<string>;
 }
 
 /**
@@ -101,10 +102,10 @@ export function assertDataFormatSupported(
 
 /** Returns true if the server cannot load data in this format. */
 export function isUnsupportedDataFormat(
-  { version, refuses }: ServerFormatSupport,
-  { rdb, inParts }: DataFormat,
+  { version, unsupportedFormats }: ServerFormatSupport,
+  { rdbHeader, isMultiPartAof }: DataFormat,
 ): boolean {
-  return (rdb !== null && refuses.has(rdb)) || (inParts && isBefore7(version));
+  return (rdbHeader !== null && unsupportedFormats.has(rdbHeader)) || (isMultiPartAof && isBefore7(version));
 }
 
 function isBefore7(version: string | null): boolean {
@@ -114,8 +115,8 @@ function isBefore7(version: string | null): boolean {
 function describeDataFormat(server: ServerFormatSupport, format: DataFormat): string {
   const writtenBy = describeWritingServer(server, format);
   const description =
-    format.rdb !== null && server.refuses.has(format.rdb)
-      ? `it has the format ${format.rdb}`
+    format.rdbHeader !== null && server.unsupportedFormats.has(format.rdbHeader)
+      ? `it has the format ${format.rdbHeader}`
       : "its append-only file is in parts, as Redis 7 writes it";
   return writtenBy === null ? description : `${description}, by ${writtenBy}`;
 }
@@ -124,7 +125,10 @@ function describeDataFormat(server: ServerFormatSupport, format: DataFormat): st
  * Returns the product and version that wrote the data. Returns null if that is unknown or equals the
  * installed version, which cannot be the cause.
  */
-function describeWritingServer({ version }: ServerFormatSupport, { rdb, by }: DataFormat): string | null {
-  if (by === null || by === version) return null;
-  return `${rdb?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${by}`;
+function describeWritingServer(
+  { version }: ServerFormatSupport,
+  { rdbHeader, serverVersion }: DataFormat,
+): string | null {
+  if (serverVersion === null || serverVersion === version) return null;
+  return `${rdbHeader?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${serverVersion}`;
 }

@@ -26,8 +26,8 @@ export async function checkAnnouncedNames(
   if (usesBridgeNetwork(topology)) return []; // names resolve differently inside a container network
   const byKey = new Map<string, ClusterNode>();
   for (const node of listAllNodes(topology)) {
-    if (node.announced?.from !== "file" || isIpAddress(node.host)) continue;
-    if (!byKey.has(node.announced.key)) byKey.set(node.announced.key, node);
+    if (node.announceOrigin?.from !== "file" || isIpAddress(node.host)) continue;
+    if (!byKey.has(node.announceOrigin.key)) byKey.set(node.announceOrigin.key, node);
   }
   const problems = await Promise.all(
     [...byKey.values()].map((node) => checkAnnouncedName(topology, node, resolveName)),
@@ -95,6 +95,6 @@ function createProblem(
 ): ConfigProblem {
   const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
   const { key, line, column } =
-    node.announced?.from === "file" ? node.announced : { key: null, line: null, column: null };
+    node.announceOrigin?.from === "file" ? node.announceOrigin : { key: null, line: null, column: null };
   return { level: "error", file, line, column, key, found: formatFoundValue(node.host), message, hint };
 }

@@ -19,7 +19,7 @@ async function findBlamedKeys(
       const keys = listTestSettings(test);
       const errors =
         test.node.kind === "redis" ? simulateErrors((key) => keys.includes(`redis.config.${key}`)) : [];
-      return errors.map((message): ConfigFailure => ({ kind: "refused", words: message, line: null }));
+      return errors.map((message): ConfigFailure => ({ kind: "refused", message, configLine: null }));
     });
   return (await findFailingSettings(listConfigTests(topology, NO_SECRETS), runTests)).map(
     ({ setting }) => setting,

@@ -103,5 +103,5 @@ async function findFirstSetting(
 }
 
 function hasOccurred(failure: ConfigFailure, failures: readonly ConfigFailure[]): boolean {
-  return failures.some(({ kind, words }) => kind === failure.kind && words === failure.words);
+  return failures.some(({ kind, message }) => kind === failure.kind && message === failure.message);
 }

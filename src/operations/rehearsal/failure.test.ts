@@ -10,7 +10,7 @@ const PASSING_OUTPUT: ConfigTestOutput = {
 };
 const listFailures = (overrides: ConfigTestOutput, hasPassword = false) =>
   findConfigFailures({ ...PASSING_OUTPUT, ...overrides }, hasPassword).map(
-    ({ kind, words }) => `${kind}: ${words}`,
+    ({ kind, message }) => `${kind}: ${message}`,
   );
 
 describe("dry run script output", () => {
@@ -44,15 +44,15 @@ describe("config test failures", () => {
       "\n*** FATAL CONFIG FILE ERROR (Redis 7.0.15) ***\nReading the configuration file, at line 6\n>>> 'hz \"it's\"'\nargument couldn't be parsed into an integer";
     const { kept: _, replies: __, ...startupOnly } = PASSING_OUTPUT;
     expect(findConfigFailures({ ...startupOnly, started: fatal }, false)).toEqual([
-      { kind: "refused", words: "argument couldn't be parsed into an integer", line: 'hz "it\'s"' },
+      { kind: "refused", message: "argument couldn't be parsed into an integer", configLine: 'hz "it\'s"' },
     ]);
     const log =
       "12:C 18 Dec 2026 22:22:09.638 # oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo\n12:M 18 Dec 2026 22:22:09.641 * Running mode=standalone, port=0.\n12:M 18 Dec 2026 22:22:09.641 # Server initialized\n12:M 18 Dec 2026 22:22:09.641 # Can't load module from /x.so: server aborting";
     expect(findConfigFailures({ ...startupOnly, started: log }, false)).toMatchObject([
-      { kind: "refused", words: "Can't load module from /x.so: server aborting" },
+      { kind: "refused", message: "Can't load module from /x.so: server aborting" },
     ]);
     expect(findConfigFailures({}, false)).toMatchObject([
-      { kind: "refused", words: "it ended without a word" },
+      { kind: "refused", message: "it ended without a word" },
     ]);
   });
 
@@ -76,6 +76,6 @@ describe("config test failures", () => {
         },
         false,
       ),
-    ).toEqual([{ kind: "unwritable", words: "Bad directive", line: "a b" }]);
+    ).toEqual([{ kind: "unwritable", message: "Bad directive", configLine: "a b" }]);
   });
 });

@@ -61,38 +61,42 @@ export function parseConfigTestOutput(stdout: string): Map<string, ConfigTestOut
  */
 export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolean): ConfigFailure[] {
   const checkError = output.checked === undefined ? null : findFatalLogLine(output.checked);
-  if (checkError !== null && !(checkError.line ?? "").includes(PARSE_CHECK_MARKER))
+  if (checkError !== null && !(checkError.configLine ?? "").includes(PARSE_CHECK_MARKER))
     return [{ kind: "refused", ...checkError }];
   if (output.replies === undefined) return [{ kind: "refused", ...findFatalLogLine(output.started ?? "") }];
   const failures: ConfigFailure[] = [];
   if (hasPassword && !/^NOAUTH\b/.test(output.stranger ?? ""))
-    failures.push({ kind: "open", words: "clients without a password are let in", line: null });
+    failures.push({ kind: "open", message: "clients without a password are let in", configLine: null });
   const errors = extractErrors(output.replies);
   const impairments = errors.filter(
     (message) => listImpairedFeatures(parseDeniedCommands(message)).length > 0,
   );
   const blockingErrors = errors.filter((message) => !impairments.includes(message));
   failures.push(
-    ...blockingErrors.map((message): ConfigFailure => ({ kind: "locked", words: message, line: null })),
+    ...blockingErrors.map((message): ConfigFailure => ({ kind: "locked", message, configLine: null })),
   );
   if (output.kept === undefined)
     failures.push({ kind: "unwritable", ...findFatalLogLine(output.restarted ?? "") });
   else if (!/^(?:"kept"|PONG)$/m.test(output.kept))
-    failures.push({ kind: "forgets", words: "a key that was written is gone after a restart", line: null });
+    failures.push({
+      kind: "forgets",
+      message: "a key that was written is gone after a restart",
+      configLine: null,
+    });
   // Any failure above would also break replication, and describes the cause better.
   if (failures.length === 0 && output.replicated !== undefined && output.replicated !== "synced")
     failures.push({
       kind: "locked",
-      words: `a replica cannot sync: ${findSyncError(output.replicated)}`,
-      line: null,
+      message: `a replica cannot sync: ${findSyncError(output.replicated)}`,
+      configLine: null,
     });
   // Report all impairments as one failure. The setting behind the first one is removed afterward, which would
   // hide the others.
   if (impairments.length > 0)
     failures.push({
       kind: "impaired",
-      words: listImpairedFeatures(impairments.flatMap(parseDeniedCommands)).join(", "),
-      line: null,
+      message: listImpairedFeatures(impairments.flatMap(parseDeniedCommands)).join(", "),
+      configLine: null,
     });
   return failures;
 }
@@ -131,5 +135,5 @@ function findSyncError(log: string): string {
 function findFatalLogLine(log: string): ExitReason {
   const lines = log.split("\n").map((line) => parseLogLine("", line, null));
   const last = lines.findLast(({ message }) => message.trim() !== "")?.message;
-  return findExitReason(lines) ?? { words: last ?? "it ended without a word", line: null };
+  return findExitReason(lines) ?? { message: last ?? "it ended without a word", configLine: null };
 }

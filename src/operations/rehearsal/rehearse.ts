@@ -72,7 +72,11 @@ async function testConfigurations(
 const cachedFailuresSchema = z.array(
   z.object({
     setting: z.string().nullable(),
-    failure: z.object({ kind: z.enum(CONFIG_FAILURE_KINDS), words: z.string(), line: z.string().nullable() }),
+    failure: z.object({
+      kind: z.enum(CONFIG_FAILURE_KINDS),
+      message: z.string(),
+      configLine: z.string().nullable(),
+    }),
   }),
 );
 
@@ -196,7 +200,7 @@ function toApplicationUserProblem(
   failure: ConfigFailure,
 ): ConfigProblem | null {
   const { name, commands } = security.application;
-  const isAboutUser = failure.words.includes(`'${name}'`) || /command or category/i.test(failure.words);
+  const isAboutUser = failure.message.includes(`'${name}'`) || /command or category/i.test(failure.message);
   if (security.auth !== "acl" || failure.kind !== "refused" || !isAboutUser) return null;
   return {
     level: "error",
@@ -230,20 +234,20 @@ function getDirectiveValue({ name, args }: Directive): string {
   return (name === "sentinel" ? args.slice(2) : args).join(" ");
 }
 
-function describeFailure({ kind, words }: ConfigFailure): string {
+function describeFailure({ kind, message }: ConfigFailure): string {
   switch (kind) {
     case "refused":
-      return `the server does not start with it: ${words}`;
+      return `the server does not start with it: ${message}`;
     case "open":
       return "everybody is let in without the password";
     case "locked":
-      return `keeps Vedette, replicas or Sentinels from what they must do: ${words}`;
+      return `keeps Vedette, replicas or Sentinels from what they must do: ${message}`;
     case "unwritable":
-      return `the server cannot start again from what it writes back: ${words}`;
+      return `the server cannot start again from what it writes back: ${message}`;
     case "forgets":
       return "loses what was written as soon as the node is restarted";
     case "impaired":
-      return `keeps these from working: ${words}`;
+      return `keeps these from working: ${message}`;
   }
 }
 

@@ -36,7 +36,7 @@ export function listConfigTests(topology: Topology, secrets: AcceptedPasswords):
   const renames = topology.sentinel.nodes.flatMap(({ directives }) => directives.filter(isRename));
   const distinct = new Map<string, ConfigTest>();
   for (const node of listAllNodes(topology)) {
-    const test = { node: { ...node, announced: null }, renames };
+    const test = { node: { ...node, announceOrigin: null }, renames };
     const text = JSON.stringify([...renderConfigTestFiles(topology, test, secrets)]);
     if (!distinct.has(text)) distinct.set(text, test);
   }

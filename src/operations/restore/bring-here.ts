@@ -78,7 +78,7 @@ async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRe
   const { counts, memoryBytes, problems } = await verifyForRestore(request, manifest, rdb);
   return {
     source: manifest.id,
-    storeLocation: store.place,
+    storeLocation: store.location,
     rdb,
     keys: counts.keys,
     expires: countVolatileKeys(counts),
@@ -135,9 +135,13 @@ async function fetchFromArchive(request: RestoreSourceRequest, time: number): Pr
   const catalog = await readChainCatalog(store, owner);
   const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
   const covering = findChainsCovering(chains, time);
-  if (covering.length === 0) throw createTimeNotCoveredError(action, store.place, chains, catalog);
+  if (covering.length === 0) throw createTimeNotCoveredError(action, store.location, chains, catalog);
   const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
-  return { ...(await loadDataFromPath(request, path)), source: request.source, storeLocation: store.place };
+  return {
+    ...(await loadDataFromPath(request, path)),
+    source: request.source,
+    storeLocation: store.location,
+  };
 }
 
 /**
@@ -184,14 +188,14 @@ function createTimeNotCoveredError(
   action: string,
   location: string,
   chains: readonly ArchiveChain[],
-  { others, unread }: ChainCatalog,
+  { others, unreadable }: ChainCatalog,
 ): VedetteError {
   const spans = listRecoveryWindows(chains).map(
     ({ from, until }) => `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
   );
-  const [undecryptable] = unread;
+  const [undecryptable] = unreadable;
   const unreadableText =
-    undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.why}`;
+    undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.reason}`;
   const [foreignOrigin] = groupByOrigin(others.map(summarizeChain));
   if (spans.length === 0 && foreignOrigin !== undefined)
     return new VedetteError(

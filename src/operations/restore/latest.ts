@@ -13,11 +13,11 @@ interface LatestBackupResolution {
   /** The ID of the newest good backup. */
   id: string;
   /** Messages for the user about other relevant backups. */
-  notes: string[];
+  notices: string[];
   /** Why this may not be the backup that the user wants, or an empty string. */
-  doubts: string;
+  ambiguity: string;
   /** The IDs of the backups that the user may want in that case, most likely first. */
-  choices: string[];
+  candidateIds: string[];
 }
 
 /**
@@ -30,7 +30,7 @@ interface LatestBackupResolution {
 export async function resolveLatestBackup(repository: BackupRepository): Promise<LatestBackupResolution> {
   const { store, owner } = repository;
   const catalog = await readBackupCatalog(store, owner);
-  const { others, unread, hidden } = catalog;
+  const { others, unreadable, hidden } = catalog;
   const newest = selectBackup(repository, catalog, "latest", "restoring latest");
   // Pruned and deleted backups remain hidden in a versioned bucket. Do not offer them as alternatives to a
   // visible backup.
@@ -42,7 +42,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
       hasPassedVerification(each) &&
       !isFutureBackup(owner, each),
   );
-  const undecryptable = unread.find(({ id }) => id > newest.id);
+  const undecryptable = unreadable.find(({ id }) => id > newest.id);
   const futureDated = backups.find((each) => isFutureBackup(owner, each));
   const unverified = backups.find(
     (each) => each.time > newest.time && !hasPassedVerification(each) && !isFutureBackup(owner, each),
@@ -56,7 +56,7 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   const notices = [
     hidden.has(newest.id) && `no good backup is visible; ${newest.id} is read from behind a delete marker`,
     undecryptable &&
-      `${undecryptable.id} is newer than ${newest.id}, and cannot be read: ${undecryptable.why}`,
+      `${undecryptable.id} is newer than ${newest.id}, and cannot be read: ${undecryptable.reason}`,
     unverified &&
       `${unverified.id} is newer than ${newest.id}, but has not passed verification; vedette restore ${unverified.id} verifies it again`,
     futureDated &&
@@ -73,9 +73,9 @@ export async function resolveLatestBackup(repository: BackupRepository): Promise
   ];
   return {
     id: newest.id,
-    notes: notices.filter((each) => typeof each === "string"),
-    doubts: ambiguities.filter((each) => typeof each === "string").join("; "),
-    choices: [
+    notices: notices.filter((each) => typeof each === "string"),
+    ambiguity: ambiguities.filter((each) => typeof each === "string").join("; "),
+    candidateIds: [
       ...new Set(
         [withMoreKeys ?? newest, lastKnown ?? newest, newest, newerHidden ?? newest].map(({ id }) => id),
       ),

@@ -43,7 +43,7 @@ export interface RestoreResult {
   /** Descriptions of missing data; empty if the restore is complete. */
   problems: string[];
   epoch: number;
-  ms: number;
+  durationMs: number;
 }
 
 /** The user's options for a restore. */
@@ -80,8 +80,8 @@ export const restoreOperation: Operation<
     question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
   }),
   run: (ctx, { source }, { record: confirmed }, signal) =>
-    withLease(ctx, `restore ${confirmed.what}`, "restore", async (lease) => {
-      await assertNoPendingRestore(ctx, `restoring ${confirmed.what}`);
+    withLease(ctx, `restore ${confirmed.source}`, "restore", async (lease) => {
+      await assertNoPendingRestore(ctx, `restoring ${confirmed.source}`);
       // Read the master again: if a failover happened during the prompt, a rollback would otherwise spread
       // the old master's stale data to all nodes.
       const record = {
@@ -98,7 +98,7 @@ export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, objec
   run: async (ctx, job, _, signal) => {
     assertRestoreResumable(job.record);
     const resume = (lease: Lease) => executeRestore(ctx, lease, { ...job, signal });
-    return withRestoreLease(ctx, job.record, `restore ${job.record.what}`, resume);
+    return withRestoreLease(ctx, job.record, `restore ${job.record.source}`, resume);
   },
 };
 
@@ -117,11 +117,11 @@ export async function planRestore(
   const node = selectRestoreTarget(ctx.topology, snapshot, records, requestedNode);
   const record: RestoreRecord = {
     schema: 1,
-    what: source.source,
-    place: source.storeLocation,
+    source: source.source,
+    storeLocation: source.storeLocation,
     phase: "aside",
     stamp: ctx.clock.now(),
-    kept: await readCurrentDataPaths(ctx),
+    oldDataPaths: await readCurrentDataPaths(ctx),
     master: node.id,
     ...getPreviousMasterAndEpoch(snapshot, records),
     keys: source.keys,
@@ -146,9 +146,9 @@ export async function planRestore(
 function getPreviousMasterAndEpoch(
   snapshot: Snapshot,
   records: NodeRecords,
-): Pick<RestoreRecord, "previous" | "epoch"> {
+): Pick<RestoreRecord, "previousMaster" | "epoch"> {
   const previous = snapshot.master?.node ?? records.positions?.master ?? null;
-  return { previous, epoch: computeRestoreEpoch(snapshot, records) };
+  return { previousMaster: previous, epoch: computeRestoreEpoch(snapshot, records) };
 }
 
 /** Throws a `UsageError` if the node is a Sentinel rather than a data node. */
@@ -180,21 +180,21 @@ async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Rec
 export async function assertNoPendingRestore({ runtime }: Context, action: string): Promise<void> {
   const unfinished = await runtime.store.read(RESTORE_RECORD);
   if (unfinished === null) return;
-  const { what, phase } = unfinished;
+  const { source, phase } = unfinished;
   const next =
     phase === "done"
       ? "vedette restore --commit deletes the old data, vedette restore --rollback brings it back"
       : RESUME_OR_ROLL_BACK_HINT;
   const stateText = phase === "done" ? "is not committed yet" : "was cut short";
-  throw createRefusalError(`${action}: the restore of ${what} ${stateText}`, next);
+  throw createRefusalError(`${action}: the restore of ${source} ${stateText}`, next);
 }
 
 /**
  * Throws if a rollback of the restore has started, because the data in place may then be either old or new.
  */
-export function assertRestoreResumable({ phase, what }: RestoreRecord): void {
+export function assertRestoreResumable({ phase, source }: RestoreRecord): void {
   if (phase !== "back") return;
-  throw new VedetteError(`going on with the restore of ${what}: it was being rolled back`, {
+  throw new VedetteError(`going on with the restore of ${source}: it was being rolled back`, {
     next: "vedette restore --rollback",
   });
 }
@@ -252,9 +252,17 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
   await ctx.runtime.store.write(RESTORE_RECORD, { ...record, phase: "done" });
   await ctx.runtime.store.write(KEY_COUNTS_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
   const ms = Math.round(ctx.clock.monotonic() - startedAt);
-  await appendRestoreHistory(ctx, record, `${record.what}: ${sumKeyCounts(keys)} keys`, ms);
-  const { what, epoch, keys: expected } = record;
-  const summary = { cluster: ctx.topology.name, source: what, master: node.id, keys, expected, epoch, ms };
+  await appendRestoreHistory(ctx, record, `${record.source}: ${sumKeyCounts(keys)} keys`, ms);
+  const { source, epoch, keys: expected } = record;
+  const summary = {
+    cluster: ctx.topology.name,
+    source,
+    master: node.id,
+    keys,
+    expected,
+    epoch,
+    durationMs: ms,
+  };
   return { ...summary, problems: findMissingRestoredKeys(record, keys) };
 }
 
@@ -263,12 +271,12 @@ export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob
  * if they are lost again before the next backup.
  */
 function buildKeyCountBaseline(
-  { what: id, place, keys, expires }: RestoreRecord,
+  { source: id, storeLocation, keys, expires }: RestoreRecord,
   now: number,
 ): KeyCountBaseline {
-  const isBackup = place !== null && id.startsWith("dump-");
+  const isBackup = storeLocation !== null && id.startsWith("dump-");
   return isBackup
-    ? { ...createEmptyKeyBaseline(now), id, place, keys, expires }
+    ? { ...createEmptyKeyBaseline(now), id, location: storeLocation, keys, expires }
     : createEmptyKeyBaseline(now);
 }
 
@@ -290,7 +298,7 @@ async function installRestoredData(
   { source, record, signal }: RestoreJob,
 ): Promise<void> {
   const { runtime, topology } = ctx;
-  const operation = `restore ${record.what}`;
+  const operation = `restore ${record.source}`;
   const checkAborted = () => signal.throwIfAborted();
   if (!needsRestoreSource(record)) return;
   if (source === null) throw new VedetteError(`${operation}: its data is not here`);
@@ -316,13 +324,13 @@ export async function startRestoredCluster(
   ctx: Context,
   lease: Lease,
   node: RedisNode,
-  { what, parallel }: Pick<RestoreRecord, "what" | "parallel">,
+  { source, parallel }: Pick<RestoreRecord, "source" | "parallel">,
   signal?: AbortSignal,
 ): Promise<void> {
   const steps = await getStartupSteps(ctx, { force: null, steward: true });
   const replicas = ctx.topology.redis.nodes.filter((each) => each !== node).map(({ id }) => id);
   const batchedSteps = batchReplicaStarts(steps, replicas, parallel);
-  await runSteps(ctx, `restore ${what}`, lease, batchedSteps, () => signal?.throwIfAborted());
+  await runSteps(ctx, `restore ${source}`, lease, batchedSteps, () => signal?.throwIfAborted());
 }
 
 /**
@@ -352,13 +360,13 @@ export function getNodeOrFirst({ topology }: Context, id: NodeId): RedisNode {
  */
 export async function appendRestoreHistory(
   ctx: Context,
-  { previous, master, epoch }: RestoreRecord,
+  { previousMaster, master, epoch }: RestoreRecord,
   cause: string,
   total: number,
 ): Promise<void> {
   await appendHistory(ctx, {
     kind: "restore",
-    from: previous,
+    from: previousMaster,
     to: master,
     epoch,
     cause,

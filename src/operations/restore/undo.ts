@@ -26,16 +26,16 @@ interface RestoreOutcome {
 export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
   propose: async (ctx) => {
     const record = await requirePendingRestore(ctx);
-    const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.what}?`;
+    const text = `Delete the data that ${ctx.topology.name} had before the restore of ${record.source}?`;
     return { plan: record, question: { text, answer: "yes" } };
   },
   run: async (ctx, _, record) => {
     if (record.phase !== "done")
-      throw new VedetteError(`committing the restore of ${record.what}: it was cut short`, {
+      throw new VedetteError(`committing the restore of ${record.source}: it was cut short`, {
         next: RESUME_OR_ROLL_BACK_HINT,
       });
     await withRestoreLease(ctx, record, "restore --commit", () => deletePreRestoreData(ctx));
-    return { source: record.what, state: "committed" };
+    return { source: record.source, state: "committed" };
   },
 };
 
@@ -43,12 +43,12 @@ export const commitRestoreOperation: Operation<null, RestoreRecord, RestoreOutco
 export const rollBackRestoreOperation: Operation<null, RestoreRecord, RestoreOutcome> = {
   propose: async (ctx) => {
     const record = await requirePendingRestore(ctx);
-    const text = `Bring back the data that ${ctx.topology.name} had before the restore of ${record.what}? What was written since is lost.`;
+    const text = `Bring back the data that ${ctx.topology.name} had before the restore of ${record.source}? What was written since is lost.`;
     return { plan: record, question: { text, answer: "yes" } };
   },
   run: async (ctx, _, record) => {
     await rollBackRestore(ctx, record);
-    return { source: record.what, state: "rolled-back" };
+    return { source: record.source, state: "rolled-back" };
   },
 };
 
@@ -65,9 +65,9 @@ export async function requirePendingRestore({ runtime, topology }: Context): Pro
 /** Moves the old data back, in any phase of the restore, and starts the cluster with it. */
 async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<void> {
   const { runtime, topology } = ctx;
-  const operation = `restore --rollback of ${record.what}`;
+  const operation = `restore --rollback of ${record.source}`;
   assertOldDataLoadable(topology, record);
-  const master = getNodeOrFirst(ctx, record.previous ?? record.master);
+  const master = getNodeOrFirst(ctx, record.previousMaster ?? record.master);
   await withRestoreLease(ctx, record, operation, async (lease) => {
     const startedAt = ctx.clock.monotonic();
     const [snapshot, records] = [await observeCluster(ctx), await runtime.readRecords()];
@@ -88,7 +88,7 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
     await appendRestoreHistory(
       ctx,
       { ...record, epoch, master: master.id },
-      `${record.what}: rolled back`,
+      `${record.source}: rolled back`,
       ms,
     );
   });
@@ -98,16 +98,16 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
  * Throws if a node would not load its old data after a rollback. If `appendonly` has changed since the
  * restore, the node would start from a stale `dump.rdb` or empty, and still appear healthy.
  */
-function assertOldDataLoadable({ redis }: Topology, { what, kept }: RestoreRecord): void {
+function assertOldDataLoadable({ redis }: Topology, { source, oldDataPaths }: RestoreRecord): void {
   const mismatches = redis.nodes.flatMap(({ id, directives }) => {
-    const [oldPath, newPath] = [kept[id], getStartupDataPath(directives)];
+    const [oldPath, newPath] = [oldDataPaths[id], getStartupDataPath(directives)];
     return oldPath === undefined || oldPath === newPath
       ? []
       : [`  ${id}: its data is in ${oldPath}, and it would read ${newPath}`];
   });
   if (mismatches.length === 0) return;
   throw new UsageError(
-    `rolling back the restore of ${what}: the old data would not be read; nothing was touched\n${mismatches.join("\n")}`,
+    `rolling back the restore of ${source}: the old data would not be read; nothing was touched\n${mismatches.join("\n")}`,
     {
       next: "put appendonly (or the changed file name) back in vedette.yaml, then vedette restore --rollback; afterwards `vedette up` switches without a loss",
     },

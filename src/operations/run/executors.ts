@@ -53,14 +53,14 @@ const FLUSH_TIMEOUT_MS = 60_000;
 /** The function that executes each kind of step. The type makes the compiler reject a missing one. */
 export const stepExecutors: StepExecutors = {
   "claim-state": async (ctx) => ctx.runtime.bindStateDir(),
-  prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.first),
+  prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.initialMaster),
   want: async (ctx, step) =>
     ctx.runtime.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
   forget: async (ctx, step) => ctx.runtime.resetRole(step.node, null),
   start: async (ctx, step) => {
-    const { pid, already } = await ctx.runtime.start(step.node, { force: step.force });
+    const { pid, alreadyRunning } = await ctx.runtime.start(step.node, { force: step.force });
     if (pid === null) ctx.report(`${step.node} started, and has ended again`);
-    else if (!already) ctx.report(`${step.node} started (pid ${pid})`);
+    else if (!alreadyRunning) ctx.report(`${step.node} started (pid ${pid})`);
     else {
       const nodeProcess = (await ctx.runtime.inspect()).find(({ node }) => node === step.node);
       const stateText =
@@ -70,7 +70,7 @@ export const stepExecutors: StepExecutors = {
   },
   "await-started": async (ctx, step) => waitForNodeStart(ctx, step.node),
   stop: async (ctx, step) => {
-    const { node, deadlineMs: timeoutMs } = step;
+    const { node, timeoutMs } = step;
     const isResponsive = step.mode === "kill" || (await killBlockingScript(ctx, node));
     if (!isResponsive)
       ctx.report(`${node} is killed: it is in a script that has written, and hears nothing else`);
@@ -86,17 +86,17 @@ export const stepExecutors: StepExecutors = {
   "start-steward": async (ctx) => {
     // a running supervisor restarts if its configuration has changed
     const { running } = await ctx.runtime.getSupervisorStatus();
-    const { pid, already } = await ctx.runtime.startSupervisor();
-    if (!already && !running) ctx.report(`Vedette's supervisor (steward) started (pid ${pid})`);
+    const { pid, alreadyRunning } = await ctx.runtime.startSupervisor();
+    if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor (steward) started (pid ${pid})`);
   },
-  "stop-steward": async (ctx, step) => ctx.runtime.stopSupervisor(step.deadlineMs),
+  "stop-steward": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
   "prepare-companions": prepareAuxServices,
   "start-companion": async (ctx, step) => startAuxService(ctx, step.node),
   "reload-companion": async (ctx, step) => reloadAuxService(ctx, step.node),
-  "retire-proxy": async (ctx) => ctx.runtime.companions.drainProxy(),
-  "hold-proxy": async (ctx) => ctx.runtime.companions.holdProxy(),
+  "retire-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
+  "hold-proxy": async (ctx) => ctx.runtime.auxServices.holdProxy(),
   "release-proxy": releaseProxy,
-  "await-companions": async (ctx, step) => awaitAuxServices(ctx, step.deadlineMs),
+  "await-companions": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
   "hurry-sentinels": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
   follow: async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
@@ -123,8 +123,8 @@ export const stepExecutors: StepExecutors = {
   },
   "take-back": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
-  appoint: async (ctx, step) => ctx.runtime.resetRole(step.node, step.first),
-  "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.patienceMs),
+  appoint: async (ctx, step) => ctx.runtime.resetRole(step.node, step.initialMaster),
+  "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
   "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
   "read-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
@@ -135,7 +135,7 @@ export const stepExecutors: StepExecutors = {
   },
   "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
   "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
-  "begin-new-way": async (ctx, step) => beginAccessMigration(ctx, step.oldWay),
+  "begin-new-way": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
   "go-over": migrateNodeAccess,
   "start-again": async (ctx, step) =>
     Promise.all(step.nodes.map((node) => stepExecutors.start(ctx, { do: "start", node, force: false }))),
@@ -144,10 +144,10 @@ export const stepExecutors: StepExecutors = {
   "mark-legacy-access-closing": markLegacyAccessClosing,
   "end-old-way": async (ctx) => disableLegacyAccess(ctx),
   "promote-only": async (ctx, step) => forcePromotion(ctx, step.node),
-  await: async (ctx, step) => waitForCondition(ctx, step.condition, step.patienceMs),
+  await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {
-    await ctx.runtime.delete(step.what);
-    ctx.report(`deleted ${formatResourceName(step.what)}`);
+    await ctx.runtime.delete(step.resource);
+    ctx.report(`deleted ${formatResourceName(step.resource)}`);
   },
   // The flush reaches the replicas through replication.
   flush: async (ctx, { node, databases }) => {

@@ -32,7 +32,7 @@ beforeEach(() => {
     if (node === "bad") throw new Error("no such program");
     if (node === "refused") throw new VedetteError("starting refused: it is not wanted");
     started.push(node);
-    return { pid: 7, already: false };
+    return { pid: 7, alreadyRunning: false };
   };
   ctx = createContext(topology, runtime, NO_SECRETS, (line) => messages.push(line));
 });
@@ -132,7 +132,9 @@ describe("step runner", () => {
 
   it("does not recreate the state directory after deleting it", async () => {
     mkdirSync(join(dir, "run"), { recursive: true });
-    await runSteps(ctx, "clean", createFakeLease(1), [{ do: "delete", what: { kind: "path", name: dir } }]);
+    await runSteps(ctx, "clean", createFakeLease(1), [
+      { do: "delete", resource: { kind: "path", name: dir } },
+    ]);
     expect(existsSync(dir)).toBe(false);
   });
 });

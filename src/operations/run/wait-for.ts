@@ -82,9 +82,9 @@ function suggestRemediations(
  * in a crash loop is restarted too late for the caller.
  */
 function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
-  const isFailing = ({ gaveUp, state, reason }: RedisStatus) =>
-    gaveUp || (state === "down" && isDataLoadFailure(classifyFailure(reason)));
-  const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ gaveUp }) => gaveUp)];
+  const isFailing = ({ isInBackoff, state, reason }: RedisStatus) =>
+    isInBackoff || (state === "down" && isDataLoadFailure(classifyFailure(reason)));
+  const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ isInBackoff }) => isInBackoff)];
   const names = failing.map(({ node }) => node);
   return nodes.every(isFailing) || missing.every((line) => doesMentionNode(line, names));
 }
@@ -151,8 +151,8 @@ function isUpOrLoading(status: RedisStatus | SentinelStatus): boolean {
   return "up" in status ? status.up : status.state === "up" || status.state === "loading";
 }
 
-function hasExited({ pid, complaints }: RedisStatus | SentinelStatus): boolean {
-  return pid === null && complaints.end !== undefined;
+function hasExited({ pid, logErrors }: RedisStatus | SentinelStatus): boolean {
+  return pid === null && logErrors.exit !== undefined;
 }
 
 /** Waits until a started replica is in sync with its master and eligible for promotion again. */
@@ -181,9 +181,9 @@ function findSyncBlocker(
   if (status === undefined) return `${id} is not there`;
   if (status.state !== "up") return `${id} is ${status.state}${status.reason ? `: ${status.reason}` : ""}`;
   const upstream =
-    status.follows === null
+    status.replicaOf === null
       ? null
-      : findNodeByAddress(ctx.topology, status.follows.host, status.follows.port);
+      : findNodeByAddress(ctx.topology, status.replicaOf.host, status.replicaOf.port);
   if (status.role !== "replica" || upstream?.id !== master?.node)
     return `${id} does not follow the master yet`;
   if (status.link === "sync") return `${id} copies the data set`;

@@ -25,9 +25,9 @@ export async function buildCertificateReports(ctx: Context): Promise<Certificate
   const certificates = requireTls(ctx, "showing certificates");
   const { nodes, sentinels } = await observeCluster(ctx);
   const servedUntilByNode = new Map(
-    [...nodes, ...sentinels].map((each) => [each.node, each.certificateUntil]),
+    [...nodes, ...sentinels].map((each) => [each.node, each.certificateExpiresAt]),
   );
-  return certificates.map((each) => ({ ...each, servedUntil: servedUntilByNode.get(each.who) ?? null }));
+  return certificates.map((each) => ({ ...each, servedUntil: servedUntilByNode.get(each.owner) ?? null }));
 }
 
 /**
@@ -47,12 +47,12 @@ async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
         next: "vedette up brings them back, and makes new ones where they have run out; then renew the others",
       },
     );
-  const { companions: auxServices } = ctx.runtime;
+  const { auxServices } = ctx.runtime;
   return planCertificateRenewal(ctx.topology, snapshot, {
     auxServices: listSecretConsumers(await auxServices.inspect(), (kind) =>
       auxServices.getRenewalAction(kind),
     ),
-    supervisor: snapshot.steward.running,
+    supervisor: snapshot.supervisor.running,
   });
 }
 

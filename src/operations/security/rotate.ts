@@ -275,7 +275,7 @@ async function requireAllNodesReachable(ctx: Context, action: string): Promise<v
  * including the proxy, authenticate as `exporter`.
  */
 async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): Promise<SecretConsumers> {
-  const { companions: auxServices } = ctx.runtime;
+  const { auxServices } = ctx.runtime;
   const [services, supervisor] = await Promise.all([
     auxServices.inspect(),
     ctx.runtime.getSupervisorStatus(),

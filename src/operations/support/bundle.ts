@@ -92,15 +92,15 @@ async function writeBundleContents(
 ): Promise<SupportBundleManifest> {
   const secrets = collectKnownSecrets(ctx.topology, ctx.secrets, request.env);
   if (request.secretsError !== null)
-    secrets.unreadable.push({ part: "passwords in use", why: request.secretsError });
+    secrets.unreadable.push({ path: "passwords in use", reason: request.secretsError });
   // Query the nodes before writing anything: they may have passwords that are no longer in any file, and
   // those must be redacted too.
-  const { told: collected, snapshot } = await collectFromNodes(ctx, secrets, signal);
+  const { collected, snapshot } = await collectFromNodes(ctx, secrets, signal);
   const toIsoString = (time: number) => new Date(time).toISOString();
   const since = request.since === null ? null : toIsoString(request.since);
   const metadata = {
     cluster: ctx.topology.name,
-    madeAt: toIsoString(createdAt),
+    createdAt: toIsoString(createdAt),
     since,
     vedette: request.version,
   };
@@ -134,8 +134,8 @@ class BundleWriter {
     this.redact = createRedactor(secrets.encodedValues);
   }
 
-  async write({ parts, missing }: CollectedFiles): Promise<void> {
-    for (const part of parts) {
+  async write({ files, missing }: CollectedFiles): Promise<void> {
+    for (const part of files) {
       const { bytes, replaced } = this.redact(part.content);
       await this.archive.add(part.name, bytes);
       this.parts.push(createManifestEntry(part, bytes.length, replaced));
@@ -148,8 +148,8 @@ class BundleWriter {
     const { kinds, values, unreadable } = this.secrets;
     const manifest = createBundleManifest(metadata, this.parts, this.missing, {
       searched: kinds,
-      short: values.filter(isShortSecret).length,
-      unread: unreadable.map((entry) => this.redactReason(entry)),
+      shortSecrets: values.filter(isShortSecret).length,
+      unreadable: unreadable.map((entry) => this.redactReason(entry)),
     });
     const { name, content } = createJsonBundleFile("MANIFEST.json", "this", manifest);
     await this.archive.add(name, this.redact(content).bytes);
@@ -157,8 +157,8 @@ class BundleWriter {
   }
 
   /** Redacts the reason for a missing file, because error messages can quote secrets. */
-  private redactReason({ part, why }: MissingBundleFile): MissingBundleFile {
-    return { part, why: this.redact(why).bytes.toString() };
+  private redactReason({ path, reason }: MissingBundleFile): MissingBundleFile {
+    return { path, reason: this.redact(reason).bytes.toString() };
   }
 }
 
@@ -169,7 +169,7 @@ async function collectFromNodes(
   ctx: Context,
   secrets: KnownSecrets,
   signal: AbortSignal,
-): Promise<{ told: CollectedFiles; snapshot: Snapshot }> {
+): Promise<{ collected: CollectedFiles; snapshot: Snapshot }> {
   ctx.report("looking at the cluster");
   const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
   signal.throwIfAborted();
@@ -180,7 +180,7 @@ async function collectFromNodes(
     ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
   ]);
   signal.throwIfAborted();
-  return { told: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
+  return { collected: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
 }
 
 /**

@@ -27,8 +27,8 @@ import { redactDiagnostics } from "./users-data.ts";
 
 const EMPTY_RUNTIME_FACTS: RuntimeStatus = {
   processes: [],
-  companions: [],
-  steward: { running: false, pid: null, startedAt: null },
+  auxServices: [],
+  supervisor: { running: false, pid: null, startedAt: null },
   operation: null,
   pause: null,
 };
@@ -50,10 +50,7 @@ async function observeWithFallback(
       timeoutMs: QUERY_TIMEOUT_MS,
     });
     const reason = `nodes were asked, their processes could not be looked at: ${describeError(error)}`;
-    return {
-      snapshot,
-      missing: [{ part: "status.json: processes, companions and the steward", why: reason }],
-    };
+    return { snapshot, missing: [{ path: "status.json: processes, companions and the steward", reason }] };
   }
 }
 
@@ -76,7 +73,7 @@ export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles &
     createJsonBundleFile("snapshot.json", "the cluster's state, in full", snapshot),
     createJsonBundleFile("findings.json", "findings, and checks as `vedette health --json`", health),
   ];
-  return { parts, missing, snapshot };
+  return { files: parts, missing, snapshot };
 }
 
 /**
@@ -84,11 +81,11 @@ export async function collectStatusFiles(ctx: Context): Promise<CollectedFiles &
  */
 export async function collectDoctorFiles(ctx: Context): Promise<CollectedFiles> {
   const { topology } = ctx;
-  const { snapshot, examination: rawDiagnostics } = await collectDiagnostics(ctx);
+  const { snapshot, diagnostics: rawDiagnostics } = await collectDiagnostics(ctx);
   const diagnostics = redactDiagnostics(rawDiagnostics, topology);
-  const doctorFindings = diagnoseCluster(topology, snapshot, diagnostics).map(({ remedy, ...rest }) => ({
+  const doctorFindings = diagnoseCluster(topology, snapshot, diagnostics).map(({ fix, ...rest }) => ({
     ...rest,
-    fix: remedy === null ? null : describeStep(remedy),
+    fix: fix === null ? null : describeStep(fix),
   }));
   const items = evaluateProductionChecklist({
     topology,
@@ -121,17 +118,17 @@ export async function collectHistoryFile(ctx: Context, since: number): Promise<C
     (failovers) => ({ failovers, others: events.filter((event) => !isMasterChange(event)), missing: [] }),
     (error: unknown) => {
       const part = "history.json: failovers, put together from logs";
-      return { failovers: [], others: events, missing: [{ part, why: describeError(error) }] };
+      return { failovers: [], others: events, missing: [{ path: part, reason: describeError(error) }] };
     },
   );
   const entries = mergeHistoryEntries(result.failovers, result.others, since);
   const part = {
     name: "history.json",
-    what: "past events, as `vedette history --json`",
+    description: "past events, as `vedette history --json`",
     content: `${formatHistoryJson(ctx.topology.name, entries.slice(-MAX_HISTORY_EVENTS))}\n`,
     ...(entries.length > MAX_HISTORY_EVENTS && {
-      cut: `the last ${MAX_HISTORY_EVENTS} of ${entries.length}`,
+      omitted: `the last ${MAX_HISTORY_EVENTS} of ${entries.length}`,
     }),
   };
-  return { parts: [part], missing: result.missing };
+  return { files: [part], missing: result.missing };
 }

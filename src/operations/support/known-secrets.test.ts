@@ -24,7 +24,7 @@ function parseTestTopology(text: string) {
   return parseTopology(text, join(dir, "vedette.yaml"), "vedette.yaml").topology;
 }
 
-const EMPTY_SECRETS = { passwords: null, also: {}, tls: null };
+const EMPTY_SECRETS = { passwords: null, alternatePasswords: {}, tls: null };
 
 it("collects secrets from the state directory, configured files and the environment", async () => {
   const { key } = await createCertificateAuthority({
@@ -58,7 +58,7 @@ monitoring:
     {
       ...EMPTY_SECRETS,
       passwords: createUniformPasswords("in-use-now"),
-      also: { application: "in-use-too" },
+      alternatePasswords: { application: "in-use-too" },
     },
     { APP_PASSWORD: "of-the-environment", AWS_SHARED_CREDENTIALS_FILE: join(dir, "aws") },
   );
@@ -91,7 +91,9 @@ it("reports secret files that cannot be read", () => {
     EMPTY_SECRETS,
     {},
   );
-  expect(known.unreadable).toEqual([{ part: join(dir, "identity"), why: expect.stringContaining("EISDIR") }]);
+  expect(known.unreadable).toEqual([
+    { path: join(dir, "identity"), reason: expect.stringContaining("EISDIR") },
+  ]);
 });
 
 it("finds no secrets in an empty state directory", () => {

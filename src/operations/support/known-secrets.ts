@@ -22,8 +22,8 @@ export class KnownSecrets {
   }
 
   /** The kinds of secrets and the number of each, without their values. */
-  get kinds(): { what: string; count: number }[] {
-    return [...this.valuesByKind].map(([what, values]) => ({ what, count: values.size }));
+  get kinds(): { kind: string; count: number }[] {
+    return [...this.valuesByKind].map(([what, values]) => ({ kind: what, count: values.size }));
   }
 
   /** The distinct secret values, unencoded. */
@@ -47,8 +47,8 @@ export function collectKnownSecrets(
   env: NodeJS.ProcessEnv,
 ): KnownSecrets {
   const known = new KnownSecrets();
-  const { passwords, also, tls } = secrets;
-  known.add("passwords in use", [...Object.values(passwords ?? {}), ...Object.values(also)]);
+  const { passwords, alternatePasswords, tls } = secrets;
+  known.add("passwords in use", [...Object.values(passwords ?? {}), ...Object.values(alternatePasswords)]);
   const key = tls?.options.key;
   if (typeof key === "string") known.add("private keys", parseSecrets(key, "pem"));
   known.add("the webhook of Alertmanager", [topology.monitoring?.alertmanager?.webhook]);
@@ -69,7 +69,7 @@ function readSecretLocation({ kind, path, namePattern, format }: SecretLocation,
         readSecretLocation({ kind, path: join(entry.parentPath, entry.name), format }, known);
   } catch (error) {
     if (getErrorCode(error) !== "ENOENT" && getErrorCode(error) !== "ENOTDIR")
-      known.unreadable.push({ part: path, why: describeError(error) });
+      known.unreadable.push({ path, reason: describeError(error) });
   }
 }
 
@@ -113,7 +113,7 @@ function listSecretLocations(topology: Topology, awsFile: string): SecretLocatio
     ...toLocation("Grafana's password in its container", getStatePath("docker/grafana-password")),
     ...toLocation("Grafana's password", getStatePath("grafana/admin-password")),
     ...toLocation("the password of security.passwordFile", getSecretFilePath(security.password)),
-    ...toLocation("the key of security.certificates", security.tls?.own?.key, "pem"),
+    ...toLocation("the key of security.certificates", security.tls?.providedFiles?.key, "pem"),
     ...toLocation("Grafana's password of the topology", monitoring?.grafana?.passwordFile),
     ...toLocation("the mail server's password", monitoring?.alertmanager?.email?.passwordFile),
     ...toLocation("Alertmanager's password", getStatePath("alertmanager/password")),

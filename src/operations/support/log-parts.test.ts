@@ -36,20 +36,20 @@ it("returns the tail across rotated files, starting at a line boundary", async (
   const files = [0, 1, 2].map((n) =>
     writeLogFile(`log.${2 - n}`, lines.slice(n * linesPerFile, (n + 1) * linesPerFile).join("")),
   );
-  const { parts, missing } = await collectLog(async () => files);
+  const { files: parts, missing } = await collectLog(async () => files);
   const text = String(parts[0]?.content);
   expect(missing).toEqual([]);
   expect(text.length).toBeLessThanOrEqual(maxBytes);
   expect(text.length).toBeGreaterThan(maxBytes - 2 * formatLine(0).length);
   expect(lines.join("").endsWith(text)).toBe(true);
   expect(lines).toContain(text.slice(0, formatLine(0).length));
-  expect(parts[0]?.cut).toBe("only its last 1 MiB");
+  expect(parts[0]?.omitted).toBe("only its last 1 MiB");
 });
 
 it("returns empty content when the only line exceeds the size limit", async () => {
   const path = writeLogFile("log", `${"x".repeat(2 * 1024 ** 2)}\n`);
-  const { parts } = await collectLog(async () => [path]);
-  expect(String(parts[0]?.content)).toBe("");
+  const { files } = await collectLog(async () => [path]);
+  expect(String(files[0]?.content)).toBe("");
 });
 
 it("starts at the requested time, adjusting for the time zone of the log's writer", async () => {
@@ -59,19 +59,19 @@ it("starts at the requested time, adjusting for the time zone of the log's write
     formatLineAt("09:00:00") + formatLineAt("10:00:00") + formatLineAt("11:00:00"),
   );
   const tenLocalTime = new Date(2026, 10, 23, 10).getTime();
-  const { parts } = await collectLog(async () => [path], "redis-master", tenLocalTime);
-  expect(String(parts[0]?.content)).toBe(formatLineAt("10:00:00") + formatLineAt("11:00:00"));
+  const { files } = await collectLog(async () => [path], "redis-master", tenLocalTime);
+  expect(String(files[0]?.content)).toBe(formatLineAt("10:00:00") + formatLineAt("11:00:00"));
   // The file's modification time is two hours later than the timestamp of its last line.
   const mtimeSeconds = (tenLocalTime + 3 * 3_600_000) / 1000;
   utimesSync(path, mtimeSeconds, mtimeSeconds);
   const otherTimeZone = await collectLog(async () => [path], "redis-master", tenLocalTime + 3 * 3_600_000);
-  expect(String(otherTimeZone.parts[0]?.content)).toBe(formatLineAt("11:00:00"));
+  expect(String(otherTimeZone.files[0]?.content)).toBe(formatLineAt("11:00:00"));
 });
 
 it("reports an absent log as missing and ignores a file that was rotated away", async () => {
   expect(await collectLog(async () => [])).toMatchObject({
-    parts: [],
-    missing: [{ part: "logs/steward.log" }],
+    files: [],
+    missing: [{ path: "logs/steward.log" }],
   });
   expect(await collectLog(async () => [join(dir, "gone")])).toMatchObject({ missing: [] });
 });

@@ -22,30 +22,30 @@ export async function collectLogFile(ctx: Context, id: NodeId, since: number): P
   const files = await ctx.runtime.listLogFiles(id);
   if (files.length === 0) return toMissingResult(name, "there is no log of it");
   const maxBytes = since === -Infinity ? DEFAULT_TAIL_BYTES : MAX_TAIL_BYTES;
-  const { bytes, more, writtenAt } = await readLogTail(files, maxBytes);
+  const { bytes, isTruncated, modifiedAt } = await readLogTail(files, maxBytes);
   const lines = bytes.toString("latin1").split("\n");
   if (lines.at(-1) === "") lines.pop();
   const isServer = findNode(ctx.topology, id) !== null;
-  const lastTimestampedLine = lines.findLast((line) => parseLogLine(id, line, null).stamped) ?? "";
+  const lastTimestampedLine = lines.findLast((line) => parseLogLine(id, line, null).hasTimestamp) ?? "";
   const clockOffsetMs =
-    writtenAt === null
+    modifiedAt === null
       ? 0
-      : inferTimeZoneShiftMs(parseLogLine(id, lastTimestampedLine, null).time, writtenAt);
+      : inferTimeZoneShiftMs(parseLogLine(id, lastTimestampedLine, null).time, modifiedAt);
   const { text, omittedLines } = sanitizeLog(lines, { node: id, isServer }, since, clockOffsetMs);
   const omitted = [
-    ...(more ? [`only its last ${formatBytes(maxBytes)}`] : []),
+    ...(isTruncated ? [`only its last ${formatBytes(maxBytes)}`] : []),
     ...(omittedLines > 0 ? [`without ${omittedLines} lines that may hold users' data`] : []),
   ].join(", ");
-  const part = { name, what: `log of ${id}`, content: Buffer.from(text, "latin1") };
-  return toCollectedFiles(omitted === "" ? part : { ...part, cut: omitted });
+  const part = { name, description: `log of ${id}`, content: Buffer.from(text, "latin1") };
+  return toCollectedFiles(omitted === "" ? part : { ...part, omitted });
 }
 
 interface LogTail {
   bytes: Buffer;
   /** True if the log has earlier content that is not included. */
-  more: boolean;
+  isTruncated: boolean;
   /** The modification time of the newest file (wall-clock ms). */
-  writtenAt: number | null;
+  modifiedAt: number | null;
 }
 
 /**
@@ -60,12 +60,12 @@ async function readLogTail(files: readonly string[], maxBytes: number): Promise<
   for (const file of files.toReversed()) {
     const tail: LogTail | null = isTruncated ? null : await readFileTail(file, remainingBytes);
     if (tail === null) continue;
-    modifiedAt ??= tail.writtenAt;
+    modifiedAt ??= tail.modifiedAt;
     chunks.unshift(tail.bytes);
     remainingBytes -= tail.bytes.length;
-    isTruncated = tail.more;
+    isTruncated = tail.isTruncated;
   }
-  return { bytes: Buffer.concat(chunks), more: isTruncated, writtenAt: modifiedAt };
+  return { bytes: Buffer.concat(chunks), isTruncated, modifiedAt };
 }
 
 /**
@@ -75,7 +75,7 @@ async function readLogTail(files: readonly string[], maxBytes: number): Promise<
 async function readFileTail(
   file: string,
   maxBytes: number,
-): Promise<(LogTail & { writtenAt: number }) | null> {
+): Promise<(LogTail & { modifiedAt: number }) | null> {
   try {
     const { size, mtimeMs } = await stat(file);
     const handle = await open(file, "r");
@@ -85,7 +85,7 @@ async function readFileTail(
       const bytes = buffer.subarray(0, bytesRead);
       // Drop a partial first line: it could contain part of a secret, which redaction would not recognize.
       const completeLines = offset === 0 ? bytes : bytes.subarray(bytes.indexOf(10) + 1 || bytes.length);
-      return { bytes: completeLines, more: offset > 0, writtenAt: mtimeMs };
+      return { bytes: completeLines, isTruncated: offset > 0, modifiedAt: mtimeMs };
     } finally {
       await handle.close();
     }
@@ -179,9 +179,10 @@ function removeUserData(lines: readonly string[], node: string): SanitizedLog {
   let inSafeSection = false;
   let omittedLines = 0;
   for (const line of lines) {
-    const { stamped } = parseLogLine(node, line, null);
-    if (stamped || SECTION_HEADER.test(line)) inSafeSection = !stamped && SAFE_SECTION_HEADER.test(line);
-    if (stamped) kept.push(maskClientData(line));
+    const { hasTimestamp } = parseLogLine(node, line, null);
+    if (hasTimestamp || SECTION_HEADER.test(line))
+      inSafeSection = !hasTimestamp && SAFE_SECTION_HEADER.test(line);
+    if (hasTimestamp) kept.push(maskClientData(line));
     else if (inSafeSection || SAFE_LINE_PATTERNS.some((pattern) => pattern.test(line))) kept.push(line);
     else omittedLines += line.trim() === "" ? 0 : 1;
   }

@@ -26,27 +26,29 @@ it("includes the contents of state records and only the names of other files", (
   writeTestFile("exporter/passwords.json", '{"a":"hunter2"}');
   writeTestFile("history.jsonl", "{}\n");
   chmodSync(join(dir, "cluster.json"), 0o644);
-  const { parts, missing } = collectStateFiles(dir);
-  expect(parts.map(({ name }) => name)).toEqual([
+  const { files, missing } = collectStateFiles(dir);
+  expect(files.map(({ name }) => name)).toEqual([
     "state/files.txt",
     "state/cluster.json",
     "state/run/redis-slave-1.wait",
     "state/run/wanted.json",
   ]);
-  expect(missing).toEqual([{ part: "state/plans/last.json", why: expect.stringContaining("300000 bytes") }]);
-  expect(parts.map(({ content }) => String(content)).join("")).not.toContain("hunter2");
-  const listing = String(parts[0]?.content).trimEnd().split("\n");
+  expect(missing).toEqual([
+    { path: "state/plans/last.json", reason: expect.stringContaining("300000 bytes") },
+  ]);
+  expect(files.map(({ content }) => String(content)).join("")).not.toContain("hunter2");
+  const listing = String(files[0]?.content).trimEnd().split("\n");
   expect(listing.find((line) => line.endsWith("  cluster.json"))).toMatch(/^0644 \d+:\d+ +2 \d{4}-/);
   expect(listing.some((line) => line.endsWith("  redis/redis-master/data/dump.rdb"))).toBe(true);
   expect(listing).toHaveLength(19);
 });
 
 it("reports the state as missing when the directory does not exist", () => {
-  expect(collectStateFiles(join(dir, "none"))).toMatchObject({ parts: [], missing: [{ part: "state" }] });
+  expect(collectStateFiles(join(dir, "none"))).toMatchObject({ files: [], missing: [{ path: "state" }] });
 });
 
 it("truncates the directory listing at 2,000 entries", () => {
   mkdirSync(join(dir, "many"));
   for (let n = 0; n < 2_100; n += 1) writeTestFile(`many/${n}`, "");
-  expect(collectStateFiles(dir).parts[0]?.cut).toBe("the first 2000 of 2101 entries");
+  expect(collectStateFiles(dir).files[0]?.omitted).toBe("the first 2000 of 2101 entries");
 });

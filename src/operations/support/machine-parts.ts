@@ -47,7 +47,7 @@ export async function collectHostFile(
   { topology, runtime }: Context,
   snapshot: Snapshot,
 ): Promise<CollectedFiles> {
-  const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.companions];
+  const processes = [...snapshot.nodes, ...snapshot.sentinels, ...snapshot.auxServices];
   // A pod's PID does not belong to this host, where the same number may identify an unrelated process.
   const describeProcess = async ({ node, pid }: (typeof processes)[number]) =>
     pid === null || (await runtime.getUsage(node)) === null
@@ -129,8 +129,8 @@ export async function collectVersionsFile(
   try {
     return toCollectedFiles(createFile(await runtime.getEnvironmentInfo()));
   } catch (error) {
-    const missing = [{ part: "versions.json: of what nodes run with", why: describeError(error) }];
-    return { parts: [createFile({})], missing };
+    const missing = [{ path: "versions.json: of what nodes run with", reason: describeError(error) }];
+    return { files: [createFile({})], missing };
   }
 }
 
@@ -140,8 +140,8 @@ export function collectCertificatesFile({ runtime }: Context): CollectedFiles {
   const certificates = runtime.readCertificates() ?? [];
   const formatted = certificates.map(({ notBefore, notAfter, ...rest }) => ({
     ...rest,
-    from: toIsoString(notBefore),
-    until: toIsoString(notAfter),
+    notBefore: toIsoString(notBefore),
+    notAfter: toIsoString(notAfter),
   }));
   const description = "certificates of this machine: whose, and until when they are valid";
   return toCollectedFiles(createJsonBundleFile("certificates.json", description, formatted));
@@ -173,11 +173,11 @@ const STATE_FILE_PATTERN =
 export function collectStateFiles(stateDir: string): CollectedFiles {
   const missing: MissingBundleFile[] = [];
   const names = listPathsRecursively(stateDir, "", missing);
-  if (names.length === 0 && missing.length > 0) return { parts: [], missing };
+  if (names.length === 0 && missing.length > 0) return { files: [], missing };
   const parts = names
     .filter((name) => STATE_FILE_PATTERN.test(name))
     .flatMap((name) => readStateFile(stateDir, name, missing));
-  return { parts: [createDirectoryListing(stateDir, names), ...parts], missing };
+  return { files: [createDirectoryListing(stateDir, names), ...parts], missing };
 }
 
 /**
@@ -194,7 +194,7 @@ function listPathsRecursively(stateDir: string, dir: string, missing: MissingBun
         return [name, ...(entry.isDirectory() ? listPathsRecursively(stateDir, name, missing) : [])];
       });
   } catch (error) {
-    missing.push({ part: dir === "" ? "state" : `state/${dir}`, why: describeError(error) });
+    missing.push({ path: dir === "" ? "state" : `state/${dir}`, reason: describeError(error) });
     return [];
   }
 }
@@ -204,11 +204,11 @@ function readStateFile(stateDir: string, name: string, missing: MissingBundleFil
     const file = join(stateDir, name);
     if (!statSync(file).isFile()) return [];
     const content = readFileSync(file);
-    const part = { name: `state/${name}`, what: "as Vedette has written it down", content };
+    const part = { name: `state/${name}`, description: "as Vedette has written it down", content };
     if (content.length <= MAX_STATE_FILE_BYTES) return [part];
-    missing.push({ part: part.name, why: `it is larger (${content.length} bytes) than a note ever is` });
+    missing.push({ path: part.name, reason: `it is larger (${content.length} bytes) than a note ever is` });
   } catch (error) {
-    missing.push({ part: `state/${name}`, why: describeError(error) });
+    missing.push({ path: `state/${name}`, reason: describeError(error) });
   }
   return [];
 }
@@ -222,11 +222,11 @@ function createDirectoryListing(stateDir: string, names: readonly string[]): Bun
   const content = shown.map((name) => `${formatFileStats(join(stateDir, name))}  ${name}\n`).join("");
   const part = {
     name: "state/files.txt",
-    what: "the state directory: rights, owner, bytes, changed, name",
+    description: "the state directory: rights, owner, bytes, changed, name",
     content,
   };
   return names.length > shown.length
-    ? { ...part, cut: `the first ${MAX_LISTING_ENTRIES} of ${names.length} entries` }
+    ? { ...part, omitted: `the first ${MAX_LISTING_ENTRIES} of ${names.length} entries` }
     : part;
 }
 

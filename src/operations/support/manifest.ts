@@ -9,40 +9,40 @@ export interface SupportBundleManifest {
   schema: 1;
   cluster: string;
   /** The creation time of the bundle (ISO 8601, UTC). */
-  madeAt: string;
+  createdAt: string;
   /** The start time of the included logs and history (ISO 8601, UTC), or null without `--since`. */
   since: string | null;
   vedette: string;
-  parts: ManifestEntry[];
+  files: ManifestEntry[];
   missing: MissingBundleFile[];
   redaction: {
     /** The text that replaces a secret. */
     marker: string;
     /** The kinds of cluster secrets that were redacted by value, and the number of each. */
-    searched: { what: string; count: number }[];
+    searched: { kind: string; count: number }[];
     /**
      * The number of secrets shorter than 8 characters. These were replaced only where they appear as a
      * separate word.
      */
-    short: number;
+    shortSecrets: number;
     /** The secret sources that could not be read. Their secrets were redacted only by pattern. */
-    unread: MissingBundleFile[];
+    unreadable: MissingBundleFile[];
     /** The kinds of secrets that were redacted by pattern. */
-    looks: string[];
+    patterns: string[];
     replaced: RedactionCounts;
     /** The kinds of data that a bundle excludes by design. */
-    leftOut: readonly string[];
+    excluded: readonly string[];
   };
 }
 
 export interface ManifestEntry {
   name: string;
-  what: string;
+  description: string;
   bytes: number;
   /** The number of redactions in the file. */
   replaced: RedactionCounts;
   /** Describes the content that was truncated or omitted, or null if the file is complete. */
-  cut: string | null;
+  omitted: string | null;
 }
 
 const EXCLUDED_DATA = [
@@ -55,35 +55,35 @@ const EXCLUDED_DATA = [
 
 /** Builds the manifest of a support bundle and totals the redactions in its files. */
 export function createBundleManifest(
-  metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "since" | "vedette">,
+  metadata: Pick<SupportBundleManifest, "cluster" | "createdAt" | "since" | "vedette">,
   parts: readonly ManifestEntry[],
   missing: readonly MissingBundleFile[],
-  secretSummary: Pick<SupportBundleManifest["redaction"], "searched" | "short" | "unread">,
+  secretSummary: Pick<SupportBundleManifest["redaction"], "searched" | "shortSecrets" | "unreadable">,
 ): SupportBundleManifest {
   const sumRedactions = (kind: keyof RedactionCounts) =>
     parts.reduce((sum, { replaced }) => sum + replaced[kind], 0);
   return {
     schema: 1,
     ...metadata,
-    parts: [...parts],
+    files: [...parts],
     missing: [...missing],
     redaction: {
       marker: REDACTED,
       ...secretSummary,
-      looks: REDACTION_RULES.map(({ description }) => description),
-      replaced: { known: sumRedactions("known"), looks: sumRedactions("looks") },
-      leftOut: EXCLUDED_DATA,
+      patterns: REDACTION_RULES.map(({ description }) => description),
+      replaced: { byValue: sumRedactions("byValue"), byPattern: sumRedactions("byPattern") },
+      excluded: EXCLUDED_DATA,
     },
   };
 }
 
 /** Returns the manifest entry for a bundle file, given its size after redaction and its redaction counts. */
 export function createManifestEntry(
-  { name, what, cut }: BundleFile,
+  { name, description, omitted }: BundleFile,
   bytes: number,
   replaced: RedactionCounts,
 ): ManifestEntry {
-  return { name, what, bytes, replaced, cut: cut ?? null };
+  return { name, description, bytes, replaced, omitted: omitted ?? null };
 }
 
 /** Warnings about potentially sensitive information that remains in a support bundle after redaction. */
@@ -95,9 +95,9 @@ export const BUNDLE_PRIVACY_WARNINGS: readonly string[] = [
 
 /** Creates the `README.txt` that explains a support bundle to its recipient. */
 export function createBundleReadme(
-  metadata: Pick<SupportBundleManifest, "cluster" | "madeAt" | "vedette">,
+  metadata: Pick<SupportBundleManifest, "cluster" | "createdAt" | "vedette">,
 ): BundleFile {
-  const content = `Support bundle of the Redis cluster ${metadata.cluster}, made ${metadata.madeAt} by Vedette ${metadata.vedette}.
+  const content = `Support bundle of the Redis cluster ${metadata.cluster}, made ${metadata.createdAt} by Vedette ${metadata.vedette}.
 
 Where to look first
   doctor.json         what is not as it should be and why, how bad it is and what to do
@@ -126,5 +126,5 @@ What is not in here
 
 Before you send it
 ${BUNDLE_PRIVACY_WARNINGS.map((each) => `  - ${each}\n`).join("")}`;
-  return { name: "README.txt", what: "for whoever is handed this", content };
+  return { name: "README.txt", description: "for whoever is handed this", content };
 }

@@ -69,7 +69,7 @@ const COMMON_QUERIES: readonly DiagnosticQuery[] = [
     command: ["CLIENT", "LIST"],
     format: (reply) => {
       const clients = redactClientList(reply);
-      return { connections: clients.length, shown: clients.slice(0, MAX_LISTED_CLIENTS) };
+      return { connections: clients.length, clients: clients.slice(0, MAX_LISTED_CLIENTS) };
     },
   },
   {
@@ -179,7 +179,7 @@ function substituteMasterName(
 
 function createReplyFile(name: string, description: string, formatted: unknown): BundleFile {
   if (typeof formatted !== "string") return createJsonBundleFile(name, description, formatted);
-  return { name, what: description, content: formatted.endsWith("\n") ? formatted : `${formatted}\n` };
+  return { name, description, content: formatted.endsWith("\n") ? formatted : `${formatted}\n` };
 }
 
 function findPasswordValues(settings: ReadonlyMap<string, string>): string[] {
@@ -200,7 +200,11 @@ export function collectLiveConfigFile(
     const content = await ctx.runtime.data.readConfig(node);
     if (content === null) return toMissingResult(name, "there is none yet");
     known.add(NODE_PASSWORDS_LABEL, findPasswordsInConfig(content));
-    return toCollectedFiles({ name, what: `${node.id}'s configuration as it has rewritten it`, content });
+    return toCollectedFiles({
+      name,
+      description: `${node.id}'s configuration as it has rewritten it`,
+      content,
+    });
   });
 }
 

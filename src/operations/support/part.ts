@@ -5,10 +5,10 @@ export interface BundleFile {
   /** The path within the bundle, with `/` as the separator. */
   name: string;
   /** Describes the file's content in `MANIFEST.json`. */
-  what: string;
+  description: string;
   content: string | Buffer;
   /** Describes the content that was truncated or omitted, if any. */
-  cut?: string;
+  omitted?: string;
 }
 
 /**
@@ -17,28 +17,28 @@ export interface BundleFile {
  */
 export interface MissingBundleFile {
   /** The path that the file or directory would have had. */
-  part: string;
-  why: string;
+  path: string;
+  reason: string;
 }
 
 export interface CollectedFiles {
-  parts: BundleFile[];
+  files: BundleFile[];
   missing: MissingBundleFile[];
 }
 
 /** Creates a bundle file that contains `value` as indented JSON. */
 export function createJsonBundleFile(name: string, description: string, value: unknown): BundleFile {
-  return { name, what: description, content: `${JSON.stringify(value, null, 2)}\n` };
+  return { name, description, content: `${JSON.stringify(value, null, 2)}\n` };
 }
 
 /** Returns a collection result with the given bundle files and nothing missing. */
 export function toCollectedFiles(...files: BundleFile[]): CollectedFiles {
-  return { parts: files, missing: [] };
+  return { files, missing: [] };
 }
 
 /** Returns a collection result that has no files and reports one path as missing. */
 export function toMissingResult(path: string, reason: string): CollectedFiles {
-  return { parts: [], missing: [{ part: path, why: reason }] };
+  return { files: [], missing: [{ path, reason }] };
 }
 
 /**
@@ -58,10 +58,7 @@ export async function collectOrReportMissing(
 
 /** Merges several collection results into one, preserving their order. */
 export function mergeCollectedFiles(results: readonly CollectedFiles[]): CollectedFiles {
-  return {
-    parts: results.flatMap(({ parts: files }) => files),
-    missing: results.flatMap(({ missing }) => missing),
-  };
+  return { files: results.flatMap(({ files }) => files), missing: results.flatMap(({ missing }) => missing) };
 }
 
 /**

@@ -46,7 +46,7 @@ describe("redaction by value", () => {
 
   it("counts the redactions by value and by pattern", () => {
     const text = `${SECRET} ${SECRET}\nrequirepass x\n${KEY.join("\n")}\n`;
-    expect(createRedactor([SECRET])(text).replaced).toEqual({ known: 2, looks: 2 });
+    expect(createRedactor([SECRET])(text).replaced).toEqual({ byValue: 2, byPattern: 2 });
   });
 });
 

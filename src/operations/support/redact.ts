@@ -95,9 +95,9 @@ const PRIVATE_KEY_RULE: RedactionRule = {
 /** The number of redactions in a text, by method. */
 export interface RedactionCounts {
   /** Matches of the cluster's known secret values. */
-  known: number;
+  byValue: number;
   /** Matches of patterns that typically indicate a secret. */
-  looks: number;
+  byPattern: number;
 }
 
 interface RedactionResult {
@@ -115,7 +115,7 @@ interface RedactionResult {
 export function createRedactor(secrets: readonly string[]): (content: string | Buffer) => RedactionResult {
   const secretsPattern = buildSecretsPattern(secrets);
   return (content) => {
-    const replaced: RedactionCounts = { known: 0, looks: 0 };
+    const replaced: RedactionCounts = { byValue: 0, byPattern: 0 };
     const applyRule = (
       text: string,
       { pattern, replacement }: Omit<RedactionRule, "description">,
@@ -129,11 +129,11 @@ export function createRedactor(secrets: readonly string[]): (content: string | B
     const withoutKnownSecrets = applyRule(
       bytes.toString("latin1"),
       { pattern: secretsPattern, replacement: REDACTED },
-      "known",
+      "byValue",
     );
-    const lines = applyRule(withoutKnownSecrets, PRIVATE_KEY_RULE, "looks").split("\n");
+    const lines = applyRule(withoutKnownSecrets, PRIVATE_KEY_RULE, "byPattern").split("\n");
     const redactedLines = lines.map((line) =>
-      REDACTION_RULES.reduce((text, rule) => applyRule(text, rule, "looks"), line),
+      REDACTION_RULES.reduce((text, rule) => applyRule(text, rule, "byPattern"), line),
     );
     return { bytes: Buffer.from(redactedLines.join("\n"), "latin1"), replaced };
   };

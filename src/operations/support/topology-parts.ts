@@ -21,7 +21,7 @@ export async function collectTopologyFile({ file }: Topology): Promise<Collected
   const name = "topology/as-written.yaml";
   if (file === null) return toMissingResult(name, "there is no file: the defaults are in force");
   const content = redactTopologyText(readFileSync(file, "utf8"));
-  return toCollectedFiles({ name, what: "the topology file, without comments and secrets", content });
+  return toCollectedFiles({ name, description: "the topology file, without comments and secrets", content });
 }
 
 /** Creates the bundle file that lists every effective setting and its origin. */
@@ -65,7 +65,7 @@ export async function collectRenderedFiles(topology: Topology): Promise<BundleFi
     .filter(({ path }) => !/dashboards\/|node-start\.sh$/.test(path))
     .map(({ path, content }) => ({
       name: `config/rendered/${path}`,
-      what: "as Vedette renders it from the topology",
+      description: "as Vedette renders it from the topology",
       content,
     }));
 }

@@ -123,14 +123,14 @@ it("produces the same doctor findings after key names and unknown user names are
   const diagnostics = createClusterDiagnostics(cluster, {
     "redis-master": {
       bigKeys: { sampled: 1, found: [{ database: 0, key: "user:42:cart", bytes: 2e7 }] },
-      slow: [
+      slowLog: [
         { time: FIXTURE_NOW, ms: 400, command: "KEYS" },
         { time: FIXTURE_NOW, ms: 500, command: "HUNTER2 SECRET" },
       ],
-      refusals: [
-        { ...denial, reason: "key", what: "user:42:cart", user: "app" },
-        { ...denial, reason: "auth", what: "AUTH", user: "hunter2" },
-        { ...denial, reason: "command", what: "config|set", user: "app" },
+      aclDenials: [
+        { ...denial, reason: "key", object: "user:42:cart", user: "app" },
+        { ...denial, reason: "auth", object: "AUTH", user: "hunter2" },
+        { ...denial, reason: "command", object: "config|set", user: "app" },
       ],
     },
   });
@@ -143,10 +143,10 @@ it("produces the same doctor findings after key names and unknown user names are
     expect.arrayContaining(["BIG_KEYS", "SLOW_COMMANDS", "LOGINS_REFUSED"]),
   );
   expect(JSON.stringify([redacted, doctorFindings])).not.toMatch(/user:42|hunter2/i);
-  expect(redacted.nodes[0]?.refusals.map(({ what, user }) => [what, user])).toEqual([
+  expect(redacted.nodes[0]?.aclDenials.map(({ object, user }) => [object, user])).toEqual([
     ["(12 bytes)", "app"],
     ["AUTH", "somebody of another name"],
     ["config|set", "app"],
   ]);
-  expect(redacted.nodes[0]?.slow.map(({ command }) => command)).toEqual(["KEYS", "(14 bytes)"]);
+  expect(redacted.nodes[0]?.slowLog.map(({ command }) => command)).toEqual(["KEYS", "(14 bytes)"]);
 });

@@ -114,12 +114,12 @@ export function redactDiagnostics(diagnostics: ClusterDiagnostics, topology: Top
       ...node.bigKeys,
       found: node.bigKeys.found.map((each) => ({ ...each, key: formatSizePlaceholder(each.key) })),
     },
-    refusals: node.refusals.map((each) => ({
+    aclDenials: node.aclDenials.map((each) => ({
       ...each,
-      what: redactDeniedObject(each.reason, each.what),
+      object: redactDeniedObject(each.reason, each.object),
       user: users.includes(each.user) ? each.user : "somebody of another name",
     })),
-    slow: node.slow.map((each) => ({ ...each, command: redactCommandName(each.command) })),
+    slowLog: node.slowLog.map((each) => ({ ...each, command: redactCommandName(each.command) })),
   });
   return { ...diagnostics, nodes: diagnostics.nodes.map(redactNode) };
 }

@@ -217,7 +217,7 @@ export class FailoverConnector extends AbstractConnector {
   }
 
   private async queryMasterAddress(): Promise<EventAddress | string | null> {
-    const { opinions: views, failures } = await querySentinelViews(this.settings);
+    const { views, failures } = await querySentinelViews(this.settings);
     const promoted = findPromotingReplica(views);
     if (promoted !== null) this.expectMaster(promoted);
     return views.length === 0 ? failures.join("; ") : chooseMasterByEpoch(views);
@@ -327,7 +327,7 @@ export class FailoverConnector extends AbstractConnector {
     const { currentMaster } = this;
     if (currentMaster === null) return this.wake();
     this.lastRecheckAt = systemClock.monotonic();
-    const { opinions: views } = await querySentinelViews(this.settings);
+    const { views } = await querySentinelViews(this.settings);
     if (this.currentMaster !== currentMaster) return;
     this.isMasterConfirmed = isConfirmedByMajority(currentMaster, views, this.settings.sentinels.length);
     this.scheduleRecheck();

@@ -85,7 +85,7 @@ const GRACE_MS = 30;
 
 /** The views of the Sentinels that replied, and an error message for each one that failed. */
 export interface SentinelQueryResults {
-  opinions: SentinelMasterView[];
+  views: SentinelMasterView[];
   failures: string[];
 }
 
@@ -111,23 +111,23 @@ export function listSentinelConnectOptions(settings: SentinelSettings): ConnectO
  * after a majority has replied.
  */
 export async function querySentinelViews(settings: SentinelSettings): Promise<SentinelQueryResults> {
-  const results: SentinelQueryResults = { opinions: [], failures: [] };
+  const results: SentinelQueryResults = { views: [], failures: [] };
   const targets = listSentinelConnectOptions(settings);
   await new Promise<void>((resolve) => {
     const collectView = async (options: ConnectOptions) => {
       try {
         const view = await sentinelQueries.request({ options, name: settings.name });
-        if (view !== null) results.opinions.push(view);
+        if (view !== null) results.views.push(view);
         else results.failures.push(`${options.host}:${options.port} knows no master ${settings.name}`);
       } catch (error) {
         results.failures.push(describeError(error));
       }
-      if (results.opinions.length + results.failures.length === targets.length) resolve();
-      else if (results.opinions.length > targets.length / 2) void systemClock.sleep(GRACE_MS).then(resolve);
+      if (results.views.length + results.failures.length === targets.length) resolve();
+      else if (results.views.length > targets.length / 2) void systemClock.sleep(GRACE_MS).then(resolve);
     };
     for (const options of targets) void collectView(options);
   });
-  return { opinions: [...results.opinions], failures: [...results.failures] };
+  return { views: [...results.views], failures: [...results.failures] };
 }
 
 interface SentinelQuery {

@@ -72,13 +72,13 @@ describe("client connection settings", () => {
     ).toEqual({
       username: "web",
       variable: "SHOP",
-      from: "$SHOP",
+      source: "$SHOP",
       command: null,
     });
     expect(createClientConfig("security: { auth: password }").auth).toEqual({
       username: null,
       variable: "REDIS_PASSWORD",
-      from: "/srv/shop/.vedette/mymaster/secrets/password",
+      source: "/srv/shop/.vedette/mymaster/secrets/password",
       command: "cat /srv/shop/.vedette/mymaster/secrets/password",
     });
   });
@@ -89,11 +89,11 @@ describe("client connection settings", () => {
   });
 
   it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
-    expect(createClientConfig("").timeouts).toEqual({ connect: 1_000, answer: 2_000, failover: 10_000 });
+    expect(createClientConfig("").timeouts).toEqual({ connectMs: 1_000, replyMs: 2_000, failoverMs: 10_000 });
     expect(createClientConfig("failover: fast").timeouts).toEqual({
-      connect: 1_000,
-      answer: 1_000,
-      failover: 6_000,
+      connectMs: 1_000,
+      replyMs: 1_000,
+      failoverMs: 6_000,
     });
     expect(countRetriesForDuration(10_000)).toBe(13);
     expect(countRetriesForDuration(1_000)).toBe(4);

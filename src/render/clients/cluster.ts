@@ -26,7 +26,7 @@ export interface ClientConnectionConfig {
    * Maps each address that the Sentinels advertise to the one that the client must use. Empty if they are all
    * the same.
    */
-  nat: { told: Address; use: Address }[];
+  nat: { advertised: Address; reachable: Address }[];
   /** The credentials for both nodes and Sentinels; null without authentication. */
   auth: ClientCredentials | null;
   /**
@@ -43,7 +43,7 @@ export interface ClientCredentials {
   /** The environment variable that holds the password. */
   variable: string;
   /** A human-readable description of where the password is stored. */
-  from: string;
+  source: string;
   /** A shell command that prints the password; null if the variable already holds it. */
   command: string | null;
 }
@@ -51,11 +51,11 @@ export interface ClientCredentials {
 /** The recommended client timeouts, in ms. */
 export interface ClientTimeouts {
   /** The timeout for opening a connection. */
-  connect: number;
+  connectMs: number;
   /** The timeout for a reply. A server that takes longer is treated as frozen or unreachable. */
-  answer: number;
+  replyMs: number;
   /** The total timeout for a command, including a failover. */
-  failover: number;
+  failoverMs: number;
 }
 
 /** The addresses that a client must use, which depend on where in the network it runs. */
@@ -85,9 +85,9 @@ export function buildClientConnectionConfig(
     auth: getClientCredentials(topology),
     tls: getClientTlsFiles(topology),
     timeouts: {
-      connect: CONNECT_TIMEOUT_MS,
-      answer: Math.min(MAX_REPLY_TIMEOUT_MS, Math.max(CONNECT_TIMEOUT_MS, downAfterMs)),
-      failover: downAfterMs + PROMOTION_MS,
+      connectMs: CONNECT_TIMEOUT_MS,
+      replyMs: Math.min(MAX_REPLY_TIMEOUT_MS, Math.max(CONNECT_TIMEOUT_MS, downAfterMs)),
+      failoverMs: downAfterMs + PROMOTION_MS,
     },
   };
 }
@@ -97,11 +97,18 @@ export function buildClientConnectionConfig(
  */
 export function getInitialClientAddresses(topology: Topology): ClientAddresses {
   const nodes = [...topology.redis.nodes, ...topology.sentinel.nodes];
-  const needsNat = nodes.some(({ host, port, reach }) => host !== reach.host || port !== reach.port);
+  const needsNat = nodes.some(
+    ({ host, port, connectAddress }) => host !== connectAddress.host || port !== connectAddress.port,
+  );
   return {
-    sentinels: topology.sentinel.nodes.map(({ reach }) => reach),
-    master: topology.redis.nodes[0].reach,
-    nat: needsNat ? nodes.map(({ host, port, reach }) => ({ told: { host, port }, use: reach })) : [],
+    sentinels: topology.sentinel.nodes.map(({ connectAddress }) => connectAddress),
+    master: topology.redis.nodes[0].connectAddress,
+    nat: needsNat
+      ? nodes.map(({ host, port, connectAddress }) => ({
+          advertised: { host, port },
+          reachable: connectAddress,
+        }))
+      : [],
   };
 }
 
@@ -113,12 +120,12 @@ function getClientCredentials(topology: Topology): ClientCredentials | null {
   if (runtime === "kubernetes") {
     const secret = getUsersSecretName(topology);
     const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
-    return { username, variable: PASSWORD_VARIABLE, from: `the Secret ${secret}`, command };
+    return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
   }
   return {
     username,
     variable: password.from === "environment" ? password.name : PASSWORD_VARIABLE,
-    from: getSecretFilePath(password) ?? describeSecretSource(password),
+    source: getSecretFilePath(password) ?? describeSecretSource(password),
     command: buildPasswordCommand(password),
   };
 }

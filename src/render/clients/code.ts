@@ -60,7 +60,7 @@ export function renderPrerequisiteComment(
   const commentLines = flattenLines(
     auth === null
       ? null
-      : `${commentPrefix} ${auth.variable}: the password of ${auth.username ?? "all"} (${auth.from}).`,
+      : `${commentPrefix} ${auth.variable}: the password of ${auth.username ?? "all"} (${auth.source}).`,
     formatPasswordExport(auth) === null ? null : `${commentPrefix}   ${formatPasswordExport(auth)}`,
     tls === null
       ? null

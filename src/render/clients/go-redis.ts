@@ -33,12 +33,12 @@ export function renderGoRedisSnippet(cluster: ClientConnectionConfig): string {
     auth === null ? null : [...renderAuthOptions(auth), ""],
     tls === null ? null : ["\t\tTLSConfig: encrypted,", ""],
     hasNat ? ["\t\tDialer: dial,", ""] : null,
-    `\t\tDialTimeout:  ${formatGoDuration(timeouts.connect)},`,
-    `\t\tReadTimeout:  ${formatGoDuration(timeouts.answer)},`,
-    `\t\tWriteTimeout: ${formatGoDuration(timeouts.answer)},`,
+    `\t\tDialTimeout:  ${formatGoDuration(timeouts.connectMs)},`,
+    `\t\tReadTimeout:  ${formatGoDuration(timeouts.replyMs)},`,
+    `\t\tWriteTimeout: ${formatGoDuration(timeouts.replyMs)},`,
     "",
     "\t\t// Tries again for longer than a failover takes; a command may be executed twice.",
-    `\t\tMaxRetries:      ${countRetriesForDuration(timeouts.failover)},`,
+    `\t\tMaxRetries:      ${countRetriesForDuration(timeouts.failoverMs)},`,
     "\t\tMinRetryBackoff: 100 * time.Millisecond,",
     "\t\tMaxRetryBackoff: time.Second,",
     "\t}",
@@ -105,14 +105,15 @@ function renderTlsConfig({ ca, client }: NonNullable<ClientConnectionConfig["tls
 }
 
 function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
-  const keys = nat.map(({ told: advertised }) => `${toStringLiteral(formatHostPort(advertised))}:`);
+  const keys = nat.map(({ advertised }) => `${toStringLiteral(formatHostPort(advertised))}:`);
   // Align the values as gofmt does.
   const width = Math.max(...keys.map((key) => key.length));
   return joinSnippetLines(
     "// From the address that Sentinels tell to the one to use from here.",
     "var nat = map[string]string{",
     nat.map(
-      ({ use }, index) => `\t${(keys[index] ?? "").padEnd(width)} ${toStringLiteral(formatHostPort(use))},`,
+      ({ reachable }, index) =>
+        `\t${(keys[index] ?? "").padEnd(width)} ${toStringLiteral(formatHostPort(reachable))},`,
     ),
     "}",
     "",
@@ -125,7 +126,7 @@ function renderNatMap(nat: ClientConnectionConfig["nat"]): string {
  */
 function renderDialer({ tls, timeouts }: ClientConnectionConfig): string {
   return joinSnippetLines(
-    `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connect)}}`,
+    `\tplain := &net.Dialer{Timeout: ${formatGoDuration(timeouts.connectMs)}}`,
     tls === null ? null : "\tdialer := &tls.Dialer{NetDialer: plain, Config: encrypted}",
     "\tdial := func(ctx context.Context, network, told string) (net.Conn, error) {",
     "\t\tat, mapped := nat[told]",

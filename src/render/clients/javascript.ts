@@ -24,12 +24,12 @@ export function renderIoredisSnippet(cluster: ClientConnectionConfig): string {
     renderAuthOptions(cluster, "sentinelUsername", "sentinelPassword"),
     cluster.tls === null ? null : ["  tls,", "  sentinelTLS: tls,", "  enableTLSForSentinelMode: true,"],
     renderNatProperty("natMap", cluster),
-    `  connectTimeout: ${timeouts.connect},`,
-    `  sentinelCommandTimeout: ${timeouts.connect},`,
+    `  connectTimeout: ${timeouts.connectMs},`,
+    `  sentinelCommandTimeout: ${timeouts.connectMs},`,
     "  // A frozen master keeps its sockets open: whoever gets no answer for so long connects anew.",
-    `  socketTimeout: ${timeouts.answer},`,
+    `  socketTimeout: ${timeouts.replyMs},`,
     "  // How long a command may wait for its answer, a failover included.",
-    `  commandTimeout: ${timeouts.failover},`,
+    `  commandTimeout: ${timeouts.failoverMs},`,
     "  retryStrategy: (times) => Math.min(times * 50, 1000),",
     "  // 2: the command is sent again to the new master.",
     '  reconnectOnError: (error) => (error.message.startsWith("READONLY") ? 2 : false),',
@@ -57,13 +57,13 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
     "const connection = {",
     renderAuthOptions(cluster),
     "  socket: {",
-    `    connectTimeout: ${timeouts.connect},`,
+    `    connectTimeout: ${timeouts.connectMs},`,
     "    // A frozen server keeps its sockets open: what is silent for so long, pings included, is left.",
-    `    socketTimeout: ${timeouts.answer},`,
+    `    socketTimeout: ${timeouts.replyMs},`,
     "    reconnectStrategy: (retries) => Math.min(50 + retries * 50, 1000),",
     cluster.tls === null ? null : ["    tls: true,", "    ...tls,"],
     "  },",
-    `  pingInterval: ${timeouts.answer / 2},`,
+    `  pingInterval: ${timeouts.replyMs / 2},`,
     "};",
     "const cluster = {",
     `  name: ${toStringLiteral(name)},`,
@@ -72,7 +72,7 @@ export function renderNodeRedisSnippet(cluster: ClientConnectionConfig): string 
     "  nodeClientOptions: connection,",
     "  sentinelClientOptions: connection,",
     "  // It listens to a Sentinel, and asks as well so often.",
-    `  scanInterval: ${timeouts.failover},`,
+    `  scanInterval: ${timeouts.failoverMs},`,
     "};",
     "",
     "const redis = createSentinel(cluster);",
@@ -109,8 +109,8 @@ function renderTlsOptions({ tls }: ClientConnectionConfig): string | null {
 function renderNatProperty(property: string, { nat }: ClientConnectionConfig): string | null {
   if (nat.length === 0) return null;
   const entries = nat.map(
-    ({ told: advertised, use }) =>
-      `${toStringLiteral(formatNatMapKey(advertised))}: { host: ${toStringLiteral(use.host)}, port: ${use.port} },`,
+    ({ advertised, reachable }) =>
+      `${toStringLiteral(formatNatMapKey(advertised))}: { host: ${toStringLiteral(reachable.host)}, port: ${reachable.port} },`,
   );
   return indentLines(joinSnippetLines(`${property}: {`, indentLines(entries.join("\n"), "  "), "},"), "  ");
 }

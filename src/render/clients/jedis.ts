@@ -17,8 +17,8 @@ export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
     tls === null ? null : TLS_PARAMETERS,
     "    return DefaultJedisClientConfig.builder()",
     renderAccessCalls(cluster),
-    `        .connectionTimeoutMillis(${timeouts.connect})`,
-    `        .socketTimeoutMillis(${timeouts.answer});`,
+    `        .connectionTimeoutMillis(${timeouts.connectMs})`,
+    `        .socketTimeoutMillis(${timeouts.replyMs});`,
     "  }",
     "",
     "  public static final RedisSentinelClient REDIS = RedisSentinelClient.builder()",
@@ -29,7 +29,7 @@ export function renderJedisSnippet(cluster: ClientConnectionConfig): string {
     "      .sentinelClientConfig(connection().build())",
     "      .build();",
     "",
-    renderRetryHelper(timeouts.failover),
+    renderRetryHelper(timeouts.failoverMs),
     tls === null ? null : ["", renderSslSocketFactory(tls)],
     "}",
   );
@@ -74,8 +74,8 @@ function renderAccessCalls({ auth, tls }: ClientConnectionConfig): string[] {
 
 function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
   const entries = nat.map(
-    ({ told: advertised, use }) =>
-      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, ${renderHostAndPort(use)})`,
+    ({ advertised, reachable }) =>
+      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, ${renderHostAndPort(reachable)})`,
   );
   return [
     "  /** From the address that Sentinels tell to the one to use from here. */",

@@ -21,13 +21,13 @@ export function renderLettuceSnippet(cluster: ClientConnectionConfig): string {
     "",
     "  static {",
     "    SocketOptions socket = SocketOptions.builder()",
-    `        .connectTimeout(Duration.ofMillis(${timeouts.connect}))`,
+    `        .connectTimeout(Duration.ofMillis(${timeouts.connectMs}))`,
     "        .keepAlive(true)",
     "        .build();",
     "    CLIENT.setOptions(ClientOptions.builder()",
     "        .socketOptions(socket)",
     "        // How long a command may wait for its answer, a failover included.",
-    `        .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(${timeouts.failover})))`,
+    `        .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(${timeouts.failoverMs})))`,
     tls === null ? null : renderSslOptions(tls),
     "        .build());",
     "  }",
@@ -116,8 +116,8 @@ function renderSslOptions({ ca, client }: NonNullable<ClientConnectionConfig["tl
 
 function renderNatMap(nat: ClientConnectionConfig["nat"]): string[] {
   const entries = nat.map(
-    ({ told: advertised, use }) =>
-      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, HostAndPort.of(${toStringLiteral(use.host)}, ${use.port}))`,
+    ({ advertised, reachable }) =>
+      `      Map.entry(${toStringLiteral(formatNatMapKey(advertised))}, HostAndPort.of(${toStringLiteral(reachable.host)}, ${reachable.port}))`,
   );
   return [
     "  /** From the address that Sentinels tell to the one to use from here. */",

@@ -21,8 +21,8 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
     renderPrerequisiteComment(cluster, "#"),
     "# The same for nodes and Sentinels.",
     "connection = {",
-    `    "socket_connect_timeout": ${formatAsSeconds(timeouts.connect)},`,
-    `    "socket_timeout": ${formatAsSeconds(timeouts.answer)},`,
+    `    "socket_connect_timeout": ${formatAsSeconds(timeouts.connectMs)},`,
+    `    "socket_timeout": ${formatAsSeconds(timeouts.replyMs)},`,
     renderAccessOptions(cluster),
     "}",
     hasNat ? renderNatSubclass(nat) : null,
@@ -35,8 +35,8 @@ export function renderRedisPySnippet(cluster: ClientConnectionConfig): string {
     "# For reading alone, and what it reads may be old.",
     `replica = sentinel.slave_for(${toStringLiteral(name)})`,
     "",
-    `# Tries again for some ${formatAsSeconds(timeouts.failover)} s: longer than a failover takes.`,
-    `failover = Retry(ExponentialBackoff(cap=1, base=0.05), ${countRetriesForDuration(timeouts.failover)})`,
+    `# Tries again for some ${formatAsSeconds(timeouts.failoverMs)} s: longer than a failover takes.`,
+    `failover = Retry(ExponentialBackoff(cap=1, base=0.05), ${countRetriesForDuration(timeouts.failoverMs)})`,
     "",
     "",
     "def patiently(command):",
@@ -71,7 +71,10 @@ function renderNatSubclass(nat: ClientConnectionConfig["nat"]): string {
     "NAT = {",
     indentLines(
       nat
-        .map(({ told: advertised, use }) => `${renderAddressTuple(advertised)}: ${renderAddressTuple(use)},`)
+        .map(
+          ({ advertised, reachable }) =>
+            `${renderAddressTuple(advertised)}: ${renderAddressTuple(reachable)},`,
+        )
         .join("\n"),
       "    ",
     ),

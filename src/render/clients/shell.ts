@@ -13,7 +13,7 @@ export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
   return joinSnippetLines(
     renderPrerequisiteComment(cluster, "#"),
     auth === null ? null : `export REDISCLI_AUTH="$${auth.variable}"`,
-    `cli() { timeout ${formatAsSeconds(timeouts.answer)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
+    `cli() { timeout ${formatAsSeconds(timeouts.replyMs)} redis-cli ${[...listAccessArgs(cluster), '"$@"'].join(" ")}; }`,
     "",
     "# HOST PORT of the master, as the first Sentinel that answers has it.",
     "master_address() {",
@@ -32,7 +32,7 @@ export function renderRedisCliSnippet(cluster: ClientConnectionConfig): string {
     "# redis SET order:1 paid: on the master; waits for a failover, and may be executed twice. What takes longer than the",
     "# timeout above (BLPOP) is not for it.",
     "redis() {",
-    `  end=$(($(date +%s) + ${Math.ceil(timeouts.failover / 1_000)}))`,
+    `  end=$(($(date +%s) + ${Math.ceil(timeouts.failoverMs / 1_000)}))`,
     "  while :; do",
     "    said=",
     "    at=$(master_address) && found=0 || found=$?",
@@ -73,8 +73,8 @@ function renderNatFunction(nat: ClientConnectionConfig["nat"]): string {
     "translated() {",
     '  case "$1 $2" in',
     nat.map(
-      ({ told: advertised, use }) =>
-        `    ${quoteIfNeeded(`${advertised.host} ${advertised.port}`)}) echo ${quoteIfNeeded(`${use.host} ${use.port}`)} ;;`,
+      ({ advertised, reachable }) =>
+        `    ${quoteIfNeeded(`${advertised.host} ${advertised.port}`)}) echo ${quoteIfNeeded(`${reachable.host} ${reachable.port}`)} ;;`,
     ),
     '    *) echo "$1 $2" ;;',
     "  esac",

@@ -31,7 +31,7 @@ function toTemplateTopology(topology: Topology): Topology {
   const secret = { name: "{{ $v.tlsSecret }}", from: "user" } as const;
   return {
     ...topology,
-    security: { ...security, tls: { clients: "off", own: CONTAINER_TLS_FILES, dir: "", secret } },
+    security: { ...security, tls: { clients: "off", providedFiles: CONTAINER_TLS_FILES, dir: "", secret } },
     name: "{{ $v.name }}",
     redis: {
       nodes: [{ ...redis.nodes[0], id: "redis-{{ $redis }}", port: toJsonExpression("$v.redis.port") }],

@@ -142,6 +142,6 @@ function hashStartupConfig(
   const view = toContainerView(topology);
   const configs = view[kind].nodes.map((node) => renderContainerNodeConf(view, node));
   const { auth, application } = topology.security;
-  const propagation = String(topology.failover.spread);
+  const propagation = String(topology.failover.propagate);
   return computeFingerprint(...scripts, auth, JSON.stringify(application), propagation, ...configs);
 }

@@ -68,7 +68,7 @@ describe("container cache", () => {
     const watchDone = cache.watch(new AbortController().signal, () => wake());
     await Promise.resolve();
     await cache.getAll();
-    return { table: cache, next, ended: watchDone };
+    return { table: cache, next, watchDone };
   }
 
   it("inspects only the containers with new events while watching", async () => {
@@ -119,9 +119,9 @@ describe("container cache", () => {
 
   it("queries all containers again after the event stream fails", async () => {
     const engine = new FakeEngine({ a: 1 });
-    const { table: cache, ended } = await startWatching(engine);
+    const { table: cache, watchDone } = await startWatching(engine);
     engine.events.destroy(new Error("reset"));
-    await ended.catch(() => {});
+    await watchDone.catch(() => {});
     engine.pids["a"] = 5;
     expect(await listPids(cache)).toEqual([5]);
   });

@@ -135,11 +135,11 @@ export function getContainerProcessStatus(
       pid === null
         ? (nodeRestartState?.reason ?? describeStopReason(container, exitReason))
         : (waitReason?.trim() ?? null),
-    wanted: wanted[node] === true,
+    shouldRun: wanted[node] === true,
     ...getCrashLoopStatus(nodeRestartState, pid),
     // A running container owns its address: the engine has published the port, so no other process can listen
     // on it.
-    ...(pid === null && { serves: null }),
+    ...(pid === null && { serverPid: null }),
   };
 }
 

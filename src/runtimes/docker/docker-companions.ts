@@ -105,17 +105,17 @@ class DockerAuxServices implements AuxServiceHost {
     await this.deps.provisioner.provisionAuxServices(listContainerAuxServices(this.topology));
   }
 
-  async start(id: NodeId): Promise<{ pid: number; already: boolean }> {
+  async start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
     const { engine, paths, provisioner } = this.deps;
     const auxService = requireContainerAuxService(this.topology, id);
     const running = await this.getPid(id);
-    if (running !== null) return { pid: running, already: true };
+    if (running !== null) return { pid: running, alreadyRunning: true };
     await provisioner.provisionAuxServices([auxService]); // the topology may have changed since it was created
     clearRestartState(id, paths);
     saveAuxServiceFingerprint(paths, id, await this.computeFingerprint(auxService));
     await startContainer(engine, this.getContainerName(id));
     const pid = await this.getPid(id);
-    if (pid !== null) return { pid, already: false };
+    if (pid !== null) return { pid, alreadyRunning: false };
     throw new VedetteError(`starting ${id}: its container ended at once`, { next: `vedette logs ${id}` });
   }
 
@@ -135,7 +135,7 @@ class DockerAuxServices implements AuxServiceHost {
    * Returns `reload` for the proxy, whose master process then starts a new worker that reads all passwords
    * and certificates. Other services must restart.
    */
-  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["how"] {
+  getRenewalAction(kind: AuxServiceKind): AuxServiceChange["action"] {
     return kind === "proxy" ? "reload" : "restart";
   }
 

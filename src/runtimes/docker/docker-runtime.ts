@@ -71,10 +71,10 @@ import { readTemporaryOverrides } from "../for-now.ts";
  * which role the node starts with.
  */
 export class DockerRuntime extends ControlPlane implements Runtime {
-  readonly runsHere = false;
-  readonly restartsByItself = true;
-  readonly newWay: AccessMigrationHost;
-  readonly companions: AuxServiceHost;
+  readonly isLocal = false;
+  readonly autoRestarts = true;
+  readonly accessMigration: AccessMigrationHost;
+  readonly auxServices: AuxServiceHost;
   readonly data: NodeData;
   private readonly engine: DockerEngine;
   private readonly cache: ContainerCache;
@@ -104,8 +104,8 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     const findContainer = (id: NodeId) => this.findContainer(id);
     this.volumes = new NodeVolumes(this.engine, topology, this.files, findContainer, report);
     const deps = { engine, paths, cache, provisioner, project, findContainer };
-    this.companions = createDockerAuxServices(topology, deps);
-    this.newWay = createDockerAccessMigration(
+    this.auxServices = createDockerAuxServices(topology, deps);
+    this.accessMigration = createDockerAccessMigration(
       { ...deps, topology },
       {
         getPendingMigration: async (id) => {
@@ -222,7 +222,10 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     const node = this.requireNode(id);
     const readOverrides = () => readTemporaryOverrides(this.store, this.clock.now());
     if (runningPid !== null)
-      return { pid: runningPid, already: !(await this.suspendedSentinels.resume(node, readOverrides)) };
+      return {
+        pid: runningPid,
+        alreadyRunning: !(await this.suspendedSentinels.resume(node, readOverrides)),
+      };
     this.suspendedSentinels.clearSuspension(id);
     const copy = await this.volumes.readWorkingCopy(node);
     if (!affectsDataLoading(this.files.getPendingChanges(copy, node)))
@@ -230,7 +233,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     rmSync(this.project.getSharedPath(id, "wait"), { force: true });
     clearRestartState(id, this.paths);
     await startContainer(this.engine, this.getContainerName(id));
-    return { pid: (await this.findContainer(id))?.pid ?? null, already: false };
+    return { pid: (await this.findContainer(id))?.pid ?? null, alreadyRunning: false };
   }
 
   async listOrphanedNodes(): Promise<NodeId[]> {

@@ -19,7 +19,7 @@ async function startFakeEngine(
   version: object,
   status = 200,
   body = "{}",
-): Promise<{ engine: DockerEngine; asked: string[] }> {
+): Promise<{ engine: DockerEngine; requests: string[] }> {
   const socket = join(mkdtempSync(join(tmpdir(), "vedette-engine-")), "sock");
   const requests: string[] = [];
   server = createServer((request: IncomingMessage, response) => {
@@ -30,7 +30,7 @@ async function startFakeEngine(
   });
   server.listen(socket);
   await once(server, "listening");
-  return { engine: new DockerEngine(socket), asked: requests };
+  return { engine: new DockerEngine(socket), requests };
 }
 
 const requestOptions = { action: "trying" };
@@ -42,7 +42,7 @@ describe("Docker engine client", () => {
     [{ ApiVersion: "1.60", MinAPIVersion: "1.44" }, "1.47"], // newer than the client knows
     [{ ApiVersion: "1.70", MinAPIVersion: "1.50" }, "1.50"], // no longer supports the known versions
   ])("given an engine that supports %o, uses API version %s", async (version, used) => {
-    const { engine, asked: requests } = await startFakeEngine(version);
+    const { engine, requests } = await startFakeEngine(version);
     await engine.json("GET", "/info", requestOptions);
     await engine.json("POST", "/containers/create", { ...requestOptions, query: { name: "a b" }, body: {} });
     expect(requests).toEqual([

@@ -41,7 +41,7 @@ it("includes the engine's version and every container of the cluster", async () 
   };
   const engine = { json: async (_: string, path: string) => responses[path] };
   expect(await collectDockerInfo(engine, "mymaster")).toMatchObject({
-    programs: [],
+    binaries: [],
     docker: { engine: { Version: "27.1", NCPU: 2 }, containers: [{ Name: "/mymaster-redis-master" }] },
   });
 });

@@ -60,7 +60,7 @@ export async function collectDockerInfo(
     ),
   );
   return {
-    programs: [],
+    binaries: [],
     docker: {
       engine: { ...pick(version, ["Version", "ApiVersion", "GitCommit"]), ...pick(info, ENGINE_FIELDS) },
       containers,

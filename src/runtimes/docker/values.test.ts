@@ -95,7 +95,7 @@ describe("node process status", () => {
       state: "running",
       pid: 4242,
       reason: null,
-      wanted: true,
+      shouldRun: true,
     });
     expect(getStatus(createContainer(), "no Sentinel answers\n")).toMatchObject({
       state: "waiting",
@@ -119,16 +119,16 @@ describe("node process status", () => {
   });
 
   it("reports that restarts were given up only while the node is stopped", () => {
-    const supervision = { n: { gaveUp: true, reason: "it ended 6 times" } };
+    const supervision = { n: { isCrashLooping: true, reason: "it ended 6 times" } };
     expect(
       getContainerProcessStatus("n", createStoppedContainer(), null, null, { wanted: {}, supervision }),
     ).toMatchObject({
-      gaveUp: true,
+      isInBackoff: true,
       reason: "it ended 6 times",
-      wanted: false,
+      shouldRun: false,
     });
     expect(
-      getContainerProcessStatus("n", createContainer(), null, null, { wanted: {}, supervision }).gaveUp,
+      getContainerProcessStatus("n", createContainer(), null, null, { wanted: {}, supervision }).isInBackoff,
     ).toBe(false);
   });
 });

@@ -144,13 +144,13 @@ export async function removeSurplusPods(
 
 export interface DeployedImages {
   /** The image that new pods are created with. */
-  now: string;
+  current: string;
   /** The image before the last upgrade, or null if there was no upgrade. */
   previous: string | null;
   /** The desired number of data nodes. */
   podCount: number;
   /** True if there are pods and all of them are ready with the current image. */
-  isWhole: boolean;
+  isRolledOut: boolean;
 }
 
 /**
@@ -170,10 +170,10 @@ export async function getDeployedImages(topology: Topology): Promise<DeployedIma
   if (set === null) return null;
   const { done, desired } = computeRolloutStatus([set]);
   return {
-    now: set.spec?.template.spec?.containers[0]?.image ?? "",
+    current: set.spec?.template.spec?.containers[0]?.image ?? "",
     previous: set.metadata?.annotations?.[PREVIOUS_IMAGE_ANNOTATION] ?? null,
     podCount: desired,
-    isWhole: done && desired > 0,
+    isRolledOut: done && desired > 0,
   };
 }
 

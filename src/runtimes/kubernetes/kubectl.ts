@@ -28,8 +28,8 @@ const POD_COMMAND_FAILED_PATTERN = /^command terminated with exit code \d+$/m;
 
 export interface KubectlResult<Out> {
   code: number;
-  out: Out;
-  complaint: string;
+  stdout: Out;
+  stderr: string;
 }
 
 /**
@@ -55,7 +55,7 @@ export class Kubectl {
    * @throws {VedetteError} with kubectl's stderr if the command fails
    */
   async run(action: string, args: readonly string[], input: string | Readable = ""): Promise<string> {
-    return (await this.execute(action, args, input, text)).out;
+    return (await this.execute(action, args, input, text)).stdout;
   }
 
   /**
@@ -88,7 +88,7 @@ export class Kubectl {
     const all = Promise.all([waitForExit(child, action), read(child.stdout), text(child.stderr)]);
     const [code, stdout, stderr] = await Promise.race([all, inputFailure]).finally(() => child.kill());
     if (code === 0 || (mayFailInPod && POD_COMMAND_FAILED_PATTERN.test(stderr)))
-      return { code, out: stdout, complaint: stderr.replace(POD_COMMAND_FAILED_PATTERN, "").trim() };
+      return { code, stdout, stderr: stderr.replace(POD_COMMAND_FAILED_PATTERN, "").trim() };
     throw new VedetteError(
       `${action}: kubectl: ${stderr.trim() || `exit code ${code}`}`,
       findRemediation(stderr),

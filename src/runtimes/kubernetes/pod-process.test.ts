@@ -32,10 +32,10 @@ it("reports waiting while the container runs but its server has not started", ()
 });
 
 it("reports the Kubernetes node of a scheduled pod", () => {
-  expect(getPodProcessStatus("redis-0", { spec: { nodeName: "node-2", containers: [] } }).machine).toBe(
+  expect(getPodProcessStatus("redis-0", { spec: { nodeName: "node-2", containers: [] } }).hostName).toBe(
     "node-2",
   );
-  expect(getPodProcessStatus("redis-0", {}).machine).toBeUndefined();
+  expect(getPodProcessStatus("redis-0", {}).hostName).toBeUndefined();
 });
 
 it("reports why a node has no process", () => {

@@ -24,9 +24,9 @@ export function getPodProcessStatus(node: NodeId, pod: Pod | null): NodeProcess 
     pid: running === undefined ? null : toPseudoPid(container?.containerID),
     startedAt: running?.startedAt === undefined ? null : Date.parse(running.startedAt),
     reason: running === undefined ? describeStopReason(pod, container?.state, container?.lastState) : null,
-    wanted: true,
-    gaveUp: false,
-    ...(pod?.spec?.nodeName !== undefined && { machine: pod.spec.nodeName }),
+    shouldRun: true,
+    isInBackoff: false,
+    ...(pod?.spec?.nodeName !== undefined && { hostName: pod.spec.nodeName }),
   };
 }
 

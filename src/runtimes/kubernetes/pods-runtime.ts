@@ -78,7 +78,7 @@ const HOLD_TIMEOUT_MS = 3_000;
  * containers that exit. Inside the pod, assets/node-start.sh decides which role the node starts with.
  */
 export class KubernetesRuntime extends RemoteRuntime implements Runtime {
-  readonly restartsByItself = "always";
+  readonly autoRestarts = "always";
   override readonly store: KubernetesStore;
   readonly data: NodeData;
   readonly pods: ClusterPods;
@@ -173,7 +173,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   async start(id: NodeId, { force = false } = {}): Promise<StartResult> {
     const getPid = async () => (await this.inspect()).find(({ node }) => node === id)?.pid ?? null;
     const before = await getPid();
-    if (before !== null && !force) return { pid: before, already: true };
+    if (before !== null && !force) return { pid: before, alreadyRunning: true };
     const script = `${force ? `echo now >${POD_NODE}/force; ` : ""}rm -f ${POD_NODE}/stopped`;
     await this.runInPod(id, script, `starting ${id}`);
     const started = await pollUntil(getPid, {
@@ -181,7 +181,7 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
       intervalMs: 100,
       clock: this.clock,
     });
-    return { pid: started, already: before !== null };
+    return { pid: started, alreadyRunning: before !== null };
   }
 
   /**
@@ -264,8 +264,8 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
   protected async updateAddresses(): Promise<void> {}
 
   /** Returns the running supervisor, which Kubernetes starts. */
-  override async startSupervisor(): Promise<{ pid: number; already: boolean }> {
-    return { pid: (await this.getSupervisorStatus()).pid ?? 0, already: true };
+  override async startSupervisor(): Promise<{ pid: number; alreadyRunning: boolean }> {
+    return { pid: (await this.getSupervisorStatus()).pid ?? 0, alreadyRunning: true };
   }
 
   /**

@@ -67,7 +67,7 @@ export class ClusterPods {
       listAllNodes(this.topology).map(async ({ id, port }) => {
         const pod = pods.get(this.getPodName(id)) ?? null;
         this.roleLabels.set(id, pod?.metadata?.labels?.[ROLE_LABEL] ?? null);
-        const container = { ...getPodProcessStatus(id, pod), wanted: desired[id] !== false };
+        const container = { ...getPodProcessStatus(id, pod), shouldRun: desired[id] !== false };
         if (container.pid === null) return container;
         // A terminating pod loses its network before Kubernetes reports it, and then no longer refuses
         // connections.
@@ -77,7 +77,7 @@ export class ClusterPods {
         const status = { ...container, pid: container.pid + this.trackExits(id, isGone) };
         if (!isGone) return status;
         const stopped = { ...status, state: "stopped", pid: null } as const;
-        if (!status.wanted) return { ...stopped, reason: null };
+        if (!status.shouldRun) return { ...stopped, reason: null };
         // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
         // master quickly.
         const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;

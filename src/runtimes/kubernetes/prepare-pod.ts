@@ -86,7 +86,7 @@ function prepareNode(topology: Topology, node: ClusterNode): void {
   const conf = join(POD_NODE, `${node.kind}.conf`);
   const copy = {
     live: updateServiceAddresses(topology, readNonEmptyText(conf)),
-    installed: readNonEmptyText(`${conf}.rendered`),
+    appliedTemplate: readNonEmptyText(`${conf}.rendered`),
   };
   const template = buildWorkingTemplate(
     topology,
@@ -154,6 +154,6 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
     RESTART_GRACE: RESTART_GRACE_SECONDS,
     COPIES_ON: "yes",
-    SPREAD_DECISION: topology.failover.spread ? "on" : "off",
+    SPREAD_DECISION: topology.failover.propagate ? "on" : "off",
   });
 }

@@ -110,12 +110,12 @@ class LocalAuxServices implements AuxServiceHost {
     );
     const pendingChanges = (await Promise.all(changes)).filter((each) => each !== null);
     const restarting = running.filter(({ id }) =>
-      pendingChanges.some((each) => each.id === id && each.how === "restart"),
+      pendingChanges.some((each) => each.id === id && each.action === "restart"),
     );
     const blocked = await this.ports.findConflicts(restarting, performance.now());
     return pendingChanges.map((change) => {
       const reason = blocked.get(change.id);
-      return reason === undefined ? change : { ...change, blocked: reason };
+      return reason === undefined ? change : { ...change, blockedReason: reason };
     });
   }
 
@@ -132,7 +132,7 @@ class LocalAuxServices implements AuxServiceHost {
       getGrafanaPassword(grafana, this.paths.root);
   }
 
-  async start(id: NodeId): Promise<{ pid: number; already: boolean }> {
+  async start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
     if (id !== PROXY_ID) return this.startUnlessRunning(id);
     // HAProxy shares its ports (`SO_REUSEPORT`). If a command and the supervisor started it concurrently, two
     // instances would run, and the one missing from the PID file would route clients with its initial
@@ -143,10 +143,10 @@ class LocalAuxServices implements AuxServiceHost {
     return this.startUnlessRunning(id).finally(() => startLock.release());
   }
 
-  private async startUnlessRunning(id: NodeId): Promise<{ pid: number; already: boolean }> {
+  private async startUnlessRunning(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
     const auxService = requireAuxService(this.topology, id);
     const running = findLiveProcess(id, this.paths);
-    if (running !== null) return { pid: running.pid, already: true };
+    if (running !== null) return { pid: running.pid, alreadyRunning: true };
     const binary = this.findServiceBinary(auxService);
     if ("missing" in binary)
       throw new VedetteError(`starting ${id}: ${binary.missing}`, { next: "install it, then vedette up" });
@@ -161,7 +161,7 @@ class LocalAuxServices implements AuxServiceHost {
       this.paths,
       (exitReason) => this.onExit(id, exitReason),
     );
-    if (pid !== null) return { pid, already: false };
+    if (pid !== null) return { pid, alreadyRunning: false };
     throw new VedetteError(`starting ${id}: it ended at once${formatLogTail(id, this.paths)}`, {
       next: `look at \`vedette logs ${id}\``,
     });
@@ -175,7 +175,7 @@ class LocalAuxServices implements AuxServiceHost {
     signalProcess(running.pid, "SIGHUP");
   }
 
-  getRenewalAction(): AuxServiceChange["how"] {
+  getRenewalAction(): AuxServiceChange["action"] {
     return "restart";
   }
 

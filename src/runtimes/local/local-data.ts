@@ -54,7 +54,7 @@ export class LocalNodeData implements NodeData {
       disk: String(statSync(node.dataDir).dev),
       freeBytes: bavail * bsize,
       bytes: dataNames.reduce((sum, name) => sum + measureTreeSize(join(node.dataDir, name)), 0),
-      aside: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
+      asideLocations: names.filter((name) => isAsideDirName(name)).map((name) => join(node.dataDir, name)),
     };
   }
 
@@ -94,7 +94,7 @@ export class LocalNodeData implements NodeData {
   }
 
   async deleteAside(id: NodeId): Promise<void> {
-    for (const path of (await this.getDiskUsage(id)).aside) {
+    for (const path of (await this.getDiskUsage(id)).asideLocations) {
       if (isAsideDirName(basename(path))) rmSync(path, { recursive: true, force: true });
     }
   }

@@ -60,8 +60,8 @@ const countStarts = (): number =>
 describe("start", () => {
   it("does not start a second process for a running node", async () => {
     const first = await start(SENTINEL);
-    expect(first.already).toBe(false);
-    expect(await start(SENTINEL)).toEqual({ pid: first.pid, already: true });
+    expect(first.alreadyRunning).toBe(false);
+    expect(await start(SENTINEL)).toEqual({ pid: first.pid, alreadyRunning: true });
     expect(await getState(SENTINEL)).toBe("running");
   });
 
@@ -98,14 +98,14 @@ describe("forced start as master", () => {
   it("starts a node that is already waiting", async () => {
     await start(NODE);
     await waitForState(NODE, "waiting");
-    expect(await start(NODE, { force: true })).toMatchObject({ already: true });
+    expect(await start(NODE, { force: true })).toMatchObject({ alreadyRunning: true });
     expect(await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 })).toBe(true);
   });
 
   it("does not force a later start if the node was already running", async () => {
     await start(NODE, { force: true });
     await pollUntil(async () => countStarts() === 1, { timeoutMs: 10_000 });
-    expect(await start(NODE, { force: true })).toMatchObject({ already: true });
+    expect(await start(NODE, { force: true })).toMatchObject({ alreadyRunning: true });
     expect(existsSync(runtime.paths.force(NODE))).toBe(false);
     await runtime.stop(NODE, "kill", 5_000);
     await start(NODE);

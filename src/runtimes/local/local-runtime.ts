@@ -67,18 +67,18 @@ const BOOTSTRAP_PERIOD_MS = 30_000;
 
 /** Runs nodes as local processes that outlive the process that started them. */
 export class LocalRuntime extends ControlPlane implements Runtime {
-  readonly runsHere = true;
-  readonly restartsByItself = false;
+  readonly isLocal = true;
+  readonly autoRestarts = false;
   private readonly exitReasons = new Map<NodeId, string>();
   readonly data: NodeData = new LocalNodeData(this.topology, this.paths);
-  readonly companions: AuxServiceHost = createLocalAuxServices(
+  readonly auxServices: AuxServiceHost = createLocalAuxServices(
     this.topology,
     this.paths,
     this.secrets,
     (id, exitReason) => this.exitReasons.set(id, exitReason),
   );
 
-  readonly newWay = createLocalAccessMigration(this, (id) => this.requireNode(id), {
+  readonly accessMigration = createLocalAccessMigration(this, (id) => this.requireNode(id), {
     getPendingMigration: async (id) => ({
       changes: await this.getPendingChanges(id),
       effectiveAccess: await this.getEffectiveAccess(id),
@@ -172,7 +172,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     copy.createOrUpdate(initialMaster);
     copy.applyOverrides(await readTemporaryOverrides(this.store, this.clock.now()));
     await writeStartFiles(this, node);
-    if (initialMaster?.newborn !== true) return;
+    if (initialMaster?.bootstrap !== true) return;
     const untilSeconds = Math.ceil((this.clock.now() + BOOTSTRAP_PERIOD_MS) / 1000);
     replaceFile(`${this.paths.nodeDir(node)}/newborn`, `${untilSeconds}\n`);
   }
@@ -185,7 +185,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     const isStarting = running === null || existsSync(this.paths.wait(id));
     if (options.force && isStarting) replaceFile(this.paths.force(id), "");
     else rmSync(this.paths.force(id), { force: true });
-    if (running !== null) return { pid: running.pid, already: true };
+    if (running !== null) return { pid: running.pid, alreadyRunning: true };
     if (!affectsDataLoading(await this.getPendingChanges(id))) await this.prepare(id, null);
     rmSync(this.paths.wait(id), { force: true });
     clearRestartState(id, this.paths);
@@ -195,7 +195,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       this.paths,
       (exitReason) => this.exitReasons.set(id, exitReason),
     );
-    return { pid, already: false };
+    return { pid, alreadyRunning: false };
   }
 
   async listOrphanedNodes(): Promise<NodeId[]> {
@@ -293,7 +293,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
   }
 
   async getEnvironmentInfo(): Promise<EnvironmentInfo> {
-    return { programs: await collectLocalBinaryInfo(this.topology), docker: null };
+    return { binaries: await collectLocalBinaryInfo(this.topology), docker: null };
   }
 
   async getHealthCheckCommands(): Promise<ReadonlyMap<NodeId, null>> {

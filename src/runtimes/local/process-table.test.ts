@@ -67,9 +67,9 @@ describe("local process status", () => {
       pid: null,
       startedAt: null,
       reason: null,
-      wanted: false,
-      gaveUp: false,
-      serves: null,
+      shouldRun: false,
+      isInBackoff: false,
+      serverPid: null,
     });
   });
 
@@ -79,7 +79,7 @@ describe("local process status", () => {
       state: "running",
       pid,
       startedAt: statSync(paths.pid(node.id)).mtimeMs,
-      wanted: true,
+      shouldRun: true,
     });
   });
 
@@ -98,20 +98,20 @@ describe("local process status", () => {
     writeFileSync(
       paths.restartState,
       JSON.stringify({
-        [node.id]: { gaveUp: true, reason: "it ended 6 times" },
-        b: { gaveUp: true, reason: null },
+        [node.id]: { isCrashLooping: true, reason: "it ended 6 times" },
+        b: { isCrashLooping: true, reason: null },
       }),
     );
-    expect(getStatus()).toMatchObject({ gaveUp: true, reason: "it ended 6 times" });
+    expect(getStatus()).toMatchObject({ isInBackoff: true, reason: "it ended 6 times" });
     clearRestartState(node.id, paths);
-    expect(getStatus()).toMatchObject({ gaveUp: false, reason: null });
+    expect(getStatus()).toMatchObject({ isInBackoff: false, reason: null });
     expect(readRestartState(paths)).toHaveProperty("b");
   });
 
   it("does not report that the supervisor gave up while the node is running", () => {
-    writeFileSync(paths.restartState, JSON.stringify({ [node.id]: { gaveUp: true, reason: "x" } }));
+    writeFileSync(paths.restartState, JSON.stringify({ [node.id]: { isCrashLooping: true, reason: "x" } }));
     writePidFile(`${pid} ${start} ${boot}\n`);
-    expect(getStatus().gaveUp).toBe(false);
+    expect(getStatus().isInBackoff).toBe(false);
   });
 });
 

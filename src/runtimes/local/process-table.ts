@@ -88,9 +88,9 @@ export function getLocalProcessStatus(
     pid: process?.pid ?? null,
     startedAt: process === null ? null : getModifiedTime(paths.pid(node.id)),
     reason: waitReason?.trim() ?? nodeRestartState?.reason ?? null,
-    wanted: desired[node.id] === true,
+    shouldRun: desired[node.id] === true,
     ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
-    serves: process?.pid ?? null, // the start script execs the server, so they share the PID
+    serverPid: process?.pid ?? null, // the start script execs the server, so they share the PID
   };
 }
 

@@ -47,7 +47,7 @@ export function buildLocalInvocation(
     // only afterwards.
     ...(expendable ? { path: "/bin/sh", args: ["-c", EXPENDABLE_WRAPPER_SCRIPT, path] } : { path, args: [] }),
     tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(tls.files),
-    getAddress: ({ reach }) => reach,
+    getAddress: ({ connectAddress }) => connectAddress,
   };
 }
 

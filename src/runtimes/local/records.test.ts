@@ -36,10 +36,10 @@ describe("Redis node record", () => {
   it("is empty before the node is first prepared", () => {
     expect(readRedisRecord()).toEqual({
       node: "redis-master",
-      known: false,
-      follows: null,
+      hasConfig: false,
+      replicaOf: null,
       hasData: false,
-      unread: null,
+      orphanedData: null,
       format: null,
       dataId: null,
       epoch: 0,
@@ -53,7 +53,7 @@ describe("Redis node record", () => {
     ["# replicaof 127.0.0.1 6380\n", null],
   ])("parses the master from configuration %j", (text, replicaOf) => {
     writeConf(text);
-    expect(readRedisRecord()).toMatchObject({ known: true, follows: replicaOf });
+    expect(readRedisRecord()).toMatchObject({ hasConfig: true, replicaOf });
   });
 
   it("detects the data format from the first bytes", () => {
@@ -64,7 +64,7 @@ describe("Redis node record", () => {
       "file appendonly.aof.2.base.rdb seq 2 type b\n",
     );
     write(join(data, "appendonlydir/appendonly.aof.2.base.rdb"), "REDIS0012");
-    expect(readRedisRecord()?.format).toMatchObject({ rdb: "REDIS0012", inParts: true });
+    expect(readRedisRecord()?.format).toMatchObject({ rdbHeader: "REDIS0012", isMultiPartAof: true });
   });
 
   it("reports data if the AOF directory is not empty, and ignores an RDB file next to it", () => {
@@ -109,7 +109,7 @@ describe("Redis node record", () => {
     writeConf("");
     write(join(paths.redis("redis-master"), "started"), "");
     write(join(topology.stateDir, "data", "vedette-data-id"), "");
-    expect(readRedisRecord()).toMatchObject({ known: false, epoch: null, dataId: null });
+    expect(readRedisRecord()).toMatchObject({ hasConfig: false, epoch: null, dataId: null });
   });
 
   it("reports the epoch from the start record", () => {
@@ -144,7 +144,12 @@ describe("Sentinel record", () => {
   const getConfPath = () => join(paths.sentinel("redis-sentinel-1"), "sentinel.conf");
 
   it("is empty before the Sentinel is first prepared", () => {
-    expect(readSentinelRecord()).toEqual({ node: "redis-sentinel-1", known: false, master: null, epoch: 0 });
+    expect(readSentinelRecord()).toEqual({
+      node: "redis-sentinel-1",
+      hasConfig: false,
+      master: null,
+      epoch: 0,
+    });
   });
 
   it("parses the master and epoch from the rewritten configuration", () => {
@@ -153,7 +158,7 @@ describe("Sentinel record", () => {
       "port 1\nsentinel monitor mymaster 127.0.0.1 6381 2\nsentinel config-epoch mymaster 12\n",
     );
     expect(readSentinelRecord()).toMatchObject({
-      known: true,
+      hasConfig: true,
       master: { host: "127.0.0.1", port: 6381 },
       epoch: 12,
     });
@@ -163,7 +168,7 @@ describe("Sentinel record", () => {
 
   it("ignores the master of another cluster", () => {
     write(getConfPath(), "sentinel monitor other 127.0.0.1 6381 2\n");
-    expect(readSentinelRecord()).toMatchObject({ known: true, master: null });
+    expect(readSentinelRecord()).toMatchObject({ hasConfig: true, master: null });
   });
 });
 

@@ -32,7 +32,7 @@ function prepareCopy(
 ): void {
   const copy = createCopy(
     node,
-    password === null ? NO_SECRETS : { passwords: createUniformPasswords(password), also: {} },
+    password === null ? NO_SECRETS : { passwords: createUniformPasswords(password), alternatePasswords: {} },
   );
   copy.createDirs();
   copy.createOrUpdate(initialMaster);

@@ -140,9 +140,10 @@ export class LocalWorkingCopy {
 
   /** Records that the running node has applied `changes` (default: all pending changes). */
   markApplied(changes?: readonly ConfChange[]): void {
-    const { installed } = this.read();
+    const { appliedTemplate } = this.read();
     if (changes === undefined) replaceFile(this.files.installed, this.renderTemplate());
-    else if (installed !== null) replaceFile(this.files.installed, applyConfChanges(installed, changes));
+    else if (appliedTemplate !== null)
+      replaceFile(this.files.installed, applyConfChanges(appliedTemplate, changes));
   }
 
   /** Renders the node's configuration, including the host-specific log path and the passwords. */
@@ -157,7 +158,10 @@ export class LocalWorkingCopy {
   }
 
   private read(): WorkingCopy {
-    return { live: readNonEmptyText(this.files.live), installed: readNonEmptyText(this.files.installed) };
+    return {
+      live: readNonEmptyText(this.files.live),
+      appliedTemplate: readNonEmptyText(this.files.installed),
+    };
   }
 
   private readSavedState(): PersistedNodeState {

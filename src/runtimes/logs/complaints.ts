@@ -35,9 +35,9 @@ const LINK_RESET_PATTERN =
 
 /** The reason that a server logged for exiting. */
 export interface ExitReason {
-  words: string;
+  message: string;
   /** The configuration line that the server rejected, as it printed it; null for other errors. */
-  line: string | null;
+  configLine: string | null;
 }
 
 /**
@@ -51,7 +51,9 @@ export interface ExitReason {
 export function describeExitReason(lines: readonly LogLine[]): string | null {
   const reason = findExitReason(lines);
   if (reason === null) return null;
-  return reason.line === null ? reason.words : shortenMessage(`'${reason.line}': ${reason.words}`);
+  return reason.configLine === null
+    ? reason.message
+    : shortenMessage(`'${reason.configLine}': ${reason.message}`);
 }
 
 /**
@@ -60,7 +62,7 @@ export function describeExitReason(lines: readonly LogLine[]): string | null {
  */
 export function findExitReason(lines: readonly LogLine[]): ExitReason | null {
   const last = lines.at(-1)?.message ?? "";
-  if (PRE_START_ERROR.test(last)) return { words: shortenMessage(last), line: null };
+  if (PRE_START_ERROR.test(last)) return { message: shortenMessage(last), configLine: null };
   const startIndex = lines.findLastIndex(
     ({ message }) => START_PATTERN.test(message) || SHUTDOWN_PATTERN.test(message),
   );
@@ -68,7 +70,7 @@ export function findExitReason(lines: readonly LogLine[]): ExitReason | null {
   const processLines = lines.slice(Math.max(startIndex, fatalIndex) + 1);
   if (fatalIndex > startIndex) return parseConfigError(processLines);
   const cause = findCrashMessage(processLines) ?? (startIndex === -1 ? null : findStartupError(processLines));
-  return cause === null ? null : { words: shortenMessage(cause), line: null };
+  return cause === null ? null : { message: shortenMessage(cause), configLine: null };
 }
 
 /**
@@ -139,8 +141,8 @@ function findLastWarning(lines: readonly LogLine[], topic: RegExp): string | nul
 function parseConfigError(lines: readonly LogLine[]): ExitReason {
   const [, directive = "", reason = ""] = lines.map(({ message }) => message.trim());
   return {
-    words: shortenMessage(reason.replace(/\.$/, "")),
-    line: /^>>> '(.*)'$/.exec(directive)?.[1] ?? directive,
+    message: shortenMessage(reason.replace(/\.$/, "")),
+    configLine: /^>>> '(.*)'$/.exec(directive)?.[1] ?? directive,
   };
 }
 

@@ -20,7 +20,7 @@ describe("parseLogLine", () => {
       'pid=7 role=RDB/AOF timestamp="23 Nov 2026 09:02:05.123" level=notice message="done"',
       { role: "child", level: "notice", time: getTime(123), message: "done" },
     ],
-    ["7:signal-handler (1700000000) Received SIGTERM", { time: null, role: null, stamped: false }],
+    ["7:signal-handler (1700000000) Received SIGTERM", { time: null, role: null, hasTimestamp: false }],
   ])("parses the Redis or Valkey line %s", (text, expected) => {
     expect(parse(text)).toMatchObject(expected);
   });
@@ -37,7 +37,7 @@ describe("parseLogLine", () => {
       role: null,
       level: "notice",
       message: "waits: no majority",
-      stamped: true,
+      hasTimestamp: true,
     });
   });
 
@@ -52,7 +52,7 @@ describe("parseLogLine", () => {
   it.each(["------ STACK TRACE ------", "", "77:M 23 Foo 2026 09:02:05.123 * no such month"])(
     "keeps the previous time for a line in an unknown format: %s",
     (text) => {
-      expect(parse(text, 42)).toMatchObject({ time: 42, message: text, level: null, stamped: false });
+      expect(parse(text, 42)).toMatchObject({ time: 42, message: text, level: null, hasTimestamp: false });
     },
   );
 });

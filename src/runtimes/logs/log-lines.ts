@@ -14,10 +14,10 @@ export interface LogLine {
   level: "debug" | "verbose" | "notice" | "warning" | null;
   message: string;
   /** False if the line has no timestamp and therefore continues the previous line. */
-  stamped: boolean;
+  hasTimestamp: boolean;
 }
 
-type ParsedFields = Omit<LogLine, "node" | "stamped">;
+type ParsedFields = Omit<LogLine, "node" | "hasTimestamp">;
 
 const ROLES = new Map<string, LogLine["role"]>([
   ["M", "master"],
@@ -60,8 +60,8 @@ const SUPERVISOR_LINE = /^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z) (.*)$/;
  */
 export function parseLogLine(node: NodeId, text: string, previousTime: number | null): LogLine {
   const parsed = parseRedisLine(text) ?? parseScriptLine(text) ?? parseSupervisorLine(text);
-  if (parsed !== null) return { node, ...parsed, stamped: true };
-  return { node, time: previousTime, pid: null, role: null, level: null, message: text, stamped: false };
+  if (parsed !== null) return { node, ...parsed, hasTimestamp: true };
+  return { node, time: previousTime, pid: null, role: null, level: null, message: text, hasTimestamp: false };
 }
 
 /** Parses a line such as `4242:M 23 Nov 2026 09:02:05.123 * Ready to accept connections`. */

@@ -41,8 +41,8 @@ export function readCertificates(topology: Topology): CertificateStatus[] | null
   return unique.flatMap(({ who, file }) => {
     const text = readText(file);
     if (text === null) return [];
-    const cert = who === "authority" && tls.own !== null ? readText(tls.own.cert) : null;
-    return [{ who, file, ...parseCertificateFile(file, text, cert) }];
+    const cert = who === "authority" && tls.providedFiles !== null ? readText(tls.providedFiles.cert) : null;
+    return [{ owner: who, file, ...parseCertificateFile(file, text, cert) }];
   });
 }
 
@@ -60,7 +60,7 @@ export async function ensureCertificates(
 ): Promise<string[]> {
   const { tls } = topology.security;
   if (tls === null) return [];
-  if (tls.own !== null) {
+  if (tls.providedFiles !== null) {
     await assertUserCertificatesValid(topology, now, onWarning);
     return [];
   }

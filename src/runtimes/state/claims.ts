@@ -30,7 +30,7 @@ export interface LockRecord extends ProcessIdentity {
   since: number;
   released: boolean;
   /** True while the holder only waits for the cluster and changes nothing. */
-  waits?: boolean;
+  waiting?: boolean;
 }
 
 export interface FileLock {
@@ -72,7 +72,7 @@ export function tryAcquireLock(
     deleteOlderLocks(dir, token);
     return {
       token,
-      setWaiting: (waits) => updateLockFile(dir, { ...record, waits }),
+      setWaiting: (waits) => updateLockFile(dir, { ...record, waiting: waits }),
       release: () => releaseLock(dir, record),
     };
   }

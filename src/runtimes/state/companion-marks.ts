@@ -57,8 +57,8 @@ export function getAuxServiceChange(
   fingerprint: AuxServiceFingerprint,
 ): AuxServiceChange | null {
   const before = readFingerprint(paths, id);
-  if (before.command !== fingerprint.command) return { id, how: "restart" };
-  return before.config === fingerprint.config ? null : { id, how: "reload" };
+  if (before.command !== fingerprint.command) return { id, action: "restart" };
+  return before.config === fingerprint.config ? null : { id, action: "reload" };
 }
 
 /**
@@ -82,8 +82,8 @@ export async function getAuxServiceStatuses(
     url:
       (process.pid === null ? null : readFingerprint(paths, auxService.id).url) ??
       getAuxServiceUrl(topology, auxService),
-    missing,
-    blocked: blocked.get(auxService.id) ?? null,
+    unavailableReason: missing,
+    portConflict: blocked.get(auxService.id) ?? null,
   }));
 }
 

@@ -37,7 +37,7 @@ describe("desired node state", () => {
     await runtime.setDesiredState({ [NODE]: true });
     await runtime.setDesiredState({ [SENTINEL]: true });
     await runtime.setDesiredState({ [NODE]: false });
-    const desired = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.wanted]));
+    const desired = Object.fromEntries((await runtime.inspect()).map((each) => [each.node, each.shouldRun]));
     expect(desired).toMatchObject({ [NODE]: false, [SENTINEL]: true, "redis-master": false });
   });
 });
@@ -51,7 +51,7 @@ describe("the state directory", () => {
     await moved.start(SENTINEL);
     await expect(moved.acquireLease("up", "change")).rejects.toThrow(/redis-master \d+ → 7000/);
     await moved.stop(SENTINEL, "kill", 5_000);
-    const getRecordedMaster = async () => (await moved.readRecords()).redis[1]?.follows;
+    const getRecordedMaster = async () => (await moved.readRecords()).redis[1]?.replicaOf;
     expect(await getRecordedMaster()).toEqual({ host: "127.0.0.1", port: 7000 });
     await moved.bindStateDir();
     expect(await moved.describeAddressDrift()).toBeNull();

@@ -78,7 +78,7 @@ export abstract class ControlPlane {
     const lock = getSupervisorLock(this.paths);
     if (lock === null) return { running: false, pid: null, startedAt: null };
     const unserved = readRestartState(this.paths)[SUPERVISOR_RECORD_KEY]?.reason ?? null;
-    return { running: true, pid: lock.pid, startedAt: lock.since, unserved };
+    return { running: true, pid: lock.pid, startedAt: lock.since, metricsError: unserved };
   }
 
   /** Returns true if a cluster was ever started from this state directory. */
@@ -216,7 +216,7 @@ export abstract class ControlPlane {
     return this.store.acquireLease(name, kind, wait);
   }
 
-  async startSupervisor(): Promise<{ pid: number; already: boolean }> {
+  async startSupervisor(): Promise<{ pid: number; alreadyRunning: boolean }> {
     return startSupervisorProcess(this.topology, this.secrets, this.paths);
   }
 

@@ -173,18 +173,18 @@ describe("the operation lease", () => {
     const acquireRepairLease = () => runtime.acquireLease("restart of redis-slave-2", "repair");
     await expect(acquireRepairLease()).rejects.toThrow("`up`");
     await lease.whileWaiting(async () => {
-      expect(await runtime.store.getOperation()).toMatchObject({ name: "up", waits: true });
+      expect(await runtime.store.getOperation()).toMatchObject({ name: "up", isWaiting: true });
       await expect(runtime.acquireLease("down", "stop")).rejects.toThrow("`up`");
       repairing.push(await acquireRepairLease());
       expect(await runtime.store.getOperation()).toMatchObject({
         name: "restart of redis-slave-2",
-        waits: false,
+        isWaiting: false,
       });
       await expect(acquireRepairLease()).rejects.toThrow("`restart of redis-slave-2`");
       waitFinished = true;
     });
     expect(repairing, "the operation continued during a repair").toEqual([]);
-    expect(await runtime.store.getOperation()).toMatchObject({ name: "up", waits: false });
+    expect(await runtime.store.getOperation()).toMatchObject({ name: "up", isWaiting: false });
     await expect(acquireRepairLease()).rejects.toThrow("`up`");
     await lease.release();
   });

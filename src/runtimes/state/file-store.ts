@@ -108,12 +108,12 @@ export class FileStore implements ClusterStore {
   async getOperation(): Promise<OperationStatus | null> {
     const operationLock = getLockHolder(this.paths.lockDir("operation"));
     // If a repair runs while an operation waits, report the repair, because it is the one making changes.
-    const lock = operationLock?.waits
+    const lock = operationLock?.waiting
       ? (getLockHolder(this.paths.lockDir("repair")) ?? operationLock)
       : operationLock;
     if (lock === null) return null;
-    const { name, kind = "change", pid, since, token, waits = false } = lock;
-    return { name, kind, pid, since, token, waits };
+    const { name, kind = "change", pid, since, token, waiting = false } = lock;
+    return { name, kind, pid, since, token, isWaiting: waiting };
   }
 
   async acquireLock(work: ExclusiveTask): Promise<Lock> {
@@ -248,11 +248,11 @@ function tryLockOperation(paths: StatePaths, operation: LeaseRequest, now: numbe
  */
 function tryLockRepair(paths: StatePaths, repair: LeaseRequest, now: number): FileLock | LockRecord {
   const waiting = getLockHolder(paths.lockDir("operation"));
-  if (waiting?.waits !== true) return tryLockOperation(paths, repair, now);
+  if (waiting?.waiting !== true) return tryLockOperation(paths, repair, now);
   const lock = tryAcquireLock(paths.lockDir("repair"), repair.name, now, repair.kind);
   if (!isLockAcquired(lock)) return lock;
   const current = getLockHolder(paths.lockDir("operation"));
-  if (current?.token === waiting.token && current.waits === true) return lock;
+  if (current?.token === waiting.token && current.waiting === true) return lock;
   lock.release();
   return current ?? waiting;
 }

@@ -23,12 +23,12 @@ export function readEffectiveAccessSettings(
   conf: string,
 ): EffectiveAccess {
   const files = resolveTlsFiles(topology, marker);
-  const nodes = marker.nodes.map(({ id, host, port, reach = { host, port } }) => {
-    return [id, { host, port, reach }] as const;
+  const nodes = marker.nodes.map(({ id, host, port, connectAddress = { host, port } }) => {
+    return [id, { host, port, connectAddress }] as const;
   });
   const login = findOperatorLogin(conf, listKnownPasswords(topology, paths));
   const tls = files && loadClientTls(files).options;
-  const access = { ...login, tls, owners: getTrustedServerUids(topology) };
+  const access = { ...login, tls, trustedUids: getTrustedServerUids(topology) };
   return { nodes: new Map(nodes), access, tls: files && inferTlsSettings(topology, files, conf) };
 }
 
@@ -42,7 +42,7 @@ function inferTlsSettings({ stateDir }: Topology, files: TlsFiles, conf: string)
     CLIENT_CERT_MODES.find((each) => TLS_AUTH_CLIENTS_VALUES[each] === authClients) ?? "required";
   return {
     clients,
-    own: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
+    providedFiles: files.cert === join(stateDir, "tls", "client.crt") ? null : files,
     dir: dirname(files.cert),
   };
 }

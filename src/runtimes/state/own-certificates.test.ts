@@ -16,10 +16,10 @@ let dir: string;
 beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-own-"))));
 afterEach(() => rmSync(dir, { recursive: true }));
 
-function writeCertificates({ root, issuing, own }: CertificateChain, ca = root): void {
+function writeCertificates({ root, intermediate, leaf }: CertificateChain, ca = root): void {
   writeFileSync(join(dir, "ca.crt"), ca);
-  writeFileSync(join(dir, "redis.crt"), own.cert + issuing);
-  writeFileSync(join(dir, "redis.key"), own.key);
+  writeFileSync(join(dir, "redis.crt"), leaf.cert + intermediate);
+  writeFileSync(join(dir, "redis.key"), leaf.key);
 }
 
 function createTopology(extraSecurity = "", extraYaml = ""): Topology {
@@ -46,7 +46,7 @@ it("accepts a server-only chain if the CA file has the root and client certifica
     message: expect.stringContaining("may not be used for clientAuth"),
     next: expect.stringContaining("clientCertificates: off"),
   });
-  writeCertificates(chain, chain.issuing);
+  writeCertificates(chain, chain.intermediate);
   await expect(collectStartWarnings(createTopology())).rejects.toThrow(
     /ca\.crt: Example Issuing was signed by Example Root/,
   );
@@ -73,7 +73,7 @@ it("recognizes nodes by the supplied certificate, and does not send a server-onl
   expect(options).not.toHaveProperty("cert");
   const check = (pem: string) =>
     options.checkServerIdentity?.("10.0.0.5", new X509Certificate(pem).toLegacyObject());
-  expect(check(chain.own.cert)).toBeUndefined();
-  expect(check((await chain.renew({ hosts: ["redis.example.com"] })).own.cert)).toBeUndefined();
-  expect(check((await chain.renew({ hosts: ["mail.example.com"] })).own.cert)).toBeInstanceOf(Error);
+  expect(check(chain.leaf.cert)).toBeUndefined();
+  expect(check((await chain.renew({ hosts: ["redis.example.com"] })).leaf.cert)).toBeUndefined();
+  expect(check((await chain.renew({ hosts: ["mail.example.com"] })).leaf.cert)).toBeInstanceOf(Error);
 });

@@ -24,15 +24,15 @@ export async function checkUserCertificates(
   now: number,
 ): Promise<UserCertificateProblem[]> {
   const { tls } = topology.security;
-  if (tls?.own == null) return [];
-  const { own } = tls;
+  if (tls?.providedFiles == null) return [];
+  const { providedFiles } = tls;
   const toBlockingProblem = (fault: CertificateProblem) => [
-    { ...fault, file: own[fault.part], blocksStart: true },
+    { ...fault, file: providedFiles[fault.part], blocksStart: true },
   ];
   const texts = { ca: "", cert: "", key: "" };
   for (const part of ["ca", "cert", "key"] as const) {
     try {
-      const text = readText(own[part]);
+      const text = readText(providedFiles[part]);
       if (text === null)
         return toBlockingProblem({
           part,
@@ -51,10 +51,10 @@ export async function checkUserCertificates(
     const next = "all three must be PEM files, the key without a pass phrase";
     return toBlockingProblem({ part: "cert", reason: describeError(error), next });
   }
-  return findMissingHostNames(topology, texts.cert, own).map((fault) => ({
+  return findMissingHostNames(topology, texts.cert, providedFiles).map((fault) => ({
     ...fault,
     part: "cert",
-    file: own.cert,
+    file: providedFiles.cert,
   }));
 }
 
@@ -93,8 +93,8 @@ function findMissingHostNames(
   const marker = readStateMarker(getStatePaths(topology));
   const key = topology.runtime === "kubernetes" ? "kubernetes.tlsSecret" : "security.certificates";
   const previousNodes = marker?.tls?.cert === cert ? marker.nodes : [];
-  return listAllNodes(topology).flatMap(({ id, host, reach }) => {
-    const missing = [...new Set([host, reach.host])].filter(
+  return listAllNodes(topology).flatMap(({ id, host, connectAddress }) => {
+    const missing = [...new Set([host, connectAddress.host])].filter(
       (name) => checkServerIdentity(name, certificate) !== undefined,
     );
     if (missing.length === 0) return [];

@@ -16,14 +16,14 @@ export function withProxyOverrides(topology: Topology): Topology {
   const externalMaster = readStateRecord(topology.stateDir, EXTERNAL_MASTER_RECORD);
   return {
     ...topology,
-    ...(externalMaster !== null && { proxied: addExternalMasterToProxy(topology, externalMaster) }),
-    proxiesBothWays: getMixedModeTls(topology),
+    ...(externalMaster !== null && { proxyBackends: addExternalMasterToProxy(topology, externalMaster) }),
+    dualModeProxyTls: getMixedModeTls(topology),
   };
 }
 
 function getMixedModeTls({ stateDir, security }: Topology): TlsSettings | null {
-  const forwarders = readStateRecord(stateDir, LEGACY_ACCESS_RECORD)?.doors ?? [];
-  if (security.tls !== null) return forwarders.some(({ plain }) => plain) ? security.tls : null;
+  const forwarders = readStateRecord(stateDir, LEGACY_ACCESS_RECORD)?.forwarders ?? [];
+  if (security.tls !== null) return forwarders.some(({ isPlaintext }) => isPlaintext) ? security.tls : null;
   const legacyTls = forwarders.find(({ tls }) => tls !== undefined)?.tls;
   // The old certificates are no longer configured and may have been deleted. HAProxy would then fail to
   // start, affecting all clients.

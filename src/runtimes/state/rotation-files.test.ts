@@ -38,7 +38,7 @@ it("previews Secret contents without newlines, and keeps the old password if the
   const old = readSecrets(topology).passwords?.application;
   createNextPasswordFiles(topology, ["application"], null);
   startRotation();
-  const next = readSecrets(topology).also.application;
+  const next = readSecrets(topology).alternatePasswords.application;
   const secret = previewPromotedPasswordFiles(topology, ["application"]);
   expect(secret).toEqual({ app: next, "application.previous": old });
   for (const [name, text] of Object.entries(secret)) writeFileSync(join(stateDir, "secrets", name), text);
@@ -46,7 +46,7 @@ it("previews Secret contents without newlines, and keeps the old password if the
   promoteNextPasswordFiles(topology, ["application"]);
   expect(readSecrets(topology)).toMatchObject({
     passwords: { application: next },
-    also: { application: old },
+    alternatePasswords: { application: old },
   });
 });
 
@@ -60,17 +60,17 @@ it("accepts both passwords during a rotation, and can repeat every step", () => 
   startRotation();
   const both = readSecrets(topology);
   expect(both.passwords).toEqual(old.passwords);
-  expect(Object.keys(both.also).toSorted()).toEqual(["application", "operator"]);
+  expect(Object.keys(both.alternatePasswords).toSorted()).toEqual(["application", "operator"]);
   createNextPasswordFiles(topology, users, null);
   expect(readSecrets(topology)).toEqual(both);
   for (let again = 0; again < 2; again++) {
     promoteNextPasswordFiles(topology, users);
     const fresh = readSecrets(topology);
-    expect([fresh.passwords?.operator, fresh.also.operator]).toEqual([
-      both.also.operator,
+    expect([fresh.passwords?.operator, fresh.alternatePasswords.operator]).toEqual([
+      both.alternatePasswords.operator,
       old.passwords?.operator,
     ]);
-    expect(fresh.also.application).toBe(old.passwords?.application);
+    expect(fresh.alternatePasswords.application).toBe(old.passwords?.application);
     expect(fresh.passwords?.backup).toBe(old.passwords?.backup);
   }
   deletePreviousPasswordFiles(topology, users);
@@ -108,13 +108,13 @@ it("gives a long-running process the new passwords, even if a file is deleted af
   const old = followed.passwords?.operator;
   createNextPasswordFiles(topology, ["operator"], null);
   startRotation();
-  expect(followed.also.operator).toBeTruthy();
+  expect(followed.alternatePasswords.operator).toBeTruthy();
   promoteNextPasswordFiles(topology, ["operator"]);
   deletePreviousPasswordFiles(topology, ["operator"]);
   rmSync(join(stateDir, "rotation.json"));
   const fresh = readSecrets(topology).passwords?.operator;
   expect(fresh).not.toBe(old);
-  expect([followed.passwords?.operator, followed.also]).toEqual([fresh, {}]);
+  expect([followed.passwords?.operator, followed.alternatePasswords]).toEqual([fresh, {}]);
   rmSync(join(stateDir, "secrets", "backup"));
   expect(followed.passwords?.operator).toBe(fresh);
 });

@@ -22,12 +22,12 @@ export function readSecrets(topology: Topology): Secrets {
 function buildSecrets(
   topology: Topology,
   passwords: UserPasswords | null,
-  rotationPasswords: Secrets["also"],
+  rotationPasswords: Secrets["alternatePasswords"],
 ): Secrets {
   const { tls } = topology.security;
   return {
     passwords,
-    also: rotationPasswords,
+    alternatePasswords: rotationPasswords,
     tls: tls && loadClientTls(getTlsFiles(tls, "client")),
     owners: getTrustedServerUids(topology),
   };
@@ -75,8 +75,8 @@ export function createReloadingSecrets(topology: Topology): Secrets {
     get passwords() {
       return getCurrent().passwords;
     },
-    get also() {
-      return getCurrent().also;
+    get alternatePasswords() {
+      return getCurrent().alternatePasswords;
     },
     tls,
     ...(owners && { owners }),
@@ -127,7 +127,7 @@ export function readMountedSecrets(env: NodeJS.ProcessEnv): Secrets {
   const password = file === undefined ? null : (readText(file)?.trim() ?? null);
   return {
     passwords: password === null ? null : mapUsersToPasswords(() => password),
-    also: {},
+    alternatePasswords: {},
     tls: ca && cert && key ? loadClientTls({ ca, cert, key }) : null,
   };
 }

@@ -25,7 +25,7 @@ export interface StateMarker {
    * Set if this directory started as a copy of another cluster's. Replaces `id` for data stored elsewhere,
    * such as backups.
    */
-  parted?: string;
+  copyId?: string;
   name: string;
   topology: string;
   /** The path of the state directory at the last `up`. */
@@ -39,7 +39,7 @@ export interface StateMarker {
     id: string;
     host: string;
     port: number;
-    reach?: { host: string; port: number };
+    connectAddress?: { host: string; port: number };
     bind?: string[];
   }[];
   /** `proxy.bind`; empty without a proxy. Older markers have neither this nor a node's `bind`. */
@@ -65,18 +65,18 @@ export function readStateMarker(paths: StatePaths): StateMarker | null {
 export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
   createPrivateDir(paths.root);
   const before = readStateMarker(paths);
-  const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.parted;
-  const nodes = listAllNodes(topology).map(({ id, host, port, reach, bind }) => ({
+  const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.copyId;
+  const nodes = listAllNodes(topology).map(({ id, host, port, connectAddress, bind }) => ({
     id,
     host,
     port,
-    reach,
+    connectAddress,
     bind,
   }));
   replaceJson(paths.marker, {
     schema: 1,
     id: before?.id ?? randomUUID(),
-    ...(copyId !== undefined && { parted: copyId }),
+    ...(copyId !== undefined && { copyId }),
     name: topology.name,
     topology: getRelativeConfigFile(topology, paths),
     root: resolveRealPath(paths.root),
@@ -95,13 +95,13 @@ export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCop
  */
 export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): ClusterOrigin | null {
   const marker = readStateMarker(paths);
-  const id = marker?.parted ?? marker?.id;
+  const id = marker?.copyId ?? marker?.id;
   if (id === undefined || isCopy(marker, paths)) return null;
   return {
     id,
     host: hostname(),
     directory: resolveRealPath(baseDir),
-    remembers: marker?.parted === undefined,
+    hasOwnHistory: marker?.copyId === undefined,
   };
 }
 
@@ -110,7 +110,7 @@ function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
   if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
   const other = { ...paths, marker: join(marker.root, "cluster.json") };
   const original = readStateMarker(other);
-  if (original === null || original.id !== marker.id || original.parted !== marker.parted) return false;
+  if (original === null || original.id !== marker.id || original.copyId !== marker.copyId) return false;
   // The same directory may be mounted at two paths.
   const [here, there] = [statSync(paths.marker), statSync(other.marker)];
   return here.ino !== there.ino || here.dev !== there.dev;

@@ -39,9 +39,9 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
     writePositions: (positions: ReplicationPositions) => {
       if (holdsLock()) replaceAdvisoryJson(paths.positions, positions);
     },
-    recordCrashLoop: (node: NodeId, reason: string, nextTryAt: number | null) => {
+    recordCrashLoop: (node: NodeId, reason: string, nextRetryAt: number | null) => {
       if (!holdsLock()) return;
-      const record = { gaveUp: true, reason, nextTryAt };
+      const record = { isCrashLooping: true, reason, nextRetryAt };
       replaceJson(paths.restartState, { ...readRestartState(paths), [node]: record });
     },
     clearCrashLoop: (node: NodeId) => {
@@ -53,7 +53,7 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
       if (reason === null) return clearRestartState(SUPERVISOR_RECORD_KEY, paths);
       replaceJson(paths.restartState, {
         ...readRestartState(paths),
-        [SUPERVISOR_RECORD_KEY]: { gaveUp: false, reason },
+        [SUPERVISOR_RECORD_KEY]: { isCrashLooping: false, reason },
       });
     },
     rotateLogs: () => {

@@ -4,7 +4,7 @@ import { parseTopology } from "../../topology/load.ts";
 import { getSupervisorLockName } from "./steward-process.ts";
 
 const { topology } = buildDefaultCluster();
-const secrets = { passwords: null, also: {}, tls: null, owners: [] };
+const secrets = { passwords: null, alternatePasswords: {}, tls: null, owners: [] };
 const s3 = { bucket: "b", prefix: "", region: null, endpoint: null, pathStyle: false };
 const getLockName = (change: object = {}) => getSupervisorLockName({ ...topology, ...change }, secrets);
 

@@ -61,10 +61,10 @@ export async function startSupervisorProcess(
   topology: Topology,
   secrets: Secrets,
   paths: StatePaths,
-): Promise<{ pid: number; already: boolean }> {
+): Promise<{ pid: number; alreadyRunning: boolean }> {
   const lock = getSupervisorLock(paths);
   if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
-    return { pid: lock.pid, already: true };
+    return { pid: lock.pid, alreadyRunning: true };
   if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
   // In a copied state directory, the lock of the original's supervisor would block the new one.
   const copied = getLockHolder(paths.lockDir("steward"));
@@ -75,7 +75,7 @@ export async function startSupervisorProcess(
     timeoutMs: START_TIMEOUT_MS,
     intervalMs: 20,
   });
-  if (pid !== null && pid > 0) return { pid, already: false };
+  if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
   const log = (readText(`${paths.logs}/steward.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
   throw new VedetteError(
     `starting Vedette's supervisor (steward): ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,

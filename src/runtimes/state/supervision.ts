@@ -13,9 +13,13 @@ export const SUPERVISOR_RECORD_KEY = "steward";
 /** The supervisor's restart state per node, read by every observation of the cluster. */
 const RestartState = z.record(
   z.string(),
-  // `gaveUp`: the node is crash-looping. `nextTryAt`: the time of the next restart (Unix time in ms), null
+  // `isCrashLooping`: the node is crash-looping. `nextRetryAt`: the time of the next restart (Unix time in ms), null
   // while it runs.
-  z.looseObject({ gaveUp: z.boolean(), reason: z.string().nullable(), nextTryAt: z.number().nullish() }),
+  z.looseObject({
+    isCrashLooping: z.boolean(),
+    reason: z.string().nullable(),
+    nextRetryAt: z.number().nullish(),
+  }),
 );
 export type RestartState = z.infer<typeof RestartState>;
 
@@ -23,10 +27,10 @@ export type RestartState = z.infer<typeof RestartState>;
 export function getCrashLoopStatus(
   state: RestartState[string] | undefined,
   pid: number | null,
-): Pick<NodeProcess, "gaveUp" | "failing"> {
-  if (state?.gaveUp !== true) return { gaveUp: false };
-  const failing = { why: state.reason ?? "nobody knows why", nextTryAt: state.nextTryAt ?? null };
-  return { gaveUp: pid === null, failing };
+): Pick<NodeProcess, "isInBackoff" | "crashLoop"> {
+  if (state?.isCrashLooping !== true) return { isInBackoff: false };
+  const failing = { reason: state.reason ?? "nobody knows why", nextRetryAt: state.nextRetryAt ?? null };
+  return { isInBackoff: pid === null, crashLoop: failing };
 }
 
 /**

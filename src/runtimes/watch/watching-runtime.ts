@@ -18,7 +18,7 @@ const refuse = async (): Promise<never> => {
  * network. It cannot detect process exits, and cannot start or stop nodes.
  */
 export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
-  readonly restartsByItself: Runtime["restartsByItself"] = true;
+  readonly autoRestarts: Runtime["autoRestarts"] = true;
   readonly data: NodeData = NO_DATA_ACCESS;
 
   /**
@@ -44,8 +44,8 @@ export class WatchOnlyRuntime extends RemoteRuntime implements Runtime {
       pid: null,
       startedAt: null,
       reason: null,
-      wanted: false,
-      gaveUp: false,
+      shouldRun: false,
+      isInBackoff: false,
     }));
   }
 

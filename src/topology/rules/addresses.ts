@@ -124,7 +124,7 @@ export function checkWildcardAddresses(
   if (problems.hasError("announce")) return;
   for (const node of listAllNodes(topology)) {
     if (!isWildcardAddress(node.host) || problems.hasError(getNodeSettingKey(node, "announce"))) continue;
-    const key = getSourceKey(getNodeSettingKey(node, node.announced ? "announce" : "bind"));
+    const key = getSourceKey(getNodeSettingKey(node, node.announceOrigin ? "announce" : "bind"));
     oncePerKey.error(key, "does not tell which address peers and clients should use", {
       found: node.host,
       hint: "set announce to an address of this machine",
@@ -141,7 +141,7 @@ export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSou
   const nodes = listAllNodes(topology).filter((node) => !hasContainerAddress(topology, node));
   const hasNonLoopbackNode = nodes.some((node) => !isLoopback(node.host));
   for (const node of nodes) {
-    if (!node.announced || !isIpAddress(node.host) || isWildcardAddress(node.host)) continue;
+    if (!node.announceOrigin || !isIpAddress(node.host) || isWildcardAddress(node.host)) continue;
     const key = getSourceKey(getNodeSettingKey(node, "announce"));
     const onlyLoopback = node.bind.every((address) => isLoopback(parseBindEntry(address)));
     if (onlyLoopback && !isLoopback(node.host)) {

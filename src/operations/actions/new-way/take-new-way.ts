@@ -63,16 +63,14 @@ export async function migrateNodeAccess(ctx: Context, step: StepOf<"go-over">): 
     return connection;
   };
   try {
-    await awaitAllOrThrow((step.together[0] ?? []).map(getOldConnection));
-    await awaitAllOrThrow(step.resting.map((id) => ctx.runtime.stop(id, "briefly", step.deadlineMs)));
-    ctx.report(`${step.resting.join(", ")} stopped for a moment`);
-    for (const ids of step.together)
+    await awaitAllOrThrow((step.batches[0] ?? []).map(getOldConnection));
+    await awaitAllOrThrow(step.stoppedNodes.map((id) => ctx.runtime.stop(id, "briefly", step.timeoutMs)));
+    ctx.report(`${step.stoppedNodes.join(", ")} stopped for a moment`);
+    for (const ids of step.batches)
       await awaitAllOrThrow(
-        ids.map(async (id) =>
-          applyAccessSettings({ ...ctx, lines: connections }, id, await getOldConnection(id)),
-        ),
+        ids.map(async (id) => applyAccessSettings({ ...ctx, connections }, id, await getOldConnection(id))),
       );
-    await reconnectReplicas({ ...ctx, lines: connections }, step.together.flat());
+    await reconnectReplicas({ ...ctx, connections }, step.batches.flat());
   } finally {
     for (const connection of oldConnections.values()) connection.close();
     connections.close();
@@ -191,7 +189,7 @@ async function listRunningDataNodes({ runtime, topology }: Context): Promise<Nod
  * running nodes.
  */
 export function requireAccessMigrator({ runtime, topology }: Context): AccessMigrationHost {
-  if (runtime.newWay !== null) return runtime.newWay;
+  if (runtime.accessMigration !== null) return runtime.accessMigration;
   throw new VedetteError(`nodes of ${topology.name} get their addresses when they are made`);
 }
 

@@ -101,8 +101,13 @@ export class PendingDemotion {
   private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {
     // An unresponsive node cannot acknowledge `AUTH` either, so pipeline it ahead of the commands.
     const login = this.connection === null ? buildAuthCommands(this.ctx.access) : [];
-    const { tls, owners } = this.ctx.access;
-    const options = { ...this.getConnectOptions(), tls, ...(owners && { owners }), alwaysCheckOwner: true };
+    const { tls, trustedUids } = this.ctx.access;
+    const options = {
+      ...this.getConnectOptions(),
+      tls,
+      ...(trustedUids && { trustedUids }),
+      alwaysCheckOwner: true,
+    };
     const connection = this.connection ?? this.retainConnection(await connect(options));
     const replies = connection.callPipelined([...login, ...commands], MAX_TIMER_MS);
     return { applied: replies.then((results) => assertNoErrorReply(results.slice(login.length))) };

@@ -19,7 +19,7 @@ async function startFakeSentinel(flags: string | Error) {
     return subcommand === "GET-MASTER-ADDR-BY-NAME" ? [host, String(port)] : "OK";
   });
   onTestFinished(() => server.stop());
-  const topology = mapNodes(defaultTopology, (node) => ({ ...node, reach: server.address }));
+  const topology = mapNodes(defaultTopology, (node) => ({ ...node, connectAddress: server.address }));
   return { ctx: { topology, clock: systemClock, access: NO_CREDENTIALS } as Context, asked: received };
 }
 

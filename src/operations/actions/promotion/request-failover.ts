@@ -14,8 +14,8 @@ export interface PromotionResult {
   promoted: NodeId;
   epoch: number;
   /** The time of the failover request (Unix time in ms). */
-  askedAt: number;
-  durationsMs: { asked: number; promoted: number; spread: number };
+  requestedAt: number;
+  durationsMs: { requested: number; promoted: number; propagated: number };
 }
 
 /** The hooks that a switchover adds to a failover. */
@@ -74,12 +74,16 @@ export async function requestFailover(
     const epoch = epochListener.epoch();
     if (epoch === null) throw new VedetteError(`${sentinel} told no epoch for the failover that it began`);
     const others = replicas.filter((node) => node.id !== promoted.id);
-    const propagation = ctx.topology.failover.spread
+    const propagation = ctx.topology.failover.propagate
       ? propagateFailover(ctx, { leader, leaderRunId: id, epoch, promoted, otherReplicas: others })
       : Promise.resolve();
     await Promise.all([hooks?.onPromoted(promoted), propagation]);
-    const durationsMs = { asked: requestedAfterMs, promoted: promotedAfterMs, spread: getElapsedMs() };
-    return { promoted: promoted.id, epoch, askedAt: requestedAt, durationsMs };
+    const durationsMs = {
+      requested: requestedAfterMs,
+      promoted: promotedAfterMs,
+      propagated: getElapsedMs(),
+    };
+    return { promoted: promoted.id, epoch, requestedAt, durationsMs };
   } finally {
     epochListener.close();
   }

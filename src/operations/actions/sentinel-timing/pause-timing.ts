@@ -62,7 +62,7 @@ async function restorePauseSettings(ctx: Context, record: PauseRecord, by: strin
   );
   if (failures.length > 0)
     return failures.map(({ node, problem }) => `${node} keeps its down-after of the pause: ${problem}`);
-  const cause = record.cut === true ? "ended on request" : "its time was over";
+  const cause = record.endedEarly === true ? "ended on request" : "its time was over";
   await appendHistory(ctx, { kind: "resume", cause, by });
   // Delete the record last: callers wait for its deletion and then expect the history entry.
   await ctx.runtime.store.write(PAUSE_RECORD, null);
@@ -111,7 +111,7 @@ export async function expirePauseNow(ctx: Context): Promise<void> {
   const record = await ctx.runtime.store.read(PAUSE_RECORD);
   const now = ctx.clock.now();
   if (record !== null && isWindowActive(record, now))
-    await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: now, cut: true });
+    await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: now, endedEarly: true });
 }
 
 /**

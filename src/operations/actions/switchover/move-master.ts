@@ -192,12 +192,17 @@ async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<Maste
   };
   const hooks = { onPromoted: demoteOldMaster, assertInTime };
   try {
-    const { promoted, epoch, askedAt, durationsMs } = await requestFailover(ctx, sentinel, snapshot, hooks);
+    const { promoted, epoch, requestedAt, durationsMs } = await requestFailover(
+      ctx,
+      sentinel,
+      snapshot,
+      hooks,
+    );
     const lost = hasNoWritesBetween(pausedPosition, demotion.position) ? 0 : null;
     return {
       promoted,
       epoch,
-      askedAt,
+      requestedAt,
       candidates: listPromotionCandidates(from, snapshot, snapshot),
       pausedMs: demotion.at,
       offset: pausedPosition.offset,
@@ -320,7 +325,7 @@ async function waitForProxySwitch(ctx: Context, connection: RedisConnection): Pr
  */
 async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
   const hasNewMaster = async () =>
-    ![null, undefined, from].includes((await observeWithoutLogs(ctx, ctx.lines)).master?.node);
+    ![null, undefined, from].includes((await observeWithoutLogs(ctx, ctx.connections)).master?.node);
   const timeoutMs = AGREEMENT_TIMEOUT_MS;
   if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
   throw new VedetteError(
@@ -348,7 +353,7 @@ async function waitForMinReplicas(ctx: Context, { id, minReplicas }: RedisNode):
   const { toWrite, maxLag } = minReplicas;
   if (toWrite === 0) return;
   const hasEnoughReplicas = async () => {
-    const status = (await observeWithoutLogs(ctx, ctx.lines)).nodes.find(({ node }) => node === id);
+    const status = (await observeWithoutLogs(ctx, ctx.connections)).nodes.find(({ node }) => node === id);
     return (status?.connectedReplicas ?? 0) >= toWrite;
   };
   await pollUntil(hasEnoughReplicas, { timeoutMs: maxLag * 1_000, intervalMs: 20, clock: ctx.clock });

@@ -90,7 +90,7 @@ export function resolveSwitchoverServer(topology: Topology, name: string): Serve
   if (node !== null) return node;
   const colon = name.lastIndexOf(":");
   const address = { host: name.slice(0, colon), port: Number(name.slice(colon + 1)) };
-  return { ...address, reach: address };
+  return { ...address, connectAddress: address };
 }
 
 /**

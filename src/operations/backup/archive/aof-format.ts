@@ -10,7 +10,7 @@ const MAX_LINE_BYTES = 1_024;
 /** A command in an append-only file or in a replication stream, which has the same format. */
 export interface ScannedCommand {
   /** The command name and arguments, each truncated to `AofCommandListener.maxArgBytes` bytes. */
-  words: Buffer[];
+  argv: Buffer[];
   /** The command's byte range, relative to the start of the scanned input. */
   start: number;
   end: number;
@@ -21,7 +21,7 @@ export interface ScannedCommand {
 }
 
 /** Returns the name of a scanned command in lowercase. */
-export function getCommandName({ words: [name] }: Pick<ScannedCommand, "words">): string {
+export function getCommandName({ argv: [name] }: Pick<ScannedCommand, "argv">): string {
   return name?.toString("latin1").toLowerCase() ?? "";
 }
 
@@ -135,8 +135,8 @@ export class AofScanner {
     if (this.remainingArgs > 0) return;
     this.completeBytes = this.bytesRead;
     const { argv, start } = this;
-    if (getCommandName({ words: argv }) === "select") this.db = Number(argv[1]);
-    this.listener?.onCommand({ words: argv, start, end: this.bytesRead, time: this.lastTime, db: this.db });
+    if (getCommandName({ argv }) === "select") this.db = Number(argv[1]);
+    this.listener?.onCommand({ argv, start, end: this.bytesRead, time: this.lastTime, db: this.db });
   }
 }
 

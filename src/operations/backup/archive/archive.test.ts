@@ -171,7 +171,7 @@ describe("archive chains", () => {
 describe("archive source checks", () => {
   const createPosition = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
     replId: "h1",
-    received: 1_000,
+    receivedBytes: 1_000,
     offset: 500,
     before: null,
     ...change,
@@ -188,9 +188,11 @@ describe("archive source checks", () => {
     findReasonToCloseChain(createChain(), last, createAofStatus(now));
 
   it("continues the chain while the received bytes match the increase in replication offset", () => {
-    expect(getEndReason(createPosition({ received: 1_100, offset: 600 }))).toBeNull();
-    expect(getEndReason(createPosition({ received: 9_100, offset: 600 }))).toMatch(/copied its master anew/);
-    expect(getEndReason(createPosition({ received: 1_100, offset: 9_600 }))).toMatch(
+    expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 600 }))).toBeNull();
+    expect(getEndReason(createPosition({ receivedBytes: 9_100, offset: 600 }))).toMatch(
+      /copied its master anew/,
+    );
+    expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 9_600 }))).toMatch(
       /copied its master anew/,
     );
   });
@@ -199,11 +201,11 @@ describe("archive source checks", () => {
     const promoted = createPosition({
       replId: "h2",
       offset: null,
-      received: 1_050,
+      receivedBytes: 1_050,
       before: { replId: "h1", offset: 550 },
     });
     expect(getEndReason(promoted)).toBeNull();
-    expect(getEndReason({ ...promoted, received: 1_500 })).toMatch(/anew/);
+    expect(getEndReason({ ...promoted, receivedBytes: 1_500 })).toMatch(/anew/);
     expect(getEndReason({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(/anew/);
     const master = createPosition({ offset: null });
     expect(getEndReason(master, master)).toBeNull();

@@ -29,7 +29,7 @@ import { ARCHIVE_RECORD, type ArchivePosition } from "../../../runtimes/notes.ts
 
 export interface ArchiveResult {
   cluster: string;
-  place: string;
+  location: string;
   chain: string;
   node: string;
   /** The recoverable time range (Unix time in ms). */
@@ -38,9 +38,9 @@ export interface ArchiveResult {
   /** The stored size of the chain, in bytes. */
   bytes: number;
   /** The bytes that this run stored. */
-  added: number;
+  addedBytes: number;
   /** Why this run started a new chain; null if it extended the existing one. */
-  began: string | null;
+  newChainReason: string | null;
 }
 
 /**
@@ -70,33 +70,43 @@ export async function archiveAof(
         origin: await getClusterOrigin(ctx),
         snapshot: await observeCluster(ctx),
       };
-      const { chain, added, began, position } = await runArchivePass(job);
+      const { chain, addedBytes, newChainReason, position } = await runArchivePass(job);
       const { id, node, from, until } = chain;
       await runtime.store.write(ARCHIVE_RECORD, {
         node,
         at: clock.now(),
-        until,
-        failed: null,
+        restorableUntil: until,
+        error: null,
         chain: id,
         position,
       });
       const [cluster, bytes] = [topology.name, getChainBytes(chain)];
-      return { cluster, place: store.place, chain: id, node, from, until, bytes, added, began };
+      return {
+        cluster,
+        location: store.location,
+        chain: id,
+        node,
+        from,
+        until,
+        bytes,
+        addedBytes,
+        newChainReason,
+      };
     } catch (error) {
-      const emptyRecord = { node: null, until: null, chain: null, position: null };
+      const emptyRecord = { node: null, restorableUntil: null, chain: null, position: null };
       const record = (await runtime.store.read(ARCHIVE_RECORD)) ?? emptyRecord;
       if (!signal.aborted)
         await runtime.store.write(ARCHIVE_RECORD, {
           ...record,
           at: clock.now(),
-          failed: describeError(error),
+          error: describeError(error),
         });
       throw error;
     }
   });
 }
 
-type ArchivePassResult = Pick<ArchiveResult, "added" | "began"> & {
+type ArchivePassResult = Pick<ArchiveResult, "addedBytes" | "newChainReason"> & {
   chain: ArchiveChain;
   position: ArchivePosition;
 };
@@ -117,7 +127,7 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
   if (aofStatus === null) return closeAndRestartChain(job, active, `${node.id} has no append-only file now`);
   const endReason = findReasonToCloseChain(active, record.position, aofStatus);
   if (endReason !== null) return closeAndRestartChain(job, active, endReason);
-  const { chain: extended, whole: isComplete } = await extendChain(job, active, aofStatus, location);
+  const { chain: extended, isComplete } = await extendChain(job, active, aofStatus, location);
   const recoverableUntil = isComplete
     ? getRecoverableUntil(snapshot, extended)
     : getLastCommandTime(extended);
@@ -129,8 +139,8 @@ async function runArchivePass(job: ArchiveJob): Promise<ArchivePassResult> {
     await requestAofRewrite(ctx, node, job.action);
   return {
     chain: updated,
-    added: getChainBytes(updated) - getChainBytes(active),
-    began: null,
+    addedBytes: getChainBytes(updated) - getChainBytes(active),
+    newChainReason: null,
     position: aofStatus.position,
   };
 }
@@ -213,7 +223,7 @@ async function cleanUpAfterNewChain(
   // retried later.
   for (const { id } of topology.redis.nodes.filter((each) => each.id !== chain.node))
     await runtime.data.unpinFiles(id, "archive", null).catch(() => {});
-  return { chain, added: getChainBytes(chain), began: reason, position };
+  return { chain, addedBytes: getChainBytes(chain), newChainReason: reason, position };
 }
 
 /** Deletes expired chains. A failed deletion is reported and retried later, and does not stop archiving. */

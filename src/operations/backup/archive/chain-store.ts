@@ -14,7 +14,7 @@ export interface ChainCatalog {
   /** Chains that belong to other clusters or have an unknown owner. */
   others: ArchiveChain[];
   /** Chains whose manifest cannot be read, so their owner is unknown. */
-  unread: UnreadableManifest[];
+  unreadable: UnreadableManifest[];
   /** IDs of the chains with a file behind a delete marker. Empty unless the store is from `includeHidden`. */
   hidden: Set<string>;
 }
@@ -23,14 +23,14 @@ export interface ChainCatalog {
 export async function readChainCatalog(store: BackupStore, owner: BackupOwner): Promise<ChainCatalog> {
   const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseChain };
   const files = await store.list();
-  const { found, unread } = await readManifests(store, files, kind);
+  const { found, unreadable } = await readManifests(store, files, kind);
   const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
   const hidden = found.filter((chain) => listChainFiles(chain).some((file) => hiddenFiles.has(file)));
   const own = new Set(found.filter((chain) => isOwnedBy(owner, summarizeChain(chain))));
   return {
     own: [...own],
     others: found.filter((chain) => !own.has(chain)),
-    unread,
+    unreadable,
     hidden: new Set(hidden.map(({ id }) => id)),
   };
 }

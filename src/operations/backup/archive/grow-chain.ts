@@ -46,7 +46,7 @@ export async function extendChain(
   chain: ArchiveChain,
   aofStatus: AofStatus,
   location: AofLocation,
-): Promise<{ chain: ArchiveChain; whole: boolean }> {
+): Promise<{ chain: ArchiveChain; isComplete: boolean }> {
   const { data } = job.ctx.runtime;
   const { increments } = aofStatus.files;
   for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
@@ -59,7 +59,7 @@ export async function extendChain(
     "archive",
     linked.filter((name) => !increments.includes(name)),
   );
-  return { chain: extended, whole: increments.every((name) => next.includes(name)) };
+  return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
 }
 
 /**
@@ -115,7 +115,7 @@ async function storeChainFile(
     content.destroy();
     await store.delete(file);
   }
-  throw new VedetteError(`storing ${file} in ${store.place}: somebody else takes that name each time`);
+  throw new VedetteError(`storing ${file} in ${store.location}: somebody else takes that name each time`);
 }
 
 /** How often to check for a new base, in ms. Another save or rewrite may have to finish first. */

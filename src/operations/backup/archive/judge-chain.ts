@@ -44,7 +44,7 @@ export function findReasonToCloseChain(
 function isContinuous(last: ArchivePosition, now: ArchivePosition): boolean {
   if (last.offset === null) return now.offset === null && now.replId === last.replId;
   const end = now.offset ?? (now.before?.replId === last.replId ? now.before.offset : null);
-  return end !== null && now.received - last.received === end - last.offset;
+  return end !== null && now.receivedBytes - last.receivedBytes === end - last.offset;
 }
 
 /**

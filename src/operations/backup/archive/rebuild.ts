@@ -104,8 +104,8 @@ async function appendChainFile(
   } catch (cause) {
     signal.throwIfAborted();
     if (cause instanceof VedetteError) throw cause;
-    throw new VedetteError(`${action}: reading ${file} of ${store.place}`, { cause, next });
+    throw new VedetteError(`${action}: reading ${file} of ${store.location}`, { cause, next });
   }
   if (stored.bytes === bytes && stored.sha256() === sha256) return;
-  throw new VedetteError(`${action}: ${file} of ${store.place} is not what was stored`, { next });
+  throw new VedetteError(`${action}: ${file} of ${store.location} is not what was stored`, { next });
 }

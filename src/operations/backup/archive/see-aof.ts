@@ -79,7 +79,7 @@ async function readReplicationPosition(
   const offset = getField("replication", "slave_read_repl_offset");
   const position: ArchivePosition = {
     replId,
-    received: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
+    receivedBytes: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
     offset: offset === null ? null : Number(offset),
     before: getPreviousHistory(info),
   };

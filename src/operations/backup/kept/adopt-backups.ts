@@ -16,7 +16,7 @@ interface AdoptBackupsRequest extends BackupRepository {
  */
 export const adoptBackupsOperation: Operation<
   AdoptBackupsRequest,
-  { left: ForeignBackupGroup },
+  { group: ForeignBackupGroup },
   { group: ForeignBackupGroup }
 > = {
   propose: async ({ topology }, { store, owner, name }) => {
@@ -27,11 +27,11 @@ export const adoptBackupsOperation: Operation<
     const groups = groupByOrigin([...others.map(summarizeBackup), ...chains.others.map(keptOfChain)]);
     const text = `Are these ${topology.name}'s own from now on, to be listed, restored and deleted as such?`;
     return {
-      plan: { left: selectForeignGroup(groups, name, store.place) },
+      plan: { group: selectForeignGroup(groups, name, store.location) },
       question: { text, answer: "yes" },
     };
   },
-  run: async ({ runtime, clock }, _, { left: group }) => {
+  run: async ({ runtime, clock }, _, { group }) => {
     const adoption = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
     await runtime.store.update(ADOPTED_ORIGINS_RECORD, (before) => [...(before ?? []), adoption]);
     return { group };

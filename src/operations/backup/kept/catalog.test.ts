@@ -37,7 +37,7 @@ const createOrigin = (id: string): BackupOrigin => ({
 });
 const createOwner = (change: Partial<BackupOwner> = {}): BackupOwner => ({
   cluster: "mymaster",
-  origin: { ...createOrigin("aaaaaaaa"), remembers: true },
+  origin: { ...createOrigin("aaaaaaaa"), hasOwnHistory: true },
   adopted: [],
   isInHistory: () => false,
   now: Date.parse("2027-02-01"),
@@ -74,8 +74,8 @@ describe("backup catalog", () => {
     expect(await readBackupCatalog(store, createOwner())).toEqual({
       backups: [newer, older],
       others: [other],
-      unread: [{ id: "dump-8", why: "its manifest is damaged" }],
-      strays: ["dump-9.rdb", "dump-copy.json"],
+      unreadable: [{ id: "dump-8", reason: "its manifest is damaged" }],
+      orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
       hidden: new Set(),
     });
     expect((await findBackup({ store, owner: createOwner() }, "latest", "x")).id).toBe("dump-1");
@@ -88,8 +88,8 @@ describe("backup catalog", () => {
     expect(await readBackupCatalog(new DirectoryStore(join(dir, "none")), createOwner())).toEqual({
       backups: [],
       others: [],
-      unread: [],
-      strays: [],
+      unreadable: [],
+      orphanedFiles: [],
       hidden: new Set(),
     });
   });
@@ -120,7 +120,7 @@ describe("backup catalog", () => {
     );
     expect(await resolveLatestBackup({ store, owner: createOwner() })).toMatchObject({
       id: "dump-1",
-      notes: [expect.stringContaining("vedette restore dump-2 verifies it again")],
+      notices: [expect.stringContaining("vedette restore dump-2 verifies it again")],
     });
   });
 
@@ -152,15 +152,15 @@ describe("backup catalog", () => {
     const reason = "S3 says InvalidObjectState";
     const read = (name: string) =>
       name === "dump-3.json"
-        ? Promise.reject(new VedetteError(`reading ${name} (${store.place}): ${reason}`))
+        ? Promise.reject(new VedetteError(`reading ${name} (${store.location}): ${reason}`))
         : DirectoryStore.prototype.read.call(store, name);
     const archived = Object.assign(Object.create(store) as DirectoryStore, { read });
-    const { backups, unread, strays } = await readBackupCatalog(archived, createOwner());
+    const { backups, unreadable, orphanedFiles } = await readBackupCatalog(archived, createOwner());
     expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
-    expect([unread, strays]).toEqual([
+    expect([unreadable, orphanedFiles]).toEqual([
       [
-        { id: "dump-4", why: "it is of a newer Vedette (form 3, and this one reads 2)" },
-        { id: "dump-3", why: reason },
+        { id: "dump-4", reason: "it is of a newer Vedette (form 3, and this one reads 2)" },
+        { id: "dump-3", reason },
       ],
       [],
     ]);
@@ -228,7 +228,7 @@ describe("backup without an origin", () => {
     const store = createMemoryStore();
     await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
     const loadOwner = async (hasOwnHistory: boolean) => {
-      const runtime = { getOrigin: async () => ({ ...createOrigin("a"), remembers: hasOwnHistory }), store };
+      const runtime = { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }), store };
       return loadBackupOwner(createContext(topology, runtime as unknown as Runtime, NO_SECRETS));
     };
     expect(isOwnedBy(await loadOwner(true), old)).toBe(true);

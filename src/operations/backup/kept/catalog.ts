@@ -19,9 +19,9 @@ export interface BackupCatalog {
   /** Backups that belong to other clusters or have an unknown owner, in the same order. */
   others: BackupManifest[];
   /** Backups whose manifest cannot be read, so their owner is unknown. */
-  unread: UnreadableManifest[];
+  unreadable: UnreadableManifest[];
   /** Names of files that belong to no backup, such as a data file without a manifest. */
-  strays: string[];
+  orphanedFiles: string[];
   /**
    * IDs of the backups whose manifest or data is behind a delete marker. Empty unless the store is from
    * `includeHidden`.
@@ -43,13 +43,13 @@ export async function readBackupCatalog(store: BackupStore, owner: BackupOwner):
   const files = await store.list();
   const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
   const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
-  const { found, unread } = await readManifests(store, files, kind);
+  const { found, unreadable } = await readManifests(store, files, kind);
   const complete = found.flatMap((manifest) => {
     const bytes = sizes.get(manifest.file);
     return bytes === undefined ? [] : [withSizeCheck(manifest, bytes)];
   });
   const used = new Set(found.flatMap(({ id, file }) => [`${id}.json`, file]));
-  const isUsed = (name: string) => used.has(name) || unread.some(({ id }) => name.startsWith(`${id}.`));
+  const isUsed = (name: string) => used.has(name) || unreadable.some(({ id }) => name.startsWith(`${id}.`));
   const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
   const hidden = new Set(
     complete
@@ -70,8 +70,8 @@ export async function readBackupCatalog(store: BackupStore, owner: BackupOwner):
   return {
     backups: [...own],
     others: newestFirst.filter((backup) => !own.has(backup)),
-    unread,
-    strays,
+    unreadable,
+    orphanedFiles: strays,
     hidden,
   };
 }
@@ -132,7 +132,7 @@ export function selectBackup(
   action: string,
 ): BackupManifest {
   const { store, owner } = repository;
-  const { backups, others, unread, hidden } = catalog;
+  const { backups, others, unreadable, hidden } = catalog;
   const verifiedBackups = selectRestoreCandidates(owner, backups, others).filter(
     (backup) => hasPassedVerification(backup) && !isFutureBackup(owner, backup),
   );
@@ -141,17 +141,17 @@ export function selectBackup(
       ? (verifiedBackups.find((backup) => !hidden.has(backup.id)) ?? verifiedBackups[0])
       : [...backups, ...others].find((backup) => backup.id === id);
   if (found !== undefined) return found;
-  const unreadableMatch = unread.find((entry) => entry.id === id);
+  const unreadableMatch = unreadable.find((entry) => entry.id === id);
   if (unreadableMatch !== undefined)
     throw new VedetteError(
-      `${action}: ${id} is in ${store.place} and cannot be read: ${unreadableMatch.why}`,
+      `${action}: ${id} is in ${store.location} and cannot be read: ${unreadableMatch.reason}`,
       {
         next: "vedette backup list has the others",
       },
     );
   const what = id === "latest" ? "no good one" : `none called ${id}`;
   const { detail, next } = describeAlternatives(owner, catalog);
-  throw new VedetteError(`${action}: ${store.place} has ${what} of ${owner.cluster}${detail}`, { next });
+  throw new VedetteError(`${action}: ${store.location} has ${what} of ${owner.cluster}${detail}`, { next });
 }
 
 /**
@@ -193,7 +193,7 @@ export function assertNoForeignBackups(
 /** Describes which backups exist instead of the requested one, and how to use them. */
 function describeAlternatives(
   owner: BackupOwner,
-  { backups, others, unread }: BackupCatalog,
+  { backups, others, unreadable }: BackupCatalog,
 ): { detail: string; next: string } {
   const { cluster } = owner;
   if (backups[0] !== undefined && isFutureBackup(owner, backups[0]))
@@ -215,9 +215,9 @@ function describeAlternatives(
       detail: `'s own; what is there is of ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and of ${more.length} more`}`,
       next: `vedette restore ${last.newest.id} takes that one all the same; vedette backup adopt ${last.name}, if this cluster has taken the place of that one`,
     };
-  if (unread[0] === undefined) return { detail: "", next: "vedette backup makes one" };
+  if (unreadable[0] === undefined) return { detail: "", next: "vedette backup makes one" };
   return {
-    detail: `; ${unread.length} cannot be read, ${unread[0].id} among them: ${unread[0].why}`,
+    detail: `; ${unreadable.length} cannot be read, ${unreadable[0].id} among them: ${unreadable[0].reason}`,
     next: "vedette backup list has the reason of each",
   };
 }

@@ -43,7 +43,7 @@ it.each(["dump-1.json", "dump-1.rdb"])(
       backups,
     );
     expect(result.deleted.map(({ id }) => id)).toEqual(["dump-2"]);
-    expect(readdirSync(store.place).toSorted()).toEqual(["dump-1.json", "dump-1.rdb"]);
+    expect(readdirSync(store.location).toSorted()).toEqual(["dump-1.json", "dump-1.rdb"]);
     expect(() => assertBackupsDeleted(result)).toThrow(
       expect.objectContaining({
         message: expect.stringContaining(

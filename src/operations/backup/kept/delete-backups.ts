@@ -21,24 +21,24 @@ interface DeleteBackupsRequest extends BackupRepository {
 /** Implements `vedette backup delete`: deletes the given backups after confirmation. */
 export const deleteBackupsOperation: Operation<
   DeleteBackupsRequest,
-  { going: BackupManifest[] },
+  { toDelete: BackupManifest[] },
   BackupDeletionResult & { location: string }
 > = {
   propose: async (ctx, { store, owner, ids, force }) => {
     const catalog = await readBackupCatalog(store, owner);
     const toDelete = selectBackupsToModify({ store, owner }, catalog, ids, "deleting backups");
     if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
-    const text = `Delete ${toDelete.length} in ${store.place}?`;
-    return { plan: { going: toDelete }, question: { text, answer: "yes" } };
+    const text = `Delete ${toDelete.length} in ${store.location}?`;
+    return { plan: { toDelete }, question: { text, answer: "yes" } };
   },
-  run: async (ctx, { store, owner, force }, { going: toDelete }) => {
+  run: async (ctx, { store, owner, force }, { toDelete }) => {
     if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
     const result = await deleteBackups(ctx, store, toDelete);
     await clearKeyBaseline(
       ctx,
       [...result.deleted, ...result.hidden].map(({ id }) => id),
     );
-    return { ...result, location: store.place };
+    return { ...result, location: store.location };
   },
   toJson: ({ deleted, hidden, location }) => ({
     ...toBackupListJson(deleted, location),
@@ -106,7 +106,7 @@ export async function deleteBackups(
       continue;
     }
     result[outcome].push(backup);
-    const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.place}`;
+    const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.location}`;
     await appendHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
   }
   return result;

@@ -30,7 +30,7 @@ beforeEach(() => {
   store = new DirectoryStore(dir);
   records.clear();
   const runtime: Partial<Runtime> = {
-    getOrigin: async () => ({ ...origin, remembers: true }),
+    getOrigin: async () => ({ ...origin, hasOwnHistory: true }),
     store: createMemoryStore({}, records),
   };
   ctx = createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS);
@@ -103,7 +103,7 @@ it("pins a backup after a recorded drop, even if the count recovers before the n
   await addBackup(1, 1000);
   records.set(KEY_COUNTS_RECORD.name, {
     ...getBaseline(),
-    fell: { time: Date.parse("2026-01-01T00:01:30Z"), keys: 3 },
+    drop: { time: Date.parse("2026-01-01T00:01:30Z"), keys: 3 },
   });
   await addBackup(2, 1000);
   expect([await listPinnedIds(), await findIdBeforeDrop(), getBaseline()?.id]).toEqual([

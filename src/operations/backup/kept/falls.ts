@@ -27,12 +27,12 @@ function toKeyBaseline({ id, time, expected }: BackupManifest, location: string)
   const expiryTimes = samples.flatMap((sample) => findExpiryTime(sample) ?? []);
   return {
     id,
-    place: location,
+    location,
     time: Date.parse(time),
     keys,
     expires: countVolatileKeys(expected),
-    ends: expiryTimes,
-    fell: null,
+    sampledExpiryTimes: expiryTimes,
+    drop: null,
   };
 }
 
@@ -95,16 +95,16 @@ export async function pinBackupsOnKeyDrop(
       (backup) => backup.id !== created.id && backup.time <= created.time && !hasFailedVerification(backup),
     );
     const baseline = await ctx.runtime.store.read(KEY_COUNTS_RECORD);
-    const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.place);
+    const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
     await ctx.runtime.store.write(
       KEY_COUNTS_RECORD,
-      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.place)),
+      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location)),
     );
     // A drop that was recorded earlier counts even if new keys have since restored the total.
     const beforeRecordedDrop =
-      baseline?.fell == null ? undefined : earlier.find(({ id }) => id === baseline.id);
-    if (baseline?.fell && beforeRecordedDrop !== undefined)
-      await pinBackup(ctx, store, beforeRecordedDrop, baseline.fell);
+      baseline?.drop == null ? undefined : earlier.find(({ id }) => id === baseline.id);
+    if (baseline?.drop && beforeRecordedDrop !== undefined)
+      await pinBackup(ctx, store, beforeRecordedDrop, baseline.drop);
     // Also consider the last verified backup, because an unverified one may not be restorable, and the last
     // ones in this cluster's history, because the others may be forged.
     const own = earlier.filter((backup) => owner.isInHistory(summarizeBackup(backup)));
@@ -166,7 +166,7 @@ export async function clearKeyBaseline({ runtime, clock }: Context, ids: readonl
  */
 export const releaseBackupsOperation: Operation<
   BackupRepository & { ids: readonly string[] },
-  { chosen: BackupManifest[] },
+  { toRelease: BackupManifest[] },
   { released: readonly string[] }
 > = {
   propose: async (ctx, { store, owner, ids }) => {
@@ -176,11 +176,11 @@ export const releaseBackupsOperation: Operation<
     const idsToSelect = ids.filter(
       (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
     );
-    const chosen = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "letting backups go");
-    return { plan: { chosen }, question: null };
+    const toRelease = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "letting backups go");
+    return { plan: { toRelease }, question: null };
   },
-  run: async (ctx, { store, ids }, { chosen }) => {
-    await releaseBackups(store, chosen);
+  run: async (ctx, { store, ids }, { toRelease }) => {
+    await releaseBackups(store, toRelease);
     await clearKeyBaseline(ctx, ids);
     return { released: ids };
   },

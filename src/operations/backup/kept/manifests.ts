@@ -9,12 +9,12 @@ const READ_CONCURRENCY = 8;
 export interface UnreadableManifest {
   /** The ID of the backup or chain. */
   id: string;
-  why: string;
+  reason: string;
 }
 
 export interface ManifestReadResult<T> {
   found: T[];
-  unread: UnreadableManifest[];
+  unreadable: UnreadableManifest[];
 }
 
 interface ManifestKind<T> {
@@ -40,7 +40,7 @@ export async function readManifests<T extends { id: string }>(
   const ids = files.flatMap(({ name }) =>
     name.startsWith(`${kind}-`) && name.endsWith(".json") ? [name.slice(0, -".json".length)] : [],
   );
-  const result: ManifestReadResult<T> = { found: [], unread: [] };
+  const result: ManifestReadResult<T> = { found: [], unreadable: [] };
   for (let i = 0; i < ids.length; i += READ_CONCURRENCY) {
     const readOne = async (id: string) => {
       try {
@@ -51,12 +51,12 @@ export async function readManifests<T extends { id: string }>(
         if (manifest.id === id) result.found.push(manifest);
       } catch (error) {
         if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
-        result.unread.push({ id, why: extractReason(error, store.place) });
+        result.unreadable.push({ id, reason: extractReason(error, store.location) });
       }
     };
     await Promise.all(ids.slice(i, i + READ_CONCURRENCY).map(readOne));
   }
-  return { ...result, unread: result.unread.toSorted((a, b) => b.id.localeCompare(a.id)) };
+  return { ...result, unreadable: result.unreadable.toSorted((a, b) => b.id.localeCompare(a.id)) };
 }
 
 /**

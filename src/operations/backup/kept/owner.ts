@@ -42,7 +42,7 @@ export async function loadBackupOwner({ topology, runtime, clock }: Context): Pr
     await runtime.getOrigin(),
     (await runtime.store.read(ADOPTED_ORIGINS_RECORD)) ?? [],
   ];
-  const history = origin?.remembers === true ? await runtime.store.readHistory() : [];
+  const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
   const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
   const isInHistory: BackupOwner["isInHistory"] = ({ id, bytes }) => createdBackups.has(`${id} ${bytes}`);
   return { cluster: topology.name, origin, adopted, isInHistory, now: clock.now() };

@@ -31,15 +31,15 @@ interface PruneRequest extends BackupRepository {
 /** Implements `vedette backup prune --apply`: deletes the backups that the retention policy does not keep. */
 export const pruneBackupsOperation: Operation<
   PruneRequest,
-  { going: BackupManifest[] },
+  { toDelete: BackupManifest[] },
   BackupDeletionResult & Pick<PruneRequest, "decisions">
 > = {
   propose: async (_, { store, decisions }) => {
     const toDelete = listPrunableBackups(decisions);
-    const text = `Delete ${toDelete.length} backups in ${store.place}?`;
-    return { plan: { going: toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
+    const text = `Delete ${toDelete.length} backups in ${store.location}?`;
+    return { plan: { toDelete }, question: toDelete.length === 0 ? null : { text, answer: "yes" } };
   },
-  run: async (ctx, { decisions, ...repository }, { going: toDelete }) => {
+  run: async (ctx, { decisions, ...repository }, { toDelete }) => {
     await recheckVerifiedBackupRemains(ctx, repository, toDelete);
     return { ...(await deleteBackups(ctx, repository.store, toDelete)), decisions };
   },
@@ -56,7 +56,7 @@ export function toRetentionJson(decisions: readonly RetentionDecision[], applied
   return {
     schema: 1,
     applied,
-    backups: decisions.map(({ backup, keepReasons }) => ({ id: backup.id, kept: keepReasons })),
+    backups: decisions.map(({ backup, keepReasons }) => ({ id: backup.id, keepReasons })),
   };
 }
 

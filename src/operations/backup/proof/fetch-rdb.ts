@@ -36,7 +36,7 @@ export async function fetchRdb(request: FetchRdbRequest, to: string): Promise<vo
   const stored = new ChecksumStream(onBytes, manifest.bytes);
   const plain = new ChecksumStream(() => {}, manifest.rdb.bytes);
   const source = pipeWithCleanup(await store.open(manifest.file), stored);
-  const description = `${manifest.file} of ${store.place}`;
+  const description = `${manifest.file} of ${store.location}`;
   try {
     const rdb = pipeWithCleanup(await decodeBackupStream(source, manifest, identities), plain);
     await pipeline(rdb, createWriteStream(to, { flags: "wx", mode: 0o600 }), { signal });

@@ -12,7 +12,7 @@ import { verifyRdb } from "./verify.ts";
 
 export interface NewBackupVerification extends Pick<BackupManifest, "verified"> {
   /** Why the nodes' own settings prevent loading the backup; null if it loads or could not be tried. */
-  notLoadable: IncompatibleSettingsError | null;
+  settingsError: IncompatibleSettingsError | null;
 }
 
 /**
@@ -38,7 +38,7 @@ export async function verifyNewBackup(
     (await computeStreamSha256(await request.store.open(stored.file), stored.bytes, signal)) !== stored.sha256
   )
     throw new VedetteError(
-      `${action}: ${request.store.place} gives back other bytes than were stored; it was deleted`,
+      `${action}: ${request.store.location} gives back other bytes than were stored; it was deleted`,
       { next: "look at that disk or network before you trust it" },
     );
   const { offset, ...result } = await loadOrCheckRdb(job, snapshot);
@@ -65,13 +65,13 @@ async function loadOrCheckRdb(
     };
     const full = request.full ? { digest: null } : null;
     const { verified, offset } = await verifyRdb(ctx, options, { expected, memoryBytes, full });
-    return { verified, offset, notLoadable: null };
+    return { verified, offset, settingsError: null };
   } catch (error) {
     if (signal.aborted || !(error instanceof VedetteError)) throw error;
     ctx.report(`not verified: ${error.message}`);
     return {
       ...(await checkRdb(job)),
-      notLoadable: error instanceof IncompatibleSettingsError ? error : null,
+      settingsError: error instanceof IncompatibleSettingsError ? error : null,
     };
   }
 }

@@ -91,7 +91,7 @@ export async function withScratchServer<T>(
   try {
     const redis = await waitUntilLoaded(server, join(shortDir, "d", SOCKET), options, getOutput);
     try {
-      return await work(redis, join(ctx.runtime.runsHere ? join(shortDir, "d") : dir, SOCKET));
+      return await work(redis, join(ctx.runtime.isLocal ? join(shortDir, "d") : dir, SOCKET));
     } finally {
       redis.close();
     }

@@ -36,7 +36,7 @@ const MAX_OWNER_LENGTH = 180;
  * file outside it.
  */
 export class DirectoryStore implements BackupStore {
-  constructor(readonly place: string) {}
+  constructor(readonly location: string) {}
 
   /**
    * Creates the directory and deletes leftover temporary files. An existing directory keeps its mode, because
@@ -44,24 +44,24 @@ export class DirectoryStore implements BackupStore {
    */
   async prepare(cluster: string): Promise<void> {
     await this.withErrorContext("writing to", async () => {
-      await mkdir(this.place, { recursive: true, mode: PRIVATE_DIR_MODE });
+      await mkdir(this.location, { recursive: true, mode: PRIVATE_DIR_MODE });
       const isTempFile = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMP_FILE_PREFIX);
-      for (const { name } of (await readdir(this.place, { withFileTypes: true })).filter(isTempFile))
+      for (const { name } of (await readdir(this.location, { withFileTypes: true })).filter(isTempFile))
         if (name.startsWith(getTempFilePrefix(cluster)) || (await this.isAbandoned(name)))
-          await rm(join(this.place, name), { force: true });
+          await rm(join(this.location, name), { force: true });
     });
   }
 
   async getFreeBytes(): Promise<number> {
     return this.withErrorContext("measuring", async () => {
-      const { bavail, bsize } = await statfs(this.place);
+      const { bavail, bsize } = await statfs(this.location);
       return bavail * bsize;
     });
   }
 
   async list(): Promise<StoredFile[]> {
     return this.withErrorContext("listing", async () => {
-      const entries = await readdir(this.place, { withFileTypes: true }).catch(
+      const entries = await readdir(this.location, { withFileTypes: true }).catch(
         fallbackOnErrorCode<Dirent[]>("ENOENT", []),
       );
       const names = entries
@@ -69,7 +69,7 @@ export class DirectoryStore implements BackupStore {
         .map(({ name }) => name);
       const files = await Promise.all(
         names.toSorted().map(async (name) => {
-          const stats = await statRegularFile(join(this.place, name));
+          const stats = await statRegularFile(join(this.location, name));
           return stats === null ? [] : [{ name, bytes: stats.size }];
         }),
       );
@@ -107,7 +107,7 @@ export class DirectoryStore implements BackupStore {
       await writeWithIncrementalSync(temporary, [Buffer.from(text)]);
       // `write-file-atomic` is not used here because it follows a symlink at the target path.
       await rename(temporary, path);
-      await syncToDisk(this.place);
+      await syncToDisk(this.location);
     });
   }
 
@@ -119,12 +119,12 @@ export class DirectoryStore implements BackupStore {
 
   /** Returns true if a temporary file has not been modified for a day, so its writer is gone. */
   private async isAbandoned(name: string): Promise<boolean> {
-    const stats = await statRegularFile(join(this.place, name));
+    const stats = await statRegularFile(join(this.location, name));
     return stats !== null && Date.now() - stats.mtimeMs > DAY_MS;
   }
 
   private resolvePath(action: string, name: string): string {
-    return join(this.place, requireStoreFileName(name, action, this.place));
+    return join(this.location, requireStoreFileName(name, action, this.location));
   }
 
   /**
@@ -136,7 +136,7 @@ export class DirectoryStore implements BackupStore {
     work: (from: string, to: string) => Promise<T>,
   ) {
     const path = this.resolvePath("writing", name);
-    const temporary = join(this.place, `${getTempFilePrefix(cluster)}${randomUUID()}`);
+    const temporary = join(this.location, `${getTempFilePrefix(cluster)}${randomUUID()}`);
     try {
       return await this.withErrorContext(`writing ${name} to`, () => work(temporary, path));
     } finally {
@@ -149,7 +149,7 @@ export class DirectoryStore implements BackupStore {
       return await work();
     } catch (cause) {
       if (cause instanceof VedetteError || getErrorCode(cause) === "ABORT_ERR") throw cause;
-      throw new VedetteError(`${action} ${this.place}`, { cause, next: getAdvice(cause) });
+      throw new VedetteError(`${action} ${this.location}`, { cause, next: getAdvice(cause) });
     }
   }
 }

@@ -44,7 +44,7 @@ export type StoreWriteOptions = { cluster: string; signal: AbortSignal };
  */
 export interface BackupStore {
   /** The location for display: an absolute path, or `s3://bucket/prefix`. */
-  readonly place: string;
+  readonly location: string;
   /**
    * Creates the location if needed, checks that it is writable, and deletes the leftovers of killed backups
    * of `cluster`.

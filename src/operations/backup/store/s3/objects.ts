@@ -48,7 +48,7 @@ export class S3Store implements BackupStore {
     private readonly hidden: ReadonlyMap<string, HiddenVersion> = new Map(),
   ) {}
 
-  get place(): string {
+  get location(): string {
     return this.bucket.location;
   }
 
@@ -112,7 +112,7 @@ export class S3Store implements BackupStore {
         return await client.send(new GetObjectCommand(object));
       } catch (error) {
         if (!isS3NotFoundError(error)) throw error;
-        throw new VedetteError(`${action} (${this.place}): there is no such file`, { cause: error });
+        throw new VedetteError(`${action} (${this.location}): there is no such file`, { cause: error });
       }
     });
     if (!(Body instanceof Readable)) throw new Error("the S3 client gave no stream");
@@ -151,11 +151,11 @@ export class S3Store implements BackupStore {
   }
 
   private getObjectParams(action: string, name: string): { Bucket: string; Key: string } {
-    return this.bucket.getObjectParams(requireStoreFileName(name, action, this.place));
+    return this.bucket.getObjectParams(requireStoreFileName(name, action, this.location));
   }
 
   private createEndlessListError(): VedetteError {
-    return new VedetteError(`listing (${this.place}): the list has no end`, {
+    return new VedetteError(`listing (${this.location}): the list has no end`, {
       next: "give the backups a folder of their own; or see what kind of server that is",
     });
   }
