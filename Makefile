@@ -172,7 +172,7 @@ completion: | ready-build ## Configuration: Print shell completion (ARGS=bash|zs
 version: | ready-build ## Configuration: Print the version
 	@$(call vedette,version)
 
-.PHONY: build lint test test-unit test-live test-kubernetes test-node22 flaky attack soak bench
+.PHONY: build lint test test-unit test-integration test-kubernetes test-node22 flaky attack soak bench
 build: | ready-build ## Development: Build dist/ with type declarations, whether or not it is up to date
 	@node scripts/build.mjs --force --types
 lint: | ready-lint ## Development: Types, lint, format, dead code, shell scripts
@@ -181,13 +181,13 @@ test: | ready-test ## Development: Lint and the tests (ALL=1 with those that tak
 	@TEST_ALL=$(ALL) node scripts/test.mjs --lint $(ARGS)
 test-unit: | ready-test ## Development: The tests without processes
 	@node scripts/test.mjs --project unit $(ARGS)
-test-live: | ready-test ## Development: The tests on real Redis processes
-	@TEST_ALL=$(ALL) node scripts/test.mjs --project live $(ARGS)
+test-integration: | ready-test ## Development: The tests on real Redis processes
+	@TEST_ALL=$(ALL) node scripts/test.mjs --project integration $(ARGS)
 test-kubernetes: | ready-build ## Development: A cluster on the Kubernetes that kubectl reaches, in a namespace of its own
 	@node scripts/test.mjs --project kubernetes $(ARGS)
 test-node22: | ready-test ## Development: Unit tests and a cluster with Node 22 (NODE22=/path/to/node)
 	@node scripts/node22.mjs $(ARGS)
-flaky: | ready-test ## Development: Run live tests again and again on a busy machine, and rank what failed (FLAKY_RUNS=5, ARGS=test/live/pause.test.ts)
+flaky: | ready-test ## Development: Run integration tests again and again on a busy machine, and rank what failed (FLAKY_RUNS=5, ARGS=test/integration/pause.test.ts)
 	@TEST_ALL=$(ALL) FLAKY_RUNS=$(or $(FLAKY_RUNS),5) node scripts/flaky.mjs $(ARGS)
 attack: | ready-test ## Development: Attack clusters in every mode of security, as before a release (another Redis: PATH=/opt/redis-8/bin:$PATH make attack)
 	@TEST_ALL=1 node scripts/test.mjs --project attack $(ARGS)

@@ -1,8 +1,8 @@
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { TEST_START_ORDER } from "./test/order.ts";
+import { TEST_START_ORDER } from "./test/test-order.ts";
 
-const isProcessTest = (file: string) => /(?:^|\/)test\/(?:live|docker)\/[^/]+$/.test(file);
+const isProcessTest = (file: string) => /(?:^|\/)test\/(?:integration|docker)\/[^/]+$/.test(file);
 
 /**
  * Orders test files: unit tests first, because they give the fastest feedback. Within each kind, the files in
@@ -29,7 +29,7 @@ class UnitFirstSequencer extends BaseSequencer {
  */
 const execArgv = ["--no-memory-reducer", "--initial-old-space-size=512"];
 
-/** Tag a test with `EXTENDED` from test/kit/seldom.ts, or an entire file with a `@module-tag` comment. */
+/** Tag a test with `EXTENDED` from test/support/extended-tests.ts, or an entire file with a `@module-tag` comment. */
 const tags = [
   { name: "extended", description: "Slow; runs only with ALL=1.", skip: process.env["TEST_ALL"] !== "1" },
 ];
@@ -40,7 +40,7 @@ const tags = [
  * Four workers keep two cores busy; more only delay the servers until commands time out. Every wait is on a
  * condition, so timeouts can be generous.
  */
-const liveOptions = {
+const processTestOptions = {
   tags,
   isolate: false,
   execArgv,
@@ -56,14 +56,14 @@ const liveOptions = {
  */
 const ATTACK_TESTS = [
   "test/attack/**/*.test.ts",
-  "test/live/rights.test.ts",
-  "test/live/password.test.ts",
-  "test/live/alertmanager.test.ts",
+  "test/integration/acl-permissions.test.ts",
+  "test/integration/generated-password.test.ts",
+  "test/integration/alertmanager.test.ts",
   "test/docker/secured.test.ts",
 ];
 
 const UNIT_TESTS = ["src/**/*.test.ts", "test/*.test.ts"];
-const LIVE_TESTS = "test/live/**/*.test.ts";
+const INTEGRATION_TESTS = "test/integration/**/*.test.ts";
 const DOCKER_TESTS = "test/docker/**/*.test.ts";
 
 export default defineConfig({
@@ -72,7 +72,7 @@ export default defineConfig({
     projects: [
       // `make test` runs the next three projects as one, because each project starts its own workers and
       // transpiles and loads the sources again.
-      { test: { ...liveOptions, name: "all", include: [...UNIT_TESTS, LIVE_TESTS, DOCKER_TESTS] } },
+      { test: { ...processTestOptions, name: "all", include: [...UNIT_TESTS, INTEGRATION_TESTS, DOCKER_TESTS] } },
       {
         test: {
           name: "unit",
@@ -83,13 +83,13 @@ export default defineConfig({
           sequence: { groupOrder: 0 },
         },
       },
-      { test: { ...liveOptions, name: "live", include: [LIVE_TESTS] } },
+      { test: { ...processTestOptions, name: "integration", include: [INTEGRATION_TESTS] } },
       // Each test file gets its own Docker engine.
-      { test: { ...liveOptions, name: "docker", include: [DOCKER_TESTS] } },
+      { test: { ...processTestOptions, name: "docker", include: [DOCKER_TESTS] } },
       {
         // Run by `make test-kubernetes`. Requires a Kubernetes cluster that kubectl can reach.
         test: {
-          ...liveOptions,
+          ...processTestOptions,
           name: "kubernetes",
           include: ["test/kubernetes/**/*.test.ts"],
           fileParallelism: false, // a test may stop a Kubernetes node that all files share
@@ -101,7 +101,7 @@ export default defineConfig({
       // Run by `make attack` and `make soak`.
       {
         test: {
-          ...liveOptions,
+          ...processTestOptions,
           name: "attack",
           include: ATTACK_TESTS,
           maxWorkers: 1,

@@ -2,13 +2,13 @@ import { execFile, spawn } from "node:child_process";
 import { readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { parseBackupManifest, type BackupManifest } from "../src/operations/backup/manifest.ts";
-import { resolvePackageFile } from "../src/runtimes/state/package-root.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
+import { parseBackupManifest, type BackupManifest } from "../src/features/backup/backup-manifest.ts";
+import { resolvePackageFile } from "../src/runtimes/host/package-files.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
 import { measureLatencies, computeP99 } from "./latencies.ts";
-import { ManagedCluster } from "./managed.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
-import type { BenchContext } from "./scratch.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const MEGABYTE = 1024 * 1024;
 const CLI_PATH = resolvePackageFile("dist/vedette.js");

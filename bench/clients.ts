@@ -1,11 +1,11 @@
 import { Redis } from "ioredis";
 import { createSentinel } from "redis";
-import { systemClock } from "../src/clock.ts";
-import { sentinelConnector } from "../src/redis/connector/sentinel-connector.ts";
-import { createMeasurement, type Measurement, type MeasurementUnit } from "./figures.ts";
-import { WriteLoad } from "./load.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { systemClock } from "../src/base/clock.ts";
+import { sentinelConnector } from "../src/client/connector/sentinel-connector.ts";
+import { createMeasurement, type Measurement, type MeasurementUnit } from "./measurement.ts";
+import { WriteLoad } from "./write-load.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const FAULTS = ["kill", "hang", "switchover", "SENTINEL FAILOVER"] as const;
 type Fault = (typeof FAULTS)[number];

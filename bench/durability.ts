@@ -1,13 +1,13 @@
 import { Redis } from "ioredis";
-import { systemClock } from "../src/clock.ts";
-import { confirmedWrites } from "../src/redis/confirmed.ts";
-import { sentinelConnector } from "../src/redis/connector/sentinel-connector.ts";
-import { DURABILITY_LEVELS, type Durability } from "../src/topology/durability.ts";
-import { measureTimeUntil } from "./by-hand.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { WriteLoad, type WriteFunction } from "./load.ts";
-import { ManagedCluster, REDIS_NODE_COUNT } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { systemClock } from "../src/base/clock.ts";
+import { confirmedWrites } from "../src/client/confirmed-writes.ts";
+import { sentinelConnector } from "../src/client/connector/sentinel-connector.ts";
+import { DURABILITY_LEVELS, type Durability } from "../src/config/settings/durability.ts";
+import { measureTimeUntil } from "./unmanaged-cluster.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { WriteLoad, type WriteFunction } from "./write-load.ts";
+import { ManagedCluster, REDIS_NODE_COUNT } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const FAULTS = ["kill", "hang", "partition"] as const;
 type Fault = (typeof FAULTS)[number];

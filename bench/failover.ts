@@ -1,14 +1,14 @@
-import { systemClock, pollUntil } from "../src/clock.ts";
-import { requireNode, type Context } from "../src/operations/context.ts";
-import { observeCluster } from "../src/operations/look.ts";
-import { measureWriteGap } from "../src/operations/drill/failover-marks.ts";
-import { DrillObserver } from "../src/operations/drill/observer.ts";
-import { connect, type RedisConnection } from "../src/redis/client.ts";
+import { systemClock, pollUntil } from "../src/base/clock.ts";
+import { requireNode, type Context } from "../src/engine/context.ts";
+import { observeCluster } from "../src/engine/observe-cluster.ts";
+import { measureWriteGap } from "../src/features/drills/failover-timings.ts";
+import { DrillObserver } from "../src/features/drills/drill-observer.ts";
+import { connect, type RedisConnection } from "../src/redis/connection.ts";
 import { parseMasterAddress } from "../src/redis/sentinel-replies.ts";
-import type { RedisNode } from "../src/topology/model.ts";
-import { createMeasurement, median, type Measurement, type MeasurementTarget } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import type { RedisNode } from "../src/config/topology.ts";
+import { createMeasurement, median, type Measurement, type MeasurementTarget } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 /**
  * The published failover times are the median of at least this many runs, even if other benchmarks use fewer.

@@ -1,13 +1,13 @@
-import { KubernetesCluster, NODE_CONTROL_COMMAND } from "../test/kit/kubernetes-cluster.ts";
+import { KubernetesCluster, NODE_CONTROL_COMMAND } from "../test/support/kubernetes-cluster.ts";
 import {
   createClientPods,
   PodWriter,
   measureWritesDuring,
   measureWritesInNodeOutage,
   type PodWriteReport,
-} from "../test/kit/pod-writer.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import type { BenchContext } from "./scratch.ts";
+} from "../test/support/pod-writer.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 interface KubernetesRun {
   firstWriteMs: number;

@@ -1,5 +1,5 @@
-import { connect } from "../src/redis/client.ts";
-import type { ManagedCluster } from "./managed.ts";
+import { connect } from "../src/redis/connection.ts";
+import type { ManagedCluster } from "./managed-cluster.ts";
 
 /**
  * Alternates SET and GET on one connection until `activity` settles. Returns the latency of each command in

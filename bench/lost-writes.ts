@@ -1,8 +1,8 @@
-import { pollUntil } from "../src/clock.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
+import { pollUntil } from "../src/base/clock.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
-import type { BenchContext } from "./scratch.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const FAILOVER_TIMEOUT_MS = 60_000;
 const HEALTHY_TIMEOUT_MS = 300_000;

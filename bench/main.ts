@@ -3,27 +3,27 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
-import { benchSupervisorRestart } from "./adopted.ts";
+import { benchSupervisorRestart } from "./supervisor-restart.ts";
 import { benchBackup } from "./backup.ts";
 import { benchClients } from "./clients.ts";
 import { benchDurability } from "./durability.ts";
-import { benchClientGuides } from "./guides.ts";
+import { benchClientGuides } from "./client-guides.ts";
 import { benchFailover } from "./failover.ts";
-import { meetsTargets, type Measurement } from "./figures.ts";
+import { meetsTargets, type Measurement } from "./measurement.ts";
 import { benchKubernetes } from "./kubernetes.ts";
 import { benchLostWrites } from "./lost-writes.ts";
-import { benchConfigDryRun } from "./rehearsal.ts";
-import { renderResultsTable } from "./report.ts";
+import { benchConfigDryRun } from "./config-dry-run.ts";
+import { renderResultsTable } from "./results-table.ts";
 import { benchMonitoring } from "./monitoring.ts";
 import { benchRollingOperations } from "./rolling.ts";
-import { CleanupStack, type BenchContext } from "./scratch.ts";
-import { benchCliStartup } from "./status.ts";
-import { benchSupervisor } from "./steward.ts";
+import { CleanupStack, type BenchContext } from "./cleanup-stack.ts";
+import { benchCliStartup } from "./cli-startup.ts";
+import { benchSupervisor } from "./supervisor.ts";
 import { benchSwitchover } from "./switchover.ts";
 import { benchThroughput } from "./throughput.ts";
 import { benchTls } from "./tls.ts";
 import { benchUpAndDown } from "./up.ts";
-import { benchStaleMasterWrites } from "./woken.ts";
+import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 
 const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
   throughput: benchThroughput,

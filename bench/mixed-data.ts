@@ -1,4 +1,4 @@
-import { connect } from "../src/redis/client.ts";
+import { connect } from "../src/redis/connection.ts";
 import { getMemoryInfo, parseInfo } from "../src/redis/info.ts";
 
 /**

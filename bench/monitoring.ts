@@ -1,11 +1,11 @@
-import { systemClock } from "../src/clock.ts";
-import { requirePrometheus } from "../src/operations/monitoring/prometheus.ts";
-import { reservePorts } from "../src/runtimes/local/free-ports.ts";
-import { getProcessUsage } from "../src/runtimes/local/usage.ts";
-import { listAuxServices, getMonitoringUrl } from "../src/topology/companions.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { systemClock } from "../src/base/clock.ts";
+import { requirePrometheus } from "../src/features/monitoring/prometheus-api.ts";
+import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
+import { getProcessUsage } from "../src/runtimes/local/process-usage.ts";
+import { listAuxServices, getMonitoringUrl } from "../src/config/aux-services.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const MEGABYTE = 1024 * 1024;
 const SCRAPE_COUNT = 200;

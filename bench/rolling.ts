@@ -1,15 +1,15 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { pollUntil } from "../src/clock.ts";
+import { pollUntil } from "../src/base/clock.ts";
 import { NO_CREDENTIALS } from "../src/redis/access.ts";
-import { reservePorts } from "../src/runtimes/local/free-ports.ts";
-import { requireBinary } from "../src/runtimes/state/binaries.ts";
-import { installFakeNextVersion } from "../test/kit/next-version.ts";
-import { StandaloneServer } from "../test/kit/old-server.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { ManagedCluster, PORTS_PER_CLUSTER } from "./managed.ts";
+import { reservePorts } from "../src/runtimes/local/port-reservation.ts";
+import { requireBinary } from "../src/runtimes/host/binaries.ts";
+import { installFakeNextVersion } from "../test/support/fake-next-version.ts";
+import { StandaloneServer } from "../test/support/standalone-server.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { ManagedCluster, PORTS_PER_CLUSTER } from "./managed-cluster.ts";
 import { fillWithMixedData } from "./mixed-data.ts";
-import type { BenchContext } from "./scratch.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 import { StickyLoad } from "./sticky-load.ts";
 import { waitUntilServerIdle } from "./throughput.ts";
 

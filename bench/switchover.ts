@@ -1,10 +1,10 @@
-import { systemClock, pollUntil } from "../src/clock.ts";
-import { listConvergenceIssues } from "../src/cluster/settled.ts";
-import { connect } from "../src/redis/client.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
+import { systemClock, pollUntil } from "../src/base/clock.ts";
+import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import { connect } from "../src/redis/connection.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
 import { StickyLoad } from "./sticky-load.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const CLIENT_COUNT = 4;
 /**

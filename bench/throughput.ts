@@ -2,12 +2,12 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { NO_CREDENTIALS, type ConnectionCredentials } from "../src/redis/access.ts";
-import { connect } from "../src/redis/client.ts";
-import { renderRedisConf } from "../src/render/redis-conf.ts";
-import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./by-hand.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { connect } from "../src/redis/connection.ts";
+import { renderRedisConf } from "../src/render/redis/redis-conf.ts";
+import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./unmanaged-cluster.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 const VALUE_BYTES = 64;
 const KEYSPACE_SIZE = 100_000;

@@ -1,8 +1,8 @@
-import { buildRedisCliTlsArgs } from "../src/render/start-facts.ts";
-import { getTlsFiles } from "../src/topology/security.ts";
-import { createMeasurement, type Measurement } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { buildRedisCliTlsArgs } from "../src/render/node-start-env.ts";
+import { getTlsFiles } from "../src/config/settings/security-settings.ts";
+import { createMeasurement, type Measurement } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 import { THROUGHPUT_CASES, sampleThroughput, type BenchServer } from "./throughput.ts";
 
 /**

@@ -1,12 +1,12 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { listConvergenceIssues } from "../src/cluster/settled.ts";
-import type { Topology } from "../src/topology/model.ts";
-import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./by-hand.ts";
-import { createMeasurement, type Measurement, type MeasurementTarget } from "./figures.ts";
-import { ManagedCluster } from "./managed.ts";
-import type { BenchContext } from "./scratch.ts";
+import { listConvergenceIssues } from "../src/cluster/convergence.ts";
+import type { Topology } from "../src/config/topology.ts";
+import { UnmanagedCluster, measureTimeUntil, type UnmanagedServer } from "./unmanaged-cluster.ts";
+import { createMeasurement, type Measurement, type MeasurementTarget } from "./measurement.ts";
+import { ManagedCluster } from "./managed-cluster.ts";
+import type { BenchContext } from "./cleanup-stack.ts";
 
 /**
  * The longest time recorded for a startup, in ms; slower runs count as this value. The unmanaged cluster may

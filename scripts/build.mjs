@@ -19,12 +19,12 @@ const stampFile = join(dist, ".stamp");
 // remove code that a running supervisor needs. Each program initializes only the modules that it imports. A program
 // that runs to completion exports a promise, which its loader in `bundlePrograms` awaits.
 const programs = {
-  vedette: "src/cli/bin.ts",
-  "kubectl-vedette": "src/cli/kubectl-main.ts",
-  steward: "src/cli/steward-main.ts",
-  console: "src/cli/console-main.ts",
-  pod: "src/cli/pod-main.ts",
-  guide: "src/cli/guide-main.ts",
+  vedette: "src/bin/vedette.ts",
+  "kubectl-vedette": "src/bin/kubectl-vedette.ts",
+  steward: "src/bin/supervisor.ts",
+  console: "src/bin/console.ts",
+  pod: "src/bin/pod.ts",
+  guide: "src/bin/role-labeler.ts",
 };
 
 // Some bundled packages are CommonJS. They use require() for built-in modules and __filename for unique temporary file

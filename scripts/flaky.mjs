@@ -2,7 +2,7 @@
 // passed on retry.
 //
 // Usage: FLAKY_RUNS=5 node scripts/flaky.mjs [vitest arguments]
-// Without --project it runs the live tests. Exits with 1 if a run failed. Timeouts that passed on retry do not count.
+// Without --project it runs the integration tests. Exits with 1 if a run failed. Timeouts that passed on retry do not count.
 import { fork, spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
@@ -60,7 +60,7 @@ function main(cliArgs) {
   }
   const args = cliArgs.some((each) => each.startsWith("--project"))
     ? cliArgs
-    : ["--project", "live", ...cliArgs];
+    : ["--project", "integration", ...cliArgs];
   const directory = mkdtempSync(join(tmpdir(), "vedette-flaky-"));
   const loadProcesses = Array.from({ length: availableParallelism() }, () => fork(self, [BUSY_FLAG]));
   const summaries = [];

@@ -5,14 +5,14 @@ import { stripVTControlCharacters } from "node:util";
 const MAX_ERROR_LENGTH = 200;
 
 /** Only tests that start real processes can time out because the machine is busy. */
-const RETRYABLE_FILES = /^test\/(live|docker|attack)\//;
+const RETRYABLE_FILES = /^test\/(integration|docker|attack)\//;
 /** Timeouts in more files than this point to a defect, not to a busy machine. */
 const MAX_RETRIED_FILES = 8;
 
 const isFailed = ({ status }) => status === "failed";
 const isWaitTimeout = ({ name }) => name === "WaitTimeoutError";
 
-/** Returns the files in which every error is a `WaitTimeoutError` (test/kit/wait-timeout.ts). */
+/** Returns the files in which every error is a `WaitTimeoutError` (test/support/wait-timeout.ts). */
 export function selectRetries({ outcomes }) {
   const failed = (outcomes ?? []).filter(isFailed);
   const hasOnlyTimeouts = (file) =>

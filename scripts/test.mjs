@@ -2,7 +2,7 @@
 //
 // Usage: node scripts/test.mjs [--lint] [vitest arguments]
 //   --lint  also runs `npm run lint`; a lint error counts as one failure.
-// Without --project it runs the unit, live and Docker tests. Tests tagged `extended` are skipped unless TEST_ALL=1.
+// Without --project it runs the unit, integration and Docker tests. Tests tagged `extended` are skipped unless TEST_ALL=1.
 // A file whose only failures are wait timeouts runs once more, alone. Any other failure fails the run.
 // With TEST_SUMMARY_FILE, the summary is also written to that file, and as JSON to the same name plus `.json`.
 import { spawn } from "node:child_process";

@@ -1,18 +1,18 @@
 export type { Finding } from "./cluster/finding.ts";
 export type { Address } from "./cluster/snapshot.ts";
 export type { NamedAddress, NodeJson, SentinelJson, StatusJson } from "./cluster/status-json.ts";
-export { UsageError, VedetteError } from "./errors.ts";
-export type { Cluster, Master, RunningCluster } from "./library/cluster.ts";
-export { openCluster } from "./library/open-cluster.ts";
-export { startCluster, type StartOptions } from "./library/start-cluster.ts";
+export { UsageError, VedetteError } from "./base/errors.ts";
+export type { Cluster, Master, RunningCluster } from "./client/cluster-api.ts";
+export { openCluster } from "./client/open-cluster.ts";
+export { startCluster, type StartOptions } from "./client/start-cluster.ts";
 export {
   confirmedWrites,
   replicasToConfirm,
   type Confirm,
   type Confirmation,
   type ConfirmedOptions,
-} from "./redis/confirmed.ts";
-export { sentinelConnector, type FollowingOptions } from "./redis/connector/sentinel-connector.ts";
-export type { NatMap, SentinelSettings } from "./redis/connector/settings.ts";
-export { loadTopology } from "./topology/load.ts";
-export type { NodeId, ResolvedTopology, Topology } from "./topology/model.ts";
+} from "./client/confirmed-writes.ts";
+export { sentinelConnector, type FollowingOptions } from "./client/connector/sentinel-connector.ts";
+export type { NatMap, SentinelSettings } from "./client/connector/connector-settings.ts";
+export { loadTopology } from "./config/load-topology.ts";
+export type { NodeId, ResolvedTopology, Topology } from "./config/topology.ts";

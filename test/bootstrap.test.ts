@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, test } from "vitest";
-import { pollUntil } from "../src/clock.ts";
+import { pollUntil } from "../src/base/clock.ts";
 
 // The script runs with an isolated PATH that contains a few basic tools and stubs that record their calls.
 // Nothing is installed, started or stopped on the real host.

@@ -1,10 +1,13 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { COMMANDS } from "../src/cli/commands.ts";
-import { CLIENT_SNIPPETS } from "../src/render/clients/catalog.ts";
-import { buildClientConnectionConfig, getInitialClientAddresses } from "../src/render/clients/cluster.ts";
-import { loadTopology } from "../src/topology/load.ts";
-import { readGuideExamples } from "./kit/guides.ts";
+import { CLIENT_SNIPPETS } from "../src/features/connect/snippets/client-snippets.ts";
+import {
+  buildClientConnectionConfig,
+  getInitialClientAddresses,
+} from "../src/features/connect/snippets/client-config.ts";
+import { loadTopology } from "../src/config/load-topology.ts";
+import { readGuideExamples } from "./support/client-guides.ts";
 import { formatMarkdown } from "./markdown.ts";
 
 const FILE = "docs/clients.md";

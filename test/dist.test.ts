@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { copyPackageTo } from "./kit/cli.ts";
+import { copyPackageTo } from "./support/cli.ts";
 
 let dir: string;
 let vedette: string;

@@ -2,12 +2,12 @@ import { execFile as execFileCallback } from "node:child_process";
 import { posix } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { createSilentIo } from "./kit/cli.ts";
+import { createSilentIo } from "./support/cli.ts";
 import { COMMANDS } from "../src/cli/commands.ts";
 import { runCli } from "../src/cli/main.ts";
 import { findInvocations } from "./commands-in-docs.ts";
 import { parseMarkdownPage, type CodeSnippet, type MarkdownPage } from "./markdown.ts";
-import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repository.ts";
+import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 
 const execFile = promisify(execFileCallback);
 const pages = new Map(

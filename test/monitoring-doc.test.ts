@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { parser } from "@prometheus-io/lezer-promql";
 import { describe, expect, it } from "vitest";
-import { buildAlertRules } from "../src/render/alert-rules.ts";
-import { DASHBOARD_DEFINITIONS } from "../src/render/dashboards/catalog.ts";
-import { buildRecordingRules } from "../src/render/recording-rules.ts";
-import { SupervisorMetrics } from "../src/steward/metrics.ts";
-import { ALERT_DEFAULTS } from "../src/topology/alerts.ts";
-import { loadTopology } from "../src/topology/load.ts";
+import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
+import { DASHBOARD_DEFINITIONS } from "../src/render/monitoring/dashboards/dashboard-catalog.ts";
+import { buildRecordingRules } from "../src/render/monitoring/recording-rules.ts";
+import { SupervisorMetrics } from "../src/features/monitoring/supervisor-metrics.ts";
+import { ALERT_DEFAULTS } from "../src/config/settings/alert-defaults.ts";
+import { loadTopology } from "../src/config/load-topology.ts";
 import { formatMarkdown } from "./markdown.ts";
 
 const FILE = "docs/monitoring.md";

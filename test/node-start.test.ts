@@ -13,14 +13,14 @@ import {
 import { endianness, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { systemClock, pollUntil } from "../src/clock.ts";
-import { getBootId, getProcessIdentity } from "../src/runtimes/state/identity.ts";
-import { getStatePaths, type StatePaths } from "../src/runtimes/state/paths.ts";
-import { renderStartEnv } from "../src/runtimes/local/next-start.ts";
-import { canReplaceMaster } from "../src/cluster/replaceable.ts";
+import { systemClock, pollUntil } from "../src/base/clock.ts";
+import { getBootId, getProcessIdentity } from "../src/state/process-identity.ts";
+import { getStatePaths, type StatePaths } from "../src/state/state-paths.ts";
+import { renderStartEnv } from "../src/runtimes/local/start-files.ts";
+import { canReplaceMaster } from "../src/cluster/failover-readiness.ts";
 import type { Snapshot } from "../src/cluster/snapshot.ts";
-import type { RedisNode, Topology } from "../src/topology/model.ts";
-import { buildDefaultCluster } from "./kit/cluster.ts";
+import type { RedisNode, Topology } from "../src/config/topology.ts";
+import { buildDefaultCluster } from "./support/cluster-builder.ts";
 
 // Tests safe start with stub binaries: `redis-cli` replies from files, and `redis-server` records its
 // arguments and sleeps. The name of the test directory contains characters that need quoting in shells and

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { TEST_START_ORDER } from "./order.ts";
-import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repository.ts";
+import { TEST_START_ORDER } from "./test-order.ts";
+import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 import {
   checkFileLength,
   checkImportLayers,
@@ -65,12 +65,22 @@ describe("source rules", () => {
     ["an unknown top-level module", checkImportLayers, "src/helpers/a.ts", ""],
     ["I/O in a pure file", checkPurity, "src/render/a.ts", 'import { readFile } from "node:fs/promises";'],
     ["a clock in a pure file", checkPurity, "src/topology/a.ts", "const now = Date.now();"],
-    ["the current date in a pure file", checkPurity, "src/cluster/findings.ts", "const now = new Date();"],
-    ["the environment in a pure file", checkPurity, "src/cluster/can.ts", "const home = process.env;"],
+    [
+      "the current date in a pure file",
+      checkPurity,
+      "src/cluster/evaluate-findings.ts",
+      "const now = new Date();",
+    ],
+    [
+      "the environment in a pure file",
+      checkPurity,
+      "src/cluster/check-preconditions.ts",
+      "const home = process.env;",
+    ],
     [
       "an import of an impure project file",
       checkPurity,
-      "src/operations/plans/plan-up.ts",
+      "src/features/lifecycle/plan-up.ts",
       'import { x } from "../../redis/client.ts";',
     ],
     [

@@ -1,12 +1,12 @@
 import { posix } from "node:path";
 import { describe, expect, it, test } from "vitest";
-import { buildAlertRules } from "../src/render/alert-rules.ts";
-import { renderPrometheusRules } from "../src/render/prometheus.ts";
-import { ALERT_NAMES } from "../src/topology/alerts.ts";
-import { parseTopology } from "../src/topology/load.ts";
+import { buildAlertRules } from "../src/render/monitoring/alert-rules.ts";
+import { renderPrometheusRules } from "../src/render/monitoring/prometheus-config.ts";
+import { ALERT_NAMES } from "../src/config/settings/alert-defaults.ts";
+import { parseTopology } from "../src/config/load-topology.ts";
 import { findInvocations } from "./commands-in-docs.ts";
 import { parseMarkdownPage, type CodeSnippet } from "./markdown.ts";
-import { repoFiles, readRepoFile } from "./repository.ts";
+import { repoFiles, readRepoFile } from "./repo-files.ts";
 
 const RUNBOOK_DIR = "docs/runbooks";
 const INCIDENTS = [

@@ -254,7 +254,7 @@ const impureProperties = /^(Date\.now|Math\.random|performance\.now|process\..*)
 
 function isImpureImport({ specifier, target, typeOnly }: SourceImport): boolean {
   if (typeOnly) return false;
-  if (target !== null) return !isPureFile(target) && target !== "src/errors.ts";
+  if (target !== null) return !isPureFile(target) && target !== "src/base/errors.ts";
   return specifier.startsWith("node:") ? !pureNodeModules.has(specifier) : impurePackages.has(specifier);
 }
 

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { formatSummary, selectRetries, summarize, type Outcome, type Run } from "../scripts/test-report.mjs";
 
-const LIVE_FILE = "test/live/a.test.ts";
+const LIVE_FILE = "test/integration/a.test.ts";
 const TIMEOUT = { name: "WaitTimeoutError", message: "not settled:\nlogs", line: 12 };
 const LOST_WRITE = { name: "AssertionError", message: "expected [ 7 ] to equal []", line: 20 };
 
@@ -20,7 +20,7 @@ function createRun(...outcomes: Outcome[]): Run {
 const getSummaryLines = (first: Run, retry: Run | null = null) => formatSummary(summarize(first, retry));
 
 describe("selectRetries", () => {
-  it("selects a live file whose only errors are wait timeouts", () => {
+  it("selects an integration test file whose only errors are wait timeouts", () => {
     expect(
       selectRetries(
         createRun(createOutcome("a", [TIMEOUT]), createOutcome(null, [TIMEOUT]), createOutcome("b")),
@@ -39,7 +39,7 @@ describe("selectRetries", () => {
     ["a timeout in a unit test", [createOutcome("a", [TIMEOUT], "src/a.test.ts")]],
     [
       "timeouts in many files",
-      Array.from({ length: 9 }, (_, n) => createOutcome("a", [TIMEOUT], `test/live/${n}.test.ts`)),
+      Array.from({ length: 9 }, (_, n) => createOutcome("a", [TIMEOUT], `test/integration/${n}.test.ts`)),
     ],
   ])("selects nothing after %s", (_, outcomes) => {
     expect(selectRetries(createRun(...outcomes))).toEqual([]);
@@ -100,12 +100,12 @@ describe("the summary", () => {
 it("scripts/test.mjs retries a wait timeout, but not an assertion that would pass the second time", () => {
   const root = mkdtempSync(join(tmpdir(), "vedette-gate-"));
   onTestFinished(() => rmSync(root, { recursive: true }));
-  mkdirSync(join(root, "test/live"), { recursive: true });
+  mkdirSync(join(root, "test/integration"), { recursive: true });
   const writeTest = (name: string, body: string) =>
     writeFileSync(
-      join(root, `test/live/${name}.test.ts`),
+      join(root, `test/integration/${name}.test.ts`),
       `import { existsSync, writeFileSync } from "node:fs";
-      import { WaitTimeoutError } from ${JSON.stringify(resolve("test/kit/wait-timeout.ts"))};
+      import { WaitTimeoutError } from ${JSON.stringify(resolve("test/support/wait-timeout.ts"))};
       const marker = ${JSON.stringify(join(root, name))};
       const isFirstRun = !existsSync(marker);
       writeFileSync(marker, "");
@@ -128,10 +128,10 @@ it("scripts/test.mjs retries a wait timeout, but not an assertion that would pas
 
   expect(status).toBe(1);
   expect(stdout.match(/^(?:RETRIED|FAILED) [^:]+/gm)?.toSorted()).toEqual([
-    "FAILED test/live/cleanup.test.ts",
-    "FAILED test/live/cleanup.test.ts",
-    "FAILED test/live/lost.test.ts",
-    "RETRIED test/live/setup.test.ts",
+    "FAILED test/integration/cleanup.test.ts",
+    "FAILED test/integration/cleanup.test.ts",
+    "FAILED test/integration/lost.test.ts",
+    "RETRIED test/integration/setup.test.ts",
   ]);
   expect(stdout).toMatch(/\n1 passed, 3 failed, 0 skipped\n$/);
 });

@@ -1,6 +1,11 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { SECURITY_MODES, THREAT_MATRIX, type Attacker, type SecurityModeName } from "./kit/threats.ts";
+import {
+  SECURITY_MODES,
+  THREAT_MATRIX,
+  type Attacker,
+  type SecurityModeName,
+} from "./support/threat-model.ts";
 import { formatMarkdown } from "./markdown.ts";
 
 const FILE = "docs/security.md";

@@ -1,4 +1,4 @@
-{{- /* Changes that `vedette up` would refuse or prepare (src/runtimes/kubernetes/data-nodes.ts), as far as Kubernetes can be asked what runs. */}}
+{{- /* Changes that `vedette up` would refuse or prepare (src/runtimes/kubernetes/deployment-checks.ts), as far as Kubernetes can be asked what runs. */}}
 {{- $v := include "vedette.values" . | fromJson }}
 {{- $in := .Release.Namespace }}
 {{- $had := lookup "apps/v1" "StatefulSet" $in (printf "%s-redis" $v.name) | dig "spec" "replicas" 0 | int }}

@@ -1,5 +1,5 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { tryOrNull } from "../errors.ts";
+import { tryOrNull } from "../base/errors.ts";
 
 /** A certificate and its private key, in PEM format. */
 export interface PemKeyPair {

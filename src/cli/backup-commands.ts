@@ -1,4 +1,4 @@
-import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "./command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 
 const TO_OPTION = [
   "--to <place>",
@@ -24,7 +24,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/backup.ts")).runBackupCommand,
+    load: async () => (await import("../features/backup/backup-command.ts")).runBackupCommand,
   },
   {
     usage: "backup list",
@@ -34,49 +34,49 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       TO_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupListCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupListCommand,
   },
   {
     usage: "backup archive",
     summary: "add what is new in append-only files to the archive, as the steward does all the time",
     options: [TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/backup-archive.ts")).runBackupArchiveCommand,
+    load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
   },
   {
     usage: "backup show <id>",
     summary: "one backup: where it is from and what is in it; latest is the newest good one",
     options: [TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupShowCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupShowCommand,
   },
   {
     usage: "backup verify [ids...]",
     summary: "load backups into a server of their own and compare them with their source",
     options: [["--all", "every one"], FULL_OPTION, IDENTITY_OPTION, TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/backup.ts")).runBackupVerifyCommand,
+    load: async () => (await import("../features/backup/backup-command.ts")).runBackupVerifyCommand,
   },
   {
     usage: "backup prune",
     summary: "show which backups may go and why the others stay",
     options: [["--apply", "delete those that may go"], TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupPruneCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupPruneCommand,
   },
   {
     usage: "backup delete <ids...>",
     summary: "delete backups; not the last good one",
     options: [["--force", "even the last good one"], TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupDeleteCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupDeleteCommand,
   },
   {
     usage: "backup release <ids...>",
     summary: "let backups go that are kept since many keys went after them: it was meant so",
     options: [TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupReleaseCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
   {
     usage: "backup adopt <name>",
     summary: "make what a lost cluster has left this cluster's own, as backup list names it",
     options: [TO_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/kept-backups.ts")).runBackupAdoptCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupAdoptCommand,
   },
   {
     usage: "restore [id]",
@@ -101,6 +101,6 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/restore.ts")).runRestoreCommand,
+    load: async () => (await import("../features/backup/restore/restore-command.ts")).runRestoreCommand,
   },
 ]);

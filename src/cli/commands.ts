@@ -1,8 +1,8 @@
 import { BACKUP_COMMANDS } from "./backup-commands.ts";
-import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CommandSpec } from "./command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup, type CommandSpec } from "../terminal/command.ts";
 import { SECURITY_COMMANDS } from "./security-commands.ts";
 import { TESTING_COMMANDS } from "./testing-commands.ts";
-import { MONITORING_COMMANDS } from "./watching-commands.ts";
+import { MONITORING_COMMANDS } from "./monitoring-commands.ts";
 
 const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
@@ -17,14 +17,14 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/up.ts")).runUpCommand,
+    load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
   },
   {
     usage: "down",
     summary: "stop everything, keep all data",
     common: true,
     options: [["--force", "kill instead of stopping cleanly"], DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/down.ts")).runDownCommand,
+    load: async () => (await import("../features/lifecycle/down-command.ts")).runDownCommand,
   },
   {
     usage: "restart [node]",
@@ -38,7 +38,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/restart.ts")).runRestartCommand,
+    load: async () => (await import("../features/lifecycle/restart-command.ts")).runRestartCommand,
   },
   {
     usage: "upgrade",
@@ -53,7 +53,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/upgrade.ts")).runUpgradeCommand,
+    load: async () => (await import("../features/upgrade/upgrade-command.ts")).runUpgradeCommand,
   },
   {
     usage: "start <node>",
@@ -63,13 +63,13 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/one-node.ts")).runStartCommand,
+    load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStartCommand,
   },
   {
     usage: "stop <node>",
     summary: "stop one node and keep it stopped",
     options: [["--force", "kill it"], DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/one-node.ts")).runStopCommand,
+    load: async () => (await import("../features/lifecycle/start-stop-command.ts")).runStopCommand,
   },
   {
     usage: "pause",
@@ -80,7 +80,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/pause.ts")).runPauseCommand,
+    load: async () => (await import("../features/failover/pause/pause-command.ts")).runPauseCommand,
   },
   {
     usage: "resume",
@@ -90,7 +90,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/pause.ts")).runResumeCommand,
+    load: async () => (await import("../features/failover/pause/pause-command.ts")).runResumeCommand,
   },
   {
     usage: "reinit <node>",
@@ -100,7 +100,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/reinit.ts")).runReinitCommand,
+    load: async () => (await import("../features/lifecycle/reinit-command.ts")).runReinitCommand,
   },
   {
     usage: "reset",
@@ -110,7 +110,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/reset.ts")).runResetCommand,
+    load: async () => (await import("../features/failover/reset-command.ts")).runResetCommand,
   },
   {
     usage: "switchover",
@@ -122,7 +122,8 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/switchover.ts")).runSwitchoverCommand,
+    load: async () =>
+      (await import("../features/failover/switchover/switchover-command.ts")).runSwitchoverCommand,
   },
   {
     usage: "adopt [server]",
@@ -137,13 +138,13 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/adopt.ts")).runAdoptCommand,
+    load: async () => (await import("../features/adopt/adopt-command.ts")).runAdoptCommand,
   },
   {
     usage: "clean",
     summary: "stop everything and delete all data and state",
     options: [DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/down.ts")).runCleanCommand,
+    load: async () => (await import("../features/lifecycle/down-command.ts")).runCleanCommand,
   },
   {
     usage: "service install",
@@ -153,7 +154,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--user", "a unit of the user's own systemd"],
       ["-o, --out <dir>", "only write the unit there (for images and packages)"],
     ],
-    load: async () => (await import("./commands/service.ts")).runServiceInstallCommand,
+    load: async () => (await import("../features/lifecycle/service-command.ts")).runServiceInstallCommand,
   },
 ]);
 
@@ -162,13 +163,13 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
     usage: "connect [node]",
     summary: "redis-cli on a node; behind `--`, a command for it",
     options: [["--role <role>", "`master`, or `replica` for the replica that lags least"]],
-    load: async () => (await import("./commands/connect.ts")).runConnectCommand,
+    load: async () => (await import("../features/connect/connect-command.ts")).runConnectCommand,
   },
   {
     usage: "connect-master",
     summary: "redis-cli on the master that the Sentinels name",
     common: true,
-    load: async () => (await import("./commands/connect.ts")).runConnectMasterCommand,
+    load: async () => (await import("../features/connect/connect-command.ts")).runConnectMasterCommand,
   },
   {
     usage: "connect-info",
@@ -177,7 +178,7 @@ const CONNECTION_COMMANDS = defineCommandGroup("Connecting", [
       ["--client <name>", "ioredis, node-redis, redis-py, jedis, lettuce, go-redis, cli or url"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/connect-info.ts")).runConnectInfoCommand,
+    load: async () => (await import("../features/connect/connect-info-command.ts")).runConnectInfoCommand,
   },
 ]);
 
@@ -192,13 +193,13 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
       ["--forget", "delete them for good"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/lost-writes.ts")).runLostWritesCommand,
+    load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,
   },
   {
     usage: "flush-all",
     summary: "delete all keys",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/flush-all.ts")).runFlushAllCommand,
+    load: async () => (await import("../features/lifecycle/flush-all-command.ts")).runFlushAllCommand,
   },
 ]);
 
@@ -214,13 +215,13 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ],
       ["--force", "replace a file that is there"],
     ],
-    load: async () => (await import("./commands/init.ts")).runInitCommand,
+    load: async () => (await import("../features/configuration/init-command.ts")).runInitCommand,
   },
   {
     usage: "validate",
     summary: "check vedette.yaml, and have a real server try it",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/validate.ts")).runValidateCommand,
+    load: async () => (await import("../features/configuration/validate-command.ts")).runValidateCommand,
   },
   {
     usage: "render",
@@ -231,24 +232,24 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
       ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
       DRY_RUN_OPTION,
     ],
-    load: async () => (await import("./commands/render.ts")).runRenderCommand,
+    load: async () => (await import("./render-command.ts")).runRenderCommand,
   },
   {
     usage: "config show",
     summary: "every key's value and where it comes from",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/config-show.ts")).runConfigShowCommand,
+    load: async () => (await import("../features/configuration/config-show-command.ts")).runConfigShowCommand,
   },
   {
     usage: "version",
     summary: "the versions of Vedette, Node.js and Redis",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/version.ts")).runVersionCommand,
+    load: async () => (await import("./version-command.ts")).runVersionCommand,
   },
   {
     usage: "completion [shell]",
     summary: "tab completion for bash, zsh, fish or powershell",
-    load: async () => (await import("./commands/completion.ts")).runCompletionCommand,
+    load: async () => (await import("./completion-command.ts")).runCompletionCommand,
   },
 ]);
 

@@ -1,12 +1,12 @@
 import { RootCommand, type Command } from "@bomb.sh/tab";
-import { DRILL_SCENARIOS } from "../operations/drill/scenarios.ts";
-import { CLIENT_SNIPPETS } from "../render/clients/catalog.ts";
-import { loadUntrustedTopology } from "../topology/load.ts";
-import { RUNTIME_KINDS } from "../topology/settings.ts";
-import type { CommandSpec, Invocation } from "./command.ts";
+import { DRILL_SCENARIOS } from "../features/drills/drill-scenarios.ts";
+import { CLIENT_SNIPPETS } from "../features/connect/snippets/client-snippets.ts";
+import { loadUntrustedTopology } from "../config/load-topology.ts";
+import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
+import type { CommandSpec, Invocation } from "../terminal/command.ts";
 import { COMMANDS } from "./commands.ts";
-import { tryOrNull } from "../errors.ts";
-import { tryReadDir } from "../runtimes/file-reads.ts";
+import { tryOrNull } from "../base/errors.ts";
+import { tryReadDir } from "../base/file-reads.ts";
 
 /** Completion values that depend on the topology or the working directory. */
 export interface CompletionCandidates {

@@ -2,11 +2,11 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { createSilentIo } from "../../test/kit/cli.ts";
-import { VedetteError } from "../errors.ts";
+import { createSilentIo } from "../../test/support/cli.ts";
+import { VedetteError } from "../base/errors.ts";
 import { COMMANDS } from "./commands.ts";
-import type { Invocation } from "./command.ts";
-import { confirmAction, printJson, type Io } from "./io.ts";
+import type { Invocation } from "../terminal/command.ts";
+import { confirmAction, printJson, type Io } from "../terminal/io.ts";
 import { runCli } from "./main.ts";
 
 let stdout: string;
@@ -199,7 +199,7 @@ describe("confirmation prompts", () => {
 
   it("confirms only if the user types the exact cluster name", async () => {
     const answers = ["mymaster", "MYMASTER", null, "no"];
-    vi.doMock("./prompts.ts", () => ({
+    vi.doMock("../terminal/prompts.ts", () => ({
       promptYesNo: async () => false,
       promptText: async () => answers.shift(),
     }));
@@ -209,7 +209,7 @@ describe("confirmation prompts", () => {
     expect(await confirmAction(interactiveIo, false, nameQuestion, "mymaster")).toBe(false);
     expect(await confirmAction(interactiveIo, true, terminalOnlyQuestion, "mymaster")).toBe(false);
     expect(await confirmAction(interactiveIo, false, yesNoQuestion, "mymaster")).toBe(false);
-    vi.doUnmock("./prompts.ts");
+    vi.doUnmock("../terminal/prompts.ts");
   });
 });
 

@@ -1,11 +1,11 @@
 import { CommanderError } from "commander";
-import { getErrorCode, describeError, UsageError, VedetteError } from "../errors.ts";
-import { OwnerSwitchRequiredError } from "../topology/ownership.ts";
-import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "./command.ts";
-import type { Io } from "./io.ts";
-import { sanitizeOutput } from "./print/colours.ts";
-import { isStartedByMake, prefixCommandsWithNpx } from "./with-make.ts";
-import { buildArgumentParser, splitArguments, toUsageError } from "./program.ts";
+import { getErrorCode, describeError, UsageError, VedetteError } from "../base/errors.ts";
+import { OwnerSwitchRequiredError } from "../config/file-ownership.ts";
+import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
+import type { Io } from "../terminal/io.ts";
+import { sanitizeOutput } from "../terminal/colors.ts";
+import { isStartedByMake, prefixCommandsWithNpx } from "./npx-hints.ts";
+import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2
@@ -67,7 +67,7 @@ async function runLocallyOrRemotely(
     return await run(invocation);
   } catch (error) {
     if (!(error instanceof RemoteExecutionRequired)) throw error;
-    const { runKubernetesCommand } = await import("./kubernetes/from-outside.ts");
+    const { runKubernetesCommand } = await import("../features/kubernetes/remote-command.ts");
     return runKubernetesCommand({ ...invocation, topology: error.topology }, argv);
   }
 }

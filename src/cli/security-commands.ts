@@ -1,4 +1,4 @@
-import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "./command.ts";
+import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 
 /** The commands that manage certificates, passwords and ACLs. */
 export const SECURITY_COMMANDS = defineCommandGroup("Security", [
@@ -6,13 +6,13 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     usage: "certs show",
     summary: "show the certificates, and until when they are valid",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).runCertsShowCommand,
+    load: async () => (await import("../features/security/certs-command.ts")).runCertsShowCommand,
   },
   {
     usage: "certs renew",
     summary: "make new certificates and bring them into force while the cluster runs",
     options: [DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).runCertsRenewCommand,
+    load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
   {
     usage: "rotate password",
@@ -23,19 +23,19 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/rotate.ts")).runRotatePasswordCommand,
+    load: async () => (await import("./rotate-command.ts")).runRotatePasswordCommand,
   },
   {
     usage: "rotate finish",
     summary: "take old passwords away once nobody uses them, or go on with a rotation that was cut short",
     options: [["--force", "although somebody may still use them"], JSON_OPTION],
-    load: async () => (await import("./commands/rotate.ts")).runRotateFinishCommand,
+    load: async () => (await import("./rotate-command.ts")).runRotateFinishCommand,
   },
   {
     usage: "rotate certs",
     summary: "as `certs renew`",
     options: [DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("./commands/certs.ts")).runCertsRenewCommand,
+    load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
   {
     usage: "acl",
@@ -44,6 +44,6 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       ["--allow-scripts", "give the application its scripts back, which it lost since some did not end"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/acl.ts")).runAclCommand,
+    load: async () => (await import("../features/security/acl-command.ts")).runAclCommand,
   },
 ]);

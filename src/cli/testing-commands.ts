@@ -1,4 +1,4 @@
-import { JSON_OPTION, defineCommandGroup } from "./command.ts";
+import { JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 
 /** The commands that test replication, failover and performance. */
 export const TESTING_COMMANDS = defineCommandGroup("Testing", [
@@ -6,13 +6,14 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
     usage: "test-replication",
     summary: "write on the master, read on every replica, say how long each took",
     options: [JSON_OPTION],
-    load: async () => (await import("./commands/test-replication.ts")).runTestReplicationCommand,
+    load: async () =>
+      (await import("../features/drills/test-replication-command.ts")).runTestReplicationCommand,
   },
   {
     usage: "test-failover",
     summary: "make the master fail and watch the Sentinels move it",
     options: [["--fault <fault>", "kill, stop or hang (default kill)"], JSON_OPTION],
-    load: async () => (await import("./commands/test-failover.ts")).runTestFailoverCommand,
+    load: async () => (await import("../features/drills/test-failover-command.ts")).runTestFailoverCommand,
   },
   {
     usage: "drill [scenario]",
@@ -25,7 +26,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
       ["--report <file>", "write a report to be looked at: one HTML file"],
       ["--json <file>", "write all figures as JSON, - for standard output (see docs/json-output.md)"],
     ],
-    load: async () => (await import("./commands/drill.ts")).runDrillCommand,
+    load: async () => (await import("../features/drills/drill-command.ts")).runDrillCommand,
   },
   {
     usage: "benchmark",
@@ -39,6 +40,6 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
       ["-t, --tests <names>", "set,get,incr,lpush,rpush,hset,sadd,ping (default set,get)"],
       JSON_OPTION,
     ],
-    load: async () => (await import("./commands/benchmark.ts")).runBenchmarkCommand,
+    load: async () => (await import("../features/drills/benchmark/benchmark-command.ts")).runBenchmarkCommand,
   },
 ]);

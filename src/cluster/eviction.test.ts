@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTopology } from "../topology/load.ts";
+import { parseTopology } from "../config/load-topology.ts";
 import { sortChangesToAvoidEviction, estimateEvictedBytes } from "./eviction.ts";
 
 const MB = 2 ** 20;

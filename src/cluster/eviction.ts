@@ -1,5 +1,5 @@
-import { getDirectiveValue, type RedisNode } from "../topology/model.ts";
-import { parseSize } from "../topology/units.ts";
+import { getDirectiveValue, type RedisNode } from "../config/topology.ts";
+import { parseSize } from "../base/units.ts";
 import type { RedisStatus } from "./snapshot.ts";
 
 type MemoryStatus = Pick<RedisStatus, "memoryBytes" | "maxMemoryBytes" | "evictionPolicy">;

@@ -1,4 +1,4 @@
-import type { NodeId } from "../topology/model.ts";
+import type { NodeId } from "../config/topology.ts";
 
 /** The line of `vedette health` that shows a finding: the affected node's own line, or a cluster-wide one. */
 export type HealthCheckGroup =

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../test/kit/cluster.ts";
-import type { Topology } from "../topology/model.ts";
-import type { SentinelPeriods } from "../topology/failover-profiles.ts";
-import { evaluateFindings } from "./findings.ts";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import type { Topology } from "../config/topology.ts";
+import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
+import { evaluateFindings } from "./evaluate-findings.ts";
 import {
   planSentinelTimingSteps,
   type SentinelTimingStatus,

@@ -1,7 +1,7 @@
-import { getEffectiveDownAfterMs } from "../render/down-after.ts";
-import { getMinDownAfterMs } from "../topology/failover-profiles.ts";
-import type { Topology } from "../topology/model.ts";
-import type { SentinelPeriods } from "../topology/failover-profiles.ts";
+import { getEffectiveDownAfterMs } from "../render/redis/down-after.ts";
+import { getMinDownAfterMs } from "../config/settings/failover-profiles.ts";
+import type { Topology } from "../config/topology.ts";
+import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 
 /** The timing settings that a Sentinel reports, in ms. */
 export interface SentinelTimingStatus {

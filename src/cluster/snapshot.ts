@@ -1,7 +1,7 @@
-import type { MaintenanceStatus } from "./upkeep-seen.ts";
-import type { NodeId } from "../topology/model.ts";
-import type { SentinelPeriods } from "../topology/failover-profiles.ts";
-import type { AuxServiceKind } from "../topology/companions.ts";
+import type { MaintenanceStatus } from "./maintenance-status.ts";
+import type { NodeId } from "../config/topology.ts";
+import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
+import type { AuxServiceKind } from "../config/aux-services.ts";
 
 /** The host and TCP port of a server. */
 

@@ -4,8 +4,8 @@ import {
   createClusterBuilder,
   createUnreachableStatus,
   buildDefaultCluster,
-} from "../../test/kit/cluster.ts";
-import { evaluateFindings } from "./findings.ts";
+} from "../../test/support/cluster-builder.ts";
+import { evaluateFindings } from "./evaluate-findings.ts";
 import type { Progress } from "./snapshot.ts";
 import { toStatusJson } from "./status-json.ts";
 

@@ -1,5 +1,5 @@
-import { isHiddenNode, type NodeId, type Topology } from "../topology/model.ts";
-import type { AuxServiceKind } from "../topology/companions.ts";
+import { isHiddenNode, type NodeId, type Topology } from "../config/topology.ts";
+import type { AuxServiceKind } from "../config/aux-services.ts";
 import type { Finding } from "./finding.ts";
 import type {
   Address,
@@ -10,7 +10,7 @@ import type {
   SentinelStatus,
   Snapshot,
 } from "./snapshot.ts";
-import { findRedisNodeIdAt } from "./view.ts";
+import { findRedisNodeIdAt } from "./cluster-view.ts";
 
 /**
  * The output of `vedette status --json`. Within one `schema` version, fields may be added but are never

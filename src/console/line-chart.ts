@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import prettyBytes from "pretty-bytes";
-import type { MetricGraph, GraphSeries } from "../operations/monitoring/graphs.ts";
+import type { MetricGraph, GraphSeries } from "../features/monitoring/metric-graphs.ts";
 import {
   createWallClockAxis,
   truncateMiddle,
@@ -9,8 +9,8 @@ import {
   renderTimeGrid,
   timeToX,
   type TimeAxis,
-} from "./axis.ts";
-import type { Html } from "./html.ts";
+} from "../html/chart-axis.ts";
+import type { Html } from "../html/html.ts";
 
 const WIDTH = 440;
 const LEFT = 58;

@@ -1,8 +1,8 @@
 import * as z from "zod";
 import type { StatusJson } from "../cluster/status-json.ts";
 import { FINDING_CODES } from "../cluster/finding.ts";
-import type { toWriteAvailabilityJson } from "../operations/inspect/writes.ts";
-import { AUX_SERVICE_KINDS } from "../topology/companions.ts";
+import type { toWriteAvailabilityJson } from "../features/diagnostics/status/write-availability.ts";
+import { AUX_SERVICE_KINDS } from "../config/aux-services.ts";
 
 const stringSchema = z.string();
 const nullableNumberSchema = z.number().nullable();

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from "node:tls";
-import { findNodeByAddress, type Topology } from "../topology/model.ts";
+import { findNodeByAddress, type Topology } from "../config/topology.ts";
 
 /**
  * The credentials and TLS settings for connecting to nodes and Sentinels. `connect` takes them in addition to

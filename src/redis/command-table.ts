@@ -1,7 +1,7 @@
 import * as z from "zod";
-import { VedetteError } from "../errors.ts";
-import type { ConfLine } from "../topology/conf-lines.ts";
-import type { RedisConnection } from "./client.ts";
+import { VedetteError } from "../base/errors.ts";
+import type { ConfLine } from "../config/conf-parser.ts";
+import type { RedisConnection } from "./connection.ts";
 
 /** The positions of keys in a command's argv. Position 0 is the command name. */
 type KeySpec =

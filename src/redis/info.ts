@@ -1,4 +1,4 @@
-import { parseReportedHost } from "../topology/names.ts";
+import { parseReportedHost } from "../config/names-and-addresses.ts";
 
 /**
  * Parsers for the `INFO` reply. A missing or invalid field is null, because the fields differ between

@@ -1,4 +1,4 @@
-import { toSingleLine, VedetteError, getErrorCode } from "../errors.ts";
+import { toSingleLine, VedetteError, getErrorCode } from "../base/errors.ts";
 
 /** The category of a failed request to a node or Sentinel. */
 export type RedisErrorKind =

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
-import { VedetteError } from "../errors.ts";
-import type { ConnectOptions } from "./client.ts";
-import { assertTrustedListener } from "./peer.ts";
+import { VedetteError } from "../base/errors.ts";
+import type { ConnectOptions } from "./connection.ts";
+import { assertTrustedListener } from "./socket-owner.ts";
 
 /** The maximum size of a reply line during the replication handshake, in bytes. */
 const MAX_HANDSHAKE_LINE_BYTES = 64 * 1024;

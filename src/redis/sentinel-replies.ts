@@ -1,7 +1,7 @@
-import { toSingleLine } from "../errors.ts";
-import type { SentinelPeriods } from "../topology/failover-profiles.ts";
+import { toSingleLine } from "../base/errors.ts";
+import type { SentinelPeriods } from "../config/settings/failover-profiles.ts";
 import { RedisError } from "./redis-error.ts";
-import { parseReportedHost } from "../topology/names.ts";
+import { parseReportedHost } from "../config/names-and-addresses.ts";
 
 /**
  * Parsers for `SENTINEL` replies, which are flat arrays of names and values. Fields differ between versions,

@@ -1,5 +1,5 @@
-import { parseRedisConf } from "../topology/conf-lines.ts";
-import { getDataLocation, type DataFileProbes } from "./unread-data.ts";
+import { parseRedisConf } from "../config/conf-parser.ts";
+import { getDataLocation, type DataFileProbes } from "./orphaned-data.ts";
 
 /**
  * The number of bytes to read from the start of a file. That is enough for the server version in an RDB file,

@@ -1,6 +1,6 @@
 import type { Readable } from "node:stream";
-import { VedetteError } from "../errors.ts";
-import type { ClusterNode, NodeId } from "../topology/model.ts";
+import { VedetteError } from "../base/errors.ts";
+import type { ClusterNode, NodeId } from "../config/topology.ts";
 
 /** The disk usage of a node's data and the free space on its disk. */
 export interface DataDiskUsage {

@@ -1,14 +1,14 @@
-import type { AcceptedPasswords } from "./secrets.ts";
-import { renderContainerNodeConf } from "../render/docker-bundle.ts";
-import { applyConfChanges, type ConfChange } from "../render/merge-conf.ts";
-import { toContainerView, CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../topology/container-view.ts";
+import type { AcceptedPasswords } from "./credentials.ts";
+import { renderContainerNodeConf } from "../render/compose/docker-config-files.ts";
+import { applyConfChanges, type ConfChange } from "../render/redis/conf-merge.ts";
+import { toContainerView, CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../config/container-view.ts";
 import {
   findNode,
   type ClusterNode,
   type RedisNode,
   type SentinelNode,
   type Topology,
-} from "../topology/model.ts";
+} from "../config/topology.ts";
 import {
   formatEpochRecord,
   buildRedisRecord,
@@ -17,9 +17,9 @@ import {
   createEmptySentinelRecord,
   type RedisRecord,
   type NodeRecords,
-} from "./records.ts";
-import { rewriteNodeAddresses, type PersistedNodeState, type NodeAddress } from "./readdress.ts";
-import { applyTemporaryOverrides, type TemporaryOverrides } from "./for-now.ts";
+} from "./node-records.ts";
+import { rewriteNodeAddresses, type PersistedNodeState, type NodeAddress } from "./address-rewrite.ts";
+import { applyTemporaryOverrides, type TemporaryOverrides } from "./temporary-overrides.ts";
 import type { InitialMaster } from "./node-host.ts";
 import {
   buildResetConfig,
@@ -28,7 +28,7 @@ import {
   listPendingConfChanges,
   buildWorkingTemplate,
   type WorkingCopy,
-} from "./working-text.ts";
+} from "./working-config.ts";
 
 /** The contents of small files in one directory, by file name. */
 export type FileContents = Map<string, string>;

@@ -1,8 +1,8 @@
 import type { NodeProcess, Progress } from "../cluster/snapshot.ts";
-import type { ConfChange } from "../render/merge-conf.ts";
-import type { NodeId } from "../topology/model.ts";
-import type { NodeRecords } from "./records.ts";
-import { VedetteError } from "../errors.ts";
+import type { ConfChange } from "../render/redis/conf-merge.ts";
+import type { NodeId } from "../config/topology.ts";
+import type { NodeRecords } from "./node-records.ts";
+import { VedetteError } from "../base/errors.ts";
 
 /**
  * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
@@ -56,7 +56,7 @@ export interface InitialMaster {
 
 /**
  * Manages the nodes that run on one host. Arguments and results are JSON, so the host may be remote.
- * test/kit/host-contract.ts defines the required behavior and runs it against processes and containers
+ * test/support/host-contract.ts defines the required behavior and runs it against processes and containers
  * through a JSON boundary.
  *
  * Nodes are identified by name. A returned `pid` is only for display and for detecting restarts, and may not

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { removeTree } from "./state/files.ts";
+import { removeTree } from "../state/state-files.ts";
 import { readProcessProgress } from "./process-progress.ts";
 
 /**

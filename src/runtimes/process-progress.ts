@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import type { Progress } from "../cluster/snapshot.ts";
 import type { ProcessUsage } from "./node-host.ts";
-import { tryReadText, tryReadLink, tryReadDir } from "./file-reads.ts";
-import { tryOrNull } from "../errors.ts";
+import { tryReadText, tryReadLink, tryReadDir } from "../base/file-reads.ts";
+import { tryOrNull } from "../base/errors.ts";
 
 /** `O_ACCMODE` and `O_RDONLY` from open(2). */
 const O_ACCMODE = 3;

@@ -1,14 +1,14 @@
 import type { OperationKind, SupervisorStatus } from "../cluster/snapshot.ts";
-import type { ConfChange } from "../render/merge-conf.ts";
-import type { ClusterNode, NodeId } from "../topology/model.ts";
-import type { AclUser } from "../topology/users.ts";
-import type { ClusterStore, Lease, LeaseWaitOptions } from "./cluster-store.ts";
-import type { AuxServiceHost } from "./companion-host.ts";
+import type { ConfChange } from "../render/redis/conf-merge.ts";
+import type { ClusterNode, NodeId } from "../config/topology.ts";
+import type { AclUser } from "../config/acl-users.ts";
+import type { ClusterStore, Lease, LeaseWaitOptions } from "../state/cluster-store.ts";
+import type { AuxServiceHost } from "./aux-service-host.ts";
 import type { NodeData } from "./node-data.ts";
 import type { NodeHost } from "./node-host.ts";
-import type { ClusterOrigin } from "./origin.ts";
-import type { ValidationSandbox } from "./stage.ts";
-import type { EffectiveAccess } from "./way-in.ts";
+import type { ClusterOrigin } from "../state/backup-origin.ts";
+import type { ValidationSandbox } from "./validation-sandbox.ts";
+import type { EffectiveAccess } from "./access-settings.ts";
 import type { CertificateInfo } from "../certificates/pem.ts";
 
 /** A resource that `clean` deletes. */

@@ -1,6 +1,6 @@
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Topology } from "../topology/model.ts";
+import type { Topology } from "../config/topology.ts";
 
 /**
  * Runs `work` with a private temporary directory for unencrypted data. The directory is next to the nodes'

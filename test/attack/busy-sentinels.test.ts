@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { connect } from "../../src/redis/client.ts";
-import { SENTINEL_BLOCK_RECORD } from "../../src/runtimes/notes.ts";
-import { getConnectTarget, type SentinelNode } from "../../src/topology/model.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { startCommandFlood } from "../kit/pesterer.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { SENTINEL_BLOCK_RECORD } from "../../src/state/state-records.ts";
+import { getConnectTarget, type SentinelNode } from "../../src/config/topology.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { startCommandFlood } from "../support/command-flood.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", {

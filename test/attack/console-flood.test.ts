@@ -1,15 +1,15 @@
 import { afterEach, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { CONSOLE_ID } from "../../src/topology/console.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { CONSOLE_ID } from "../../src/config/settings/console-settings.ts";
 import {
   closeRawClients,
   connectRawClients,
   countOpenClients,
   formatGetRequest,
   type RawClient,
-} from "../kit/http-flood.ts";
-import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+} from "../support/http-flood.ts";
+import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 // Authentication is off so that the attacker reaches every route. No supervisor runs, so a crashed console stays down.
 const shared = useSharedCluster(async () =>

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { requireNode } from "../../src/operations/context.ts";
-import { connect } from "../../src/redis/client.ts";
-import { getConnectTarget } from "../../src/topology/model.ts";
-import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
-import { startCommandFlood } from "../kit/pesterer.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { requireNode } from "../../src/engine/context.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { getConnectTarget } from "../../src/config/topology.ts";
+import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
+import { startCommandFlood } from "../support/command-flood.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(

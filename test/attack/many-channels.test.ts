@@ -1,9 +1,9 @@
 import { connect, type Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { getConnectTarget } from "../../src/topology/model.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { getConnectTarget } from "../../src/config/topology.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 /**
  * A 7 MB channel name. The `SUBSCRIBE` reply repeats the name and must stay below the 8 MB output buffer

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { connect } from "../../src/redis/client.ts";
-import { getConnectTarget } from "../../src/topology/model.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { getConnectTarget } from "../../src/config/topology.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const MB = 1024 * 1024;
 const shared = useSharedCluster(() =>

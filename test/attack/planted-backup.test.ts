@@ -3,12 +3,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import type { BackupManifest } from "../../src/operations/backup/manifest.ts";
-import { connect } from "../../src/redis/client.ts";
-import { getConnectTarget, type RedisNode } from "../../src/topology/model.ts";
-import { runVedetteInProcess } from "../kit/cli.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import type { BackupManifest } from "../../src/features/backup/backup-manifest.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { getConnectTarget, type RedisNode } from "../../src/config/topology.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart("security: on\nredis: { port: BASE, replicas: 1 }\n"),

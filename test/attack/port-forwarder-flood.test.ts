@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { createContext } from "../../src/operations/context.ts";
-import { PortForwarders } from "../../src/operations/doors.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { createContext } from "../../src/engine/context.ts";
+import { PortForwarders } from "../../src/features/security/access-migration/port-forwarders.ts";
 import type { Runtime } from "../../src/runtimes/runtime.ts";
-import { NO_SECRETS } from "../../src/runtimes/secrets.ts";
-import { parseTopology } from "../../src/topology/load.ts";
-import { reserveTestPorts } from "../kit/live-cluster.ts";
+import { NO_SECRETS } from "../../src/runtimes/credentials.ts";
+import { parseTopology } from "../../src/config/load-topology.ts";
+import { reserveTestPorts } from "../support/live-cluster.ts";
 
 const ATTEMPTS = 2_300;
 

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { requirePrometheus } from "../../src/operations/monitoring/prometheus.ts";
-import { connect } from "../../src/redis/client.ts";
-import { getConnectTarget, type RedisNode } from "../../src/topology/model.ts";
-import { runVedetteInProcess } from "../kit/cli.ts";
-import { SHORT_DOWN_AFTER_YAML, type LiveCluster } from "../kit/live-cluster.ts";
-import { shouldSkipForMissingBinary, createMonitoredCluster } from "../kit/watched-cluster.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { getConnectTarget, type RedisNode } from "../../src/config/topology.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { SHORT_DOWN_AFTER_YAML, type LiveCluster } from "../support/live-cluster.ts";
+import { shouldSkipForMissingBinary, createMonitoredCluster } from "../support/monitored-cluster.ts";
 
 const YAML = `redis: { port: BASE, replicas: 2, config: { lua-time-limit: 1000 } }\n${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\n`;
 

@@ -1,16 +1,16 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { ATTACKS } from "../kit/attacks.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { isNonRoot } from "../kit/neighbour.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
+import { ATTACKS } from "../support/attacks.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { isNonRoot } from "../support/foreign-listener.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
 import {
   ACCESS_LEVELS,
   SECURITY_MODES,
   THREAT_MATRIX,
   type Attacker,
   type SecurityModeName,
-} from "../kit/threats.ts";
+} from "../support/threat-model.ts";
 
 /** Attackers that run as another OS user, which requires root. */
 const NEEDS_ROOT: readonly Attacker[] = [

@@ -7,23 +7,23 @@ import { networkInterfaces, tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { probeAdvertisedAddresses } from "../../src/operations/inspect/addresses.ts";
-import { getDockerNetworkName } from "../../src/topology/docker.ts";
-import { runVedetteSync, runVedetteAsGroup, runVedetteInProcess } from "../kit/cli.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { probeAdvertisedAddresses } from "../../src/features/connect/advertised-addresses.ts";
+import { getDockerNetworkName } from "../../src/config/settings/docker-settings.ts";
+import { runVedetteSync, runVedetteAsGroup, runVedetteInProcess } from "../support/cli.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   dockerSkipReason,
   SMALL_CLUSTER_YAML,
-} from "../kit/docker-place.ts";
-import { withFirewallRule } from "../kit/firewall.ts";
-import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
-import { StandaloneServer } from "../kit/old-server.ts";
-import { tryNodeCommand } from "../kit/secured.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
-import { itExtended } from "../kit/seldom.ts";
-import { ENGINE_IMAGES } from "../../src/topology/images.ts";
+} from "../support/docker-setup.ts";
+import { withFirewallRule } from "../support/firewall.ts";
+import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
+import { StandaloneServer } from "../support/standalone-server.ts";
+import { tryNodeCommand } from "../support/access-probes.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();

@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { collectDiagnoses } from "../../src/operations/doctor.ts";
-import { runVedetteSync } from "../kit/cli.ts";
-import { importSupervisorImage } from "../kit/docker-image.ts";
-import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../kit/docker-place.ts";
-import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
-import { useSharedFixture } from "../kit/shared-cluster.ts";
-import { itExtended } from "../kit/seldom.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { collectDiagnoses } from "../../src/features/diagnostics/doctor/doctor.ts";
+import { runVedetteSync } from "../support/cli.ts";
+import { importSupervisorImage } from "../support/docker-image.ts";
+import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
+import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
+import { useSharedFixture } from "../support/shared-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 // Tests the rendered Compose file the way a user with only Docker runs it, without the supervisor or Node.js.
 describe.skipIf(dockerSkipReason !== null)(

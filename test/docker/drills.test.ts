@@ -1,6 +1,6 @@
 /** @module-tag extended */
 import { expect, it } from "vitest";
-import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../kit/docker-drills.ts";
+import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../support/docker-drills.ts";
 
 it("includes a drill scenario that only containers support", () => {
   expect(DOCKER_SCENARIO_IDS).toContain("unplugged");

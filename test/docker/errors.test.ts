@@ -7,12 +7,12 @@ import { once } from "node:events";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../kit/cli.ts";
-import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../kit/docker-place.ts";
-import { reserveTestPorts, LiveCluster } from "../kit/live-cluster.ts";
-import { itExtended } from "../kit/seldom.ts";
-import { ENGINE_IMAGES } from "../../src/topology/images.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { copyPackageTo, runVedetteSync, spawnVedette, type CliResult } from "../support/cli.ts";
+import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
+import { reserveTestPorts, LiveCluster } from "../support/live-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { ENGINE_IMAGES } from "../../src/config/settings/default-images.ts";
 
 let dir: string;
 let port: number;

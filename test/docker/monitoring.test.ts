@@ -3,20 +3,20 @@ import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollLastValue, pollUntil } from "../../src/clock.ts";
-import { fetchClusterAlerts, requirePrometheus } from "../../src/operations/monitoring/prometheus.ts";
-import { connect } from "../../src/redis/client.ts";
-import { findAuxServiceBinary } from "../../src/runtimes/local/companion-programs.ts";
-import { listAllNodes } from "../../src/topology/model.ts";
-import { PROXY_ID } from "../../src/topology/proxy.ts";
-import { importAuxServiceImages } from "../kit/docker-image.ts";
+import { pollLastValue, pollUntil } from "../../src/base/clock.ts";
+import { fetchClusterAlerts, requirePrometheus } from "../../src/features/monitoring/prometheus-api.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { findAuxServiceBinary } from "../../src/runtimes/local/aux-service-binaries.ts";
+import { listAllNodes } from "../../src/config/topology.ts";
+import { PROXY_ID } from "../../src/config/settings/proxy-settings.ts";
+import { importAuxServiceImages } from "../support/docker-image.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   dockerSkipReason,
   SMALL_CLUSTER_YAML,
-} from "../kit/docker-place.ts";
-import { reserveTestPorts, type LiveCluster } from "../kit/live-cluster.ts";
+} from "../support/docker-setup.ts";
+import { reserveTestPorts, type LiveCluster } from "../support/live-cluster.ts";
 
 const kinds = ["exporter", "prometheus", "alertmanager", "proxy"] as const;
 const isBinaryMissing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));

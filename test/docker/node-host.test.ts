@@ -1,8 +1,8 @@
 /** @module-tag extended */
 import { describe } from "vitest";
-import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../kit/docker-place.ts";
-import { withJsonSerialization, defineNodeHostContract } from "../kit/host-contract.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
+import { setUpDockerEngine, allocateTestSubnet, dockerSkipReason } from "../support/docker-setup.ts";
+import { withJsonSerialization, defineNodeHostContract } from "../support/host-contract.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
 
 describe.skipIf(dockerSkipReason !== null)(
   `Docker NodeHost with JSON-serialized calls (${dockerSkipReason ?? "Docker"})`,

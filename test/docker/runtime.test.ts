@@ -3,23 +3,23 @@ import { copyFileSync, cpSync, mkdtempSync, readFileSync, renameSync, rmSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { evaluateFindings } from "../../src/cluster/findings.ts";
-import { readLostWrites } from "../../src/runtimes/lost-writes.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import { readLostWrites } from "../../src/state/lost-writes-store.ts";
 import type { Snapshot } from "../../src/cluster/snapshot.ts";
-import { readHistoryFile } from "../../src/runtimes/history.ts";
-import { testFailover } from "../../src/operations/drill/test-failover.ts";
-import { switchover } from "../../src/operations/switchover.ts";
-import { runVedetteSync, runVedetteInProcess } from "../kit/cli.ts";
+import { readHistoryFile } from "../../src/state/history-file.ts";
+import { testFailover } from "../../src/features/drills/test-failover.ts";
+import { switchover } from "../../src/features/failover/switchover/switchover.ts";
+import { runVedetteSync, runVedetteInProcess } from "../support/cli.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   allocateTestSubnet,
   dockerSkipReason,
-} from "../kit/docker-place.ts";
-import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../kit/live-cluster.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
-import { itExtended } from "../kit/seldom.ts";
+} from "../support/docker-setup.ts";
+import { LiveCluster, LONG_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
+import { itExtended } from "../support/extended-tests.ts";
 
 describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();

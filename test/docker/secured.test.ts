@@ -4,26 +4,26 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
-import { buildCertificateReports } from "../../src/operations/security/certificates.ts";
+import { pollUntil } from "../../src/base/clock.ts";
+import { buildCertificateReports } from "../../src/features/security/certificate-operations.ts";
 import { NO_CREDENTIALS } from "../../src/redis/access.ts";
-import { connect } from "../../src/redis/client.ts";
-import { listAllNodes } from "../../src/topology/model.ts";
-import { ATTACKS } from "../kit/attacks.ts";
-import { runVedetteSync } from "../kit/cli.ts";
-import { importAuxServiceImages } from "../kit/docker-image.ts";
+import { connect } from "../../src/redis/connection.ts";
+import { listAllNodes } from "../../src/config/topology.ts";
+import { ATTACKS } from "../support/attacks.ts";
+import { runVedetteSync } from "../support/cli.ts";
+import { importAuxServiceImages } from "../support/docker-image.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   allocateTestSubnet,
   dockerSkipReason,
   SMALL_CLUSTER_YAML,
-} from "../kit/docker-place.ts";
-import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../kit/live-cluster.ts";
-import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../kit/secured.ts";
-import { itExtended } from "../kit/seldom.ts";
-import { ACCESS_LEVELS, THREAT_MATRIX } from "../kit/threats.ts";
-import { ProxiedWriter, TrackingWriter } from "../kit/writer.ts";
+} from "../support/docker-setup.ts";
+import { reserveTestPorts, LiveCluster, NO_AUTH_YAML } from "../support/live-cluster.ts";
+import { tryNodeCommand, sendPlaintextProbe, listClusterSecrets } from "../support/access-probes.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { ACCESS_LEVELS, THREAT_MATRIX } from "../support/threat-model.ts";
+import { ProxiedWriter, TrackingWriter } from "../support/tracking-writer.ts";
 
 const SECURITY =
   'security: { auth: acl, tls: on, clientCertificates: required, application: { keys: ["shop:*"] } }';

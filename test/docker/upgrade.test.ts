@@ -1,17 +1,17 @@
 /** @module-tag extended */
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { runVedetteInProcess } from "../kit/cli.ts";
-import { importRedisImage } from "../kit/docker-image.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { importRedisImage } from "../support/docker-image.ts";
 import {
   startDockerCluster,
   setUpDockerEngine,
   dockerSkipReason,
   SMALL_CLUSTER_YAML,
-} from "../kit/docker-place.ts";
-import { installFakeNextVersion } from "../kit/next-version.ts";
-import { useSharedCluster } from "../kit/shared-cluster.ts";
-import { TrackingWriter } from "../kit/writer.ts";
+} from "../support/docker-setup.ts";
+import { installFakeNextVersion } from "../support/fake-next-version.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
 
 describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReason ?? "Docker"})`, () => {
   const dockerEnv = setUpDockerEngine();

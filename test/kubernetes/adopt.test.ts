@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { runVedetteWithEnv } from "../kit/cli.ts";
-import { retryUntilResolved, KubernetesCluster } from "../kit/kubernetes-cluster.ts";
-import { createClientPods, PodWriter, POD_SECURITY_CONTEXT } from "../kit/pod-writer.ts";
+import { runVedetteWithEnv } from "../support/cli.ts";
+import { retryUntilResolved, KubernetesCluster } from "../support/kubernetes-cluster.ts";
+import { createClientPods, PodWriter, POD_SECURITY_CONTEXT } from "../support/pod-writer.ts";
 
 /**
  * Tests the migration from Bitnami's chart that `docs/kubernetes.md` describes. Bitnami's images are

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { pollUntil } from "../../src/clock.ts";
+import { pollUntil } from "../../src/base/clock.ts";
 import type { Address } from "../../src/cluster/snapshot.ts";
-import { runVedetteSync, spawnVedette } from "../kit/cli.ts";
-import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
-import { reserveTestPorts } from "../kit/live-cluster.ts";
-import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
+import { runVedetteSync, spawnVedette } from "../support/cli.ts";
+import { retryUntilResolved, KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
+import { reserveTestPorts } from "../support/live-cluster.ts";
+import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
 
 /**
  * Tests a cluster with ACL users and TLS in the current kubectl context (`make test-kubernetes`). Changes

@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from "vitest";
-import { runVedetteSync, runVedetteAsync } from "../kit/cli.ts";
-import { retryUntilResolved, KubernetesCluster, execForOutput } from "../kit/kubernetes-cluster.ts";
-import { StandaloneServer } from "../kit/old-server.ts";
-import { createClientPods, measureWritesDuring } from "../kit/pod-writer.ts";
+import { runVedetteSync, runVedetteAsync } from "../support/cli.ts";
+import { retryUntilResolved, KubernetesCluster, execForOutput } from "../support/kubernetes-cluster.ts";
+import { StandaloneServer } from "../support/standalone-server.ts";
+import { createClientPods, measureWritesDuring } from "../support/pod-writer.ts";
 
 /**
  * Tests the commands that an operator runs from a workstation against a cluster in the current kubectl

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { MASTER_FAULTS, runFailoverSoak } from "../kit/failover-soak.ts";
+import { MASTER_FAULTS, runFailoverSoak } from "../support/failover-soak.ts";
 
 const roundsPerFault = Number(process.env["SOAK_FAILOVERS"] ?? 0);
 const seed = Number(process.env["SOAK_SEED"] ?? Math.floor(Math.random() * 2 ** 31));

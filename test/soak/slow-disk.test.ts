@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { SETTLE_TIMEOUT_MS } from "../../src/operations/plans/plan-up.ts";
-import { NODE_STOP_TIMEOUT_MS } from "../../src/operations/plans/plan-down.ts";
-import { bringClusterDown } from "../../src/operations/down.ts";
-import { reinitReplica } from "../../src/operations/reinit.ts";
-import { LiveCluster } from "../kit/live-cluster.ts";
-import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
+import { SETTLE_TIMEOUT_MS } from "../../src/features/lifecycle/plan-up.ts";
+import { NODE_STOP_TIMEOUT_MS } from "../../src/features/lifecycle/plan-down.ts";
+import { bringClusterDown } from "../../src/features/lifecycle/down.ts";
+import { reinitReplica } from "../../src/features/lifecycle/reinit.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { isSpecificSoakSelected } from "../support/soak-mode.ts";
 
 /** Delay for loading or saving one key, in µs. */
 const KEY_DELAY_US = 2_000;

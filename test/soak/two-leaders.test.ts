@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import { LOW_MAXCLIENTS_YAML, LiveCluster, THREE_REPLICAS_YAML } from "../kit/live-cluster.ts";
-import { WriteProber } from "../kit/prober.ts";
-import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
-import { createFullSentinelsFault } from "../kit/soak-surroundings.ts";
-import { TrackingWriter } from "../kit/writer.ts";
+import { LOW_MAXCLIENTS_YAML, LiveCluster, THREE_REPLICAS_YAML } from "../support/live-cluster.ts";
+import { WriteProber } from "../support/write-prober.ts";
+import { isSpecificSoakSelected } from "../support/soak-mode.ts";
+import { createFullSentinelsFault } from "../support/soak-external-faults.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
 
 /**
  * Maximum number of attempts. About two in five failovers have two leaders, depending on which Sentinel first

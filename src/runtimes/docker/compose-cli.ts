@@ -1,6 +1,6 @@
 import { execFile, spawnSync } from "node:child_process";
-import { getErrorCode, VedetteError } from "../../errors.ts";
-import { getHelperEnv } from "../state/environment.ts";
+import { getErrorCode, VedetteError } from "../../base/errors.ts";
+import { getHelperEnv } from "../host/child-environment.ts";
 
 /** The command that invokes Docker Compose on this host. */
 interface ComposeCli {

@@ -5,18 +5,18 @@ import { stat } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { pack, type Pack } from "tar-stream";
 import * as z from "zod";
-import { VedetteError } from "../../errors.ts";
-import { getContainerName } from "../../topology/docker.ts";
-import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../topology/container-view.ts";
-import type { ClusterNode, NodeId, Topology } from "../../topology/model.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { getContainerName } from "../../config/settings/docker-settings.ts";
+import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
+import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
 import type { FileToInstall, NodeData } from "../node-data.ts";
-import { openContainerFile, SERVER_FILE_OWNER, createContainerDisk } from "./archive.ts";
-import { inspectContainer } from "./containers.ts";
-import { createResponseSchema, type DockerEngine } from "./engine.ts";
+import { openContainerFile, SERVER_FILE_OWNER, createContainerDisk } from "./container-files.ts";
+import { inspectContainer } from "./container-status.ts";
+import { createResponseSchema, type DockerEngine } from "./docker-engine.ts";
 import { getConfFileName } from "../node-files.ts";
-import { runScriptOnVolume, getVolumeAccess } from "./volume.ts";
-import { ShellNodeData, type ContainerShell, type ShellVolume } from "../shell-data.ts";
-import { decodeDockerFrames } from "./multiplexed.ts";
+import { runScriptOnVolume, getVolumeAccess } from "./docker-volumes.ts";
+import { ShellNodeData, type ContainerShell, type ShellVolume } from "../shell-node-data.ts";
+import { decodeDockerFrames } from "./multiplexed-stream.ts";
 
 /** Access to node data in Docker volumes. */
 export class DockerNodeData extends ShellNodeData implements NodeData {

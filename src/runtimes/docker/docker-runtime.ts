@@ -1,18 +1,18 @@
 import { existsSync, rmSync } from "node:fs";
-import type { Clock } from "../../clock.ts";
+import type { Clock } from "../../base/clock.ts";
 import type { NodeProcess, Progress } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../errors.ts";
-import type { ConfChange } from "../../render/merge-conf.ts";
-import { getContainerName } from "../../topology/docker.ts";
-import { listAllNodes, findNode, type NodeId, type Topology } from "../../topology/model.ts";
-import { hasNodeOrAuxService } from "../../topology/companions.ts";
-import type { AuxServiceHost } from "../companion-host.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { ConfChange } from "../../render/redis/conf-merge.ts";
+import { getContainerName } from "../../config/settings/docker-settings.ts";
+import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
+import { hasNodeOrAuxService } from "../../config/aux-services.ts";
+import type { AuxServiceHost } from "../aux-service-host.ts";
 import type { NodeData } from "../node-data.ts";
 import { NodeFiles, type NodeDisk } from "../node-files.ts";
 import { readProcessProgress, readProcessUsage, findServerPid } from "../process-progress.ts";
-import type { NodeAddress } from "../readdress.ts";
-import type { NodeRecords } from "../records.ts";
-import type { Secrets } from "../secrets.ts";
+import type { NodeAddress } from "../address-rewrite.ts";
+import type { NodeRecords } from "../node-records.ts";
+import type { Secrets } from "../credentials.ts";
 import type {
   InitialMaster,
   ProcessFault,
@@ -21,7 +21,7 @@ import type {
   StopResult,
   ProcessUsage,
 } from "../node-host.ts";
-import { formatRestartHold, isHoldActive } from "../../render/start-facts.ts";
+import { formatRestartHold, isHoldActive } from "../../render/node-start-env.ts";
 import type {
   AccessMigrationHost,
   OwnedResource,
@@ -30,38 +30,38 @@ import type {
   RedisBinaryName,
   Runtime,
 } from "../runtime.ts";
-import { affectsDataLoading } from "../unread-data.ts";
-import type { WorkingCopy } from "../working-text.ts";
-import { ControlPlane } from "../state/control-plane.ts";
-import { readText, replaceSharedFile } from "../state/files.ts";
-import { listLogFiles } from "../state/log-files.ts";
+import { affectsDataLoading } from "../orphaned-data.ts";
+import type { WorkingCopy } from "../working-config.ts";
+import { ControlPlane } from "../host/control-plane.ts";
+import { readText, replaceSharedFile } from "../../state/state-files.ts";
+import { listLogFiles } from "../../state/log-files.ts";
 import {
   readReplicationPositions,
   readRestartState,
   readDesiredState,
   clearRestartState,
-} from "../state/supervision.ts";
-import { createContainerDisk } from "./archive.ts";
-import { listDockerResources } from "./owned-resources.ts";
-import { removeStaleNetworkResources } from "./network.ts";
-import { ContainerProvisioner } from "./container-maker.ts";
-import { ContainerCache } from "./container-table.ts";
-import { inspectContainer, getContainerProcessStatus, type DockerContainer } from "./containers.ts";
-import { createDockerAuxServices } from "./docker-companions.ts";
+} from "../host/supervisor-records.ts";
+import { createContainerDisk } from "./container-files.ts";
+import { listDockerResources } from "./docker-resources.ts";
+import { removeStaleNetworkResources } from "./docker-network.ts";
+import { ContainerProvisioner } from "./container-provisioner.ts";
+import { ContainerCache } from "./container-cache.ts";
+import { inspectContainer, getContainerProcessStatus, type DockerContainer } from "./container-status.ts";
+import { createDockerAuxServices } from "./docker-aux-services.ts";
 import { DockerNodeData } from "./docker-data.ts";
-import { createDockerSandbox } from "./docker-stage.ts";
+import { createDockerSandbox } from "./docker-sandbox.ts";
 import { LogMirrors } from "../logs/log-mirrors.ts";
-import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } from "./signals.ts";
-import { resolveDockerSocket, DockerEngine, removeDockerResource } from "./engine.ts";
-import { ensureImage, pinContainerImage } from "./images.ts";
-import { readContainerLog } from "./multiplexed.ts";
-import { createDockerAccessMigration } from "./new-way.ts";
+import { stopContainer, stopRestartLoop, injectContainerFault, startContainer } from "./container-control.ts";
+import { resolveDockerSocket, DockerEngine, removeDockerResource } from "./docker-engine.ts";
+import { ensureImage, pinContainerImage } from "./docker-images.ts";
+import { readContainerLog } from "./multiplexed-stream.ts";
+import { createDockerAccessMigration } from "./docker-access-migration.ts";
 import { NodeVolumes } from "./node-volumes.ts";
-import { SuspendedSentinels } from "./resting-sentinels.ts";
-import { buildContainerInvocation } from "./programs.ts";
-import { ComposeProject } from "./project.ts";
-import { collectDockerInfo } from "./place-facts.ts";
-import { readTemporaryOverrides } from "../for-now.ts";
+import { SuspendedSentinels } from "./suspended-sentinels.ts";
+import { buildContainerInvocation } from "./container-binaries.ts";
+import { ComposeProject } from "./compose-project.ts";
+import { collectDockerInfo } from "./docker-environment-info.ts";
+import { readTemporaryOverrides } from "../temporary-overrides.ts";
 
 /**
  * Runs nodes as containers of the local Docker engine. Compose creates them from a file that also works

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
-import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../topology/model.ts";
-import type { NodeAddress } from "../readdress.ts";
-import type { NodeRecords } from "../records.ts";
-import { EMPTY_WORKING_COPY, type WorkingCopy } from "../working-text.ts";
-import { createContainerDisk } from "./archive.ts";
-import type { DockerContainer } from "./containers.ts";
-import type { DockerEngine } from "./engine.ts";
+import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
+import type { NodeAddress } from "../address-rewrite.ts";
+import type { NodeRecords } from "../node-records.ts";
+import { EMPTY_WORKING_COPY, type WorkingCopy } from "../working-config.ts";
+import { createContainerDisk } from "./container-files.ts";
+import type { DockerContainer } from "./container-status.ts";
+import type { DockerEngine } from "./docker-engine.ts";
 import type { NodeDisk, NodeFiles } from "../node-files.ts";
-import { withVolumeContainer, getVolumeAccess } from "./volume.ts";
+import { withVolumeContainer, getVolumeAccess } from "./docker-volumes.ts";
 
 /**
  * Returns false if a container's Compose directory has been moved. Its secret mounts are then missing, and

@@ -1,22 +1,22 @@
 import { readFileSync } from "node:fs";
-import { PROMETHEUS_OPERATOR_API } from "../../render/kubernetes/monitoring.ts";
-import { buildKubernetesObjects } from "../../render/kubernetes/manifest.ts";
+import { PROMETHEUS_OPERATOR_API } from "../../render/kubernetes/kubernetes-monitoring.ts";
+import { buildKubernetesObjects } from "../../render/kubernetes/kubernetes-objects.ts";
 import {
   formatManifest,
   formatLabelSelector,
   type KubernetesObject,
-} from "../../render/kubernetes/objects.ts";
-import { BOOTSTRAP_FILE } from "../../render/kubernetes/places.ts";
-import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/steward.ts";
+} from "../../render/kubernetes/object-helpers.ts";
+import { BOOTSTRAP_FILE } from "../../render/kubernetes/pod-paths.ts";
+import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { KUBECTL_APPLY_ARGS, diffKubernetesObjects, formatObjectRef, KubectlOperation } from "./kubectl.ts";
-import { packBundle } from "./program.ts";
-import { ensureTlsSecret, ensureUsersSecret } from "./secrets.ts";
+import { packBundle } from "./pack-bundle.ts";
+import { ensureTlsSecret, ensureUsersSecret } from "./kubernetes-secrets.ts";
 import { computeRolloutStatus, type RolloutStatus } from "./rollout.ts";
-import { pollUntil } from "../../clock.ts";
-import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
-import type { NodeId, Topology } from "../../topology/model.ts";
-import { VedetteError } from "../../errors.ts";
-import { getNonHelmStatefulSet } from "./data-nodes.ts";
+import { pollUntil } from "../../base/clock.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { getNonHelmStatefulSet } from "./deployment-checks.ts";
 
 /**
  * Deploys a cluster on Kubernetes from outside by applying the objects that the topology describes.

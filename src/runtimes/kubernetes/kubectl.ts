@@ -4,15 +4,15 @@ import { Readable, type Writable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { isDeepStrictEqual } from "node:util";
-import { getErrorCode, VedetteError } from "../../errors.ts";
+import { getErrorCode, VedetteError } from "../../base/errors.ts";
 import {
   formatManifest,
   formatLabelSelector,
   type KubernetesObject,
   type PodComponent,
-} from "../../render/kubernetes/objects.ts";
-import type { KubernetesSettings } from "../../topology/kubernetes.ts";
-import type { Topology } from "../../topology/model.ts";
+} from "../../render/kubernetes/object-helpers.ts";
+import type { KubernetesSettings } from "../../config/settings/kubernetes-settings.ts";
+import type { Topology } from "../../config/topology.ts";
 
 export const KUBECTL_APPLY_ARGS = [
   "apply",

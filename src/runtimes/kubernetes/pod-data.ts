@@ -2,12 +2,12 @@ import { createReadStream, createWriteStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
-import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "../../render/kubernetes/places.ts";
-import type { ClusterNode, NodeId } from "../../topology/model.ts";
+import { POD_DATA, POD_NODE, POD_BUNDLE_DIR } from "../../render/kubernetes/pod-paths.ts";
+import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import type { DataDiskUsage, FileToInstall, NodeData } from "../node-data.ts";
-import type { PodShell } from "./api.ts";
-import type { ClusterPods } from "./pods.ts";
-import { ShellNodeData, type ShellVolume } from "../shell-data.ts";
+import type { PodShell } from "./kubernetes-api.ts";
+import type { ClusterPods } from "./cluster-pods.ts";
+import { ShellNodeData, type ShellVolume } from "../shell-node-data.ts";
 import { FILE_HEAD_BYTES } from "../data-format.ts";
 import type { NodeDisk } from "../node-files.ts";
 

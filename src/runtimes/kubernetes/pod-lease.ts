@@ -1,8 +1,8 @@
 import type { Lease } from "kubernetes-types/coordination/v1.d.ts";
 import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
-import type { Clock } from "../../clock.ts";
-import { VedetteError } from "../../errors.ts";
-import { nullOnStatus, type KubernetesApi } from "./api.ts";
+import type { Clock } from "../../base/clock.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { nullOnStatus, type KubernetesApi } from "./kubernetes-api.ts";
 
 /**
  * The Lease timings, in ms. They are twice the defaults of client-go's leader election, because the holder's

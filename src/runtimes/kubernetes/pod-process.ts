@@ -1,6 +1,6 @@
 import type { ContainerState, Pod } from "kubernetes-types/core/v1.d.ts";
 import type { NodeProcess } from "../../cluster/snapshot.ts";
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId } from "../../config/topology.ts";
 
 /** Linux's maximum PID. No local process has a higher one. */
 const LINUX_MAX_PID = 4_194_304;

@@ -1,6 +1,6 @@
 import { copyFileSync, existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { renderContainerNodeConf } from "../../render/docker-bundle.ts";
+import { renderContainerNodeConf } from "../../render/compose/docker-config-files.ts";
 import {
   BOOTSTRAP_FILE,
   POD_DATA,
@@ -10,34 +10,34 @@ import {
   POD_INIT_BUNDLE_DIR,
   POD_STATE_DIR,
   TOPOLOGY_FILE,
-} from "../../render/kubernetes/places.ts";
+} from "../../render/kubernetes/pod-paths.ts";
 import {
   buildTlsEnv,
   buildContainerStartEnv,
   renderShellVariables,
   RESTART_GRACE_SECONDS,
   getEngineBinaryName,
-} from "../../render/start-facts.ts";
-import { VedetteError } from "../../errors.ts";
-import { toContainerView, CONTAINER_TLS_FILES } from "../../topology/container-view.ts";
-import { getKubernetesObjectName } from "../../topology/kubernetes.ts";
-import { loadUntrustedTopology } from "../../topology/load.ts";
-import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../topology/model.ts";
-import { isIpAddress } from "../../topology/names.ts";
+} from "../../render/node-start-env.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { toContainerView, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import { loadUntrustedTopology } from "../../config/load-topology.ts";
+import { listAllNodes, findNode, type ClusterNode, type Topology } from "../../config/topology.ts";
+import { isIpAddress } from "../../config/names-and-addresses.ts";
 import {
   createPrivateDir,
   readNonEmptyText,
   readText,
   replaceFile,
   replaceFileIfChanged,
-} from "../state/files.ts";
-import { getStatePaths } from "../state/paths.ts";
+} from "../../state/state-files.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
 import { getPinnedFilesDir } from "../node-data.ts";
-import { parseSentinelRecord } from "../records.ts";
-import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../readdress.ts";
-import { getManagedPasswordFile } from "../state/rotation-files.ts";
-import { readSecrets } from "../state/secrets.ts";
-import { buildUpdatedConfig, buildWorkingTemplate } from "../working-text.ts";
+import { parseSentinelRecord } from "../node-records.ts";
+import { hasOutdatedAddresses, rewriteNodeAddresses, withAddressComments } from "../address-rewrite.ts";
+import { getManagedPasswordFile } from "../host/password-rotation-files.ts";
+import { readSecrets } from "../host/cluster-secrets.ts";
+import { buildUpdatedConfig, buildWorkingTemplate } from "../working-config.ts";
 
 /**
  * Runs in each pod's init container. Installs the configuration file, the passwords and, for a node, its

@@ -2,10 +2,10 @@ import { cpSync, mkdirSync, mkdtempSync, renameSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, expect, it } from "vitest";
-import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
-import type { Topology } from "../../topology/model.ts";
-import { getStatePaths } from "../state/paths.ts";
-import { writeStateMarker } from "../state/state-dir.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import type { Topology } from "../../config/topology.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
+import { writeStateMarker } from "../../state/state-marker.ts";
 import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
 
 // Tests two configuration files that specify the same data directory.

@@ -2,11 +2,11 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { existsSync } from "node:fs";
 import * as z from "zod";
-import type { RedisNode, Topology } from "../../topology/model.ts";
-import { readJson, replaceJson } from "../state/files.ts";
-import { findClusterByPath, formatClusterSuffix } from "../state/other-clusters.ts";
-import type { StatePaths } from "../state/paths.ts";
-import { isInsideDir, readStateMarker, resolveRealPath } from "../state/state-dir.ts";
+import type { RedisNode, Topology } from "../../config/topology.ts";
+import { readJson, replaceJson } from "../../state/state-files.ts";
+import { findClusterByPath, formatClusterSuffix } from "../host/other-clusters.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { isInsideDir, readStateMarker, resolveRealPath } from "../../state/state-marker.ts";
 
 /**
  * The file in a data directory that identifies the owning cluster. Two configuration files may specify the

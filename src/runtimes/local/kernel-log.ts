@@ -1,5 +1,5 @@
 import { closeSync, constants, openSync, readSync } from "node:fs";
-import type { ProcessIdentity } from "../state/identity.ts";
+import type { ProcessIdentity } from "../../state/process-identity.ts";
 
 /** The maximum size of a kernel log record, in bytes (`PRINTK_MESSAGE_MAX` plus its prefix). */
 const MAX_RECORD_BYTES = 8_192;

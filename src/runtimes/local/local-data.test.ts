@@ -2,9 +2,9 @@ import { mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { LocalNodeData } from "./local-data.ts";
-import { getStatePaths } from "../state/paths.ts";
+import { getStatePaths } from "../../state/state-paths.ts";
 
 it("pins all files that the manifest lists while the server rewrites its AOF", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "vedette-held-"));

@@ -13,8 +13,8 @@ import {
   stat,
 } from "node:fs/promises";
 import { Readable } from "node:stream";
-import { VedetteError, getErrorCode, fallbackOnErrorCode } from "../../errors.ts";
-import type { ClusterNode, NodeId, RedisNode, Topology } from "../../topology/model.ts";
+import { VedetteError, getErrorCode, fallbackOnErrorCode } from "../../base/errors.ts";
+import type { ClusterNode, NodeId, RedisNode, Topology } from "../../config/topology.ts";
 import {
   getPinnedFilesDir,
   type DataFile,
@@ -23,10 +23,10 @@ import {
   type FileToInstall,
   type NodeData,
 } from "../node-data.ts";
-import { readText, createPrivateDir } from "../state/files.ts";
-import type { StatePaths } from "../state/paths.ts";
-import { findLiveProcess } from "./process-table.ts";
-import { syncToDisk } from "../disk-sync.ts";
+import { readText, createPrivateDir } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { findLiveProcess } from "./pid-files.ts";
+import { syncToDisk } from "../../base/disk-sync.ts";
 
 /**
  * The marker that records that the newer data has been deleted, so that a retry does not delete files that

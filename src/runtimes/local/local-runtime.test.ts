@@ -2,10 +2,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { NO_SECRETS } from "../secrets.ts";
-import { buildDefaultCluster } from "../../../test/kit/cluster.ts";
-import { pollUntil } from "../../clock.ts";
-import type { Topology } from "../../topology/model.ts";
+import { NO_SECRETS } from "../credentials.ts";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { pollUntil } from "../../base/clock.ts";
+import type { Topology } from "../../config/topology.ts";
 import { LocalRuntime } from "./local-runtime.ts";
 
 // These tests run real processes with stubs instead of Redis. No Sentinel replies, so a data node waits to

@@ -1,16 +1,16 @@
 import { existsSync, rmSync } from "node:fs";
-import { pollUntil } from "../../clock.ts";
+import { pollUntil } from "../../base/clock.ts";
 import type { NodeProcess, OperationKind, Progress } from "../../cluster/snapshot.ts";
-import { VedetteError } from "../../errors.ts";
-import type { ConfChange } from "../../render/merge-conf.ts";
-import { listAllNodes, findNode, type NodeId } from "../../topology/model.ts";
-import { hasNodeOrAuxService } from "../../topology/companions.ts";
-import type { AuxServiceHost } from "../companion-host.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { ConfChange } from "../../render/redis/conf-merge.ts";
+import { listAllNodes, findNode, type NodeId } from "../../config/topology.ts";
+import { hasNodeOrAuxService } from "../../config/aux-services.ts";
+import type { AuxServiceHost } from "../aux-service-host.ts";
 import type { NodeData } from "../node-data.ts";
 import { readProcessProgress, readProcessUsage } from "../process-progress.ts";
-import type { NodeAddress } from "../readdress.ts";
-import type { NodeRecords } from "../records.ts";
-import type { Lease, LeaseWaitOptions } from "../cluster-store.ts";
+import type { NodeAddress } from "../address-rewrite.ts";
+import type { NodeRecords } from "../node-records.ts";
+import type { Lease, LeaseWaitOptions } from "../../state/cluster-store.ts";
 import {
   createUnsavedDataError,
   type InitialMaster,
@@ -20,7 +20,7 @@ import {
   type StopResult,
   type ProcessUsage,
 } from "../node-host.ts";
-import { formatRestartHold, isHoldActive } from "../../render/start-facts.ts";
+import { formatRestartHold, isHoldActive } from "../../render/node-start-env.ts";
 import type {
   OwnedResource,
   BinaryInvocation,
@@ -29,18 +29,18 @@ import type {
   Runtime,
   EnvironmentInfo,
 } from "../runtime.ts";
-import { readTemporaryOverrides } from "../for-now.ts";
-import { affectsDataLoading } from "../unread-data.ts";
-import type { ValidationSandbox } from "../stage.ts";
-import { ControlPlane } from "../state/control-plane.ts";
-import { requireRedisBinaries, getEnvWithBinariesPath } from "../state/binaries.ts";
-import { readText, removeTree, replaceFile } from "../state/files.ts";
-import { listLogFiles } from "../state/log-files.ts";
-import { describePortHolder, describePortConflict, findPortConflicts } from "../state/ports.ts";
-import { getPreviousStateDir } from "../state/state-dir.ts";
-import { clearRestartState, readRestartState, readDesiredState } from "../state/supervision.ts";
+import { readTemporaryOverrides } from "../temporary-overrides.ts";
+import { affectsDataLoading } from "../orphaned-data.ts";
+import type { ValidationSandbox } from "../validation-sandbox.ts";
+import { ControlPlane } from "../host/control-plane.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath } from "../host/binaries.ts";
+import { readText, removeTree, replaceFile } from "../../state/state-files.ts";
+import { listLogFiles } from "../../state/log-files.ts";
+import { describePortHolder, describePortConflict, findPortConflicts } from "../host/port-probes.ts";
+import { getPreviousStateDir } from "../../state/state-marker.ts";
+import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
 import { listOwnedDirs, markDataOwner, findDataDirConflicts } from "./data-owner.ts";
-import { createLocalAuxServices } from "./local-companions.ts";
+import { createLocalAuxServices } from "./local-aux-services.ts";
 import { LocalNodeData } from "./local-data.ts";
 import {
   findLiveProcess,
@@ -50,14 +50,14 @@ import {
   createSigtermRepeater,
   FAULT_SIGNALS,
   signalProcess,
-} from "./process-table.ts";
-import { createLocalSandbox } from "./local-stage.ts";
-import { readLocalDataIds, readLocalRecords } from "./records.ts";
+} from "./pid-files.ts";
+import { createLocalSandbox } from "./local-sandbox.ts";
+import { readLocalDataIds, readLocalRecords } from "./local-records.ts";
 import { findOomKill } from "./kernel-log.ts";
-import { createLocalAccessMigration, writeStartFiles } from "./next-start.ts";
-import { formatLogTail, spawnStartScript } from "./spawn-claimed.ts";
-import { preserveRunningBinary, buildLocalInvocation, collectLocalBinaryInfo } from "./programs-here.ts";
-import { LocalWorkingCopy } from "./working-copy.ts";
+import { createLocalAccessMigration, writeStartFiles } from "./start-files.ts";
+import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
+import { preserveRunningBinary, buildLocalInvocation, collectLocalBinaryInfo } from "./local-binaries.ts";
+import { LocalWorkingCopy } from "./local-working-copy.ts";
 
 /**
  * The bootstrap period, in ms: how long `up`'s observation that the cluster has no data stays valid. It only

@@ -2,16 +2,16 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import { once } from "node:events";
 import { Socket } from "node:net";
-import { listAllNodes } from "../../topology/model.ts";
-import { listAuxServices } from "../../topology/companions.ts";
-import { removeTree } from "../state/files.ts";
-import type { PortBlock } from "./free-ports.ts";
+import { listAllNodes } from "../../config/topology.ts";
+import { listAuxServices } from "../../config/aux-services.ts";
+import { removeTree } from "../../state/state-files.ts";
+import type { PortBlock } from "./port-reservation.ts";
 import type { LocalRuntime } from "./local-runtime.ts";
-import { VedetteError } from "../../errors.ts";
-import { getServerEnv } from "../state/environment.ts";
-import { spawnDetached } from "../state/detached-process.ts";
-import { resolvePackageFile } from "../state/package-root.ts";
-import type { StatePaths } from "../state/paths.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { getServerEnv } from "../host/child-environment.ts";
+import { spawnDetached } from "../host/detached-process.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
 
 const KILL_TIMEOUT_MS = 10_000;
 

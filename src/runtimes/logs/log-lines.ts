@@ -1,4 +1,4 @@
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId } from "../../config/topology.ts";
 
 /** A parsed line from the log of a node or the supervisor. */
 export interface LogLine {

@@ -1,7 +1,7 @@
 import { appendFileSync, mkdtempSync, rmSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { NodeId } from "../../topology/model.ts";
+import type { NodeId } from "../../config/topology.ts";
 
 interface Mirror {
   file: string;

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, renameSync, rmSync, truncateSync, writeFil
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { getErrorCode } from "../../errors.ts";
+import { getErrorCode } from "../../base/errors.ts";
 import { LogReader } from "./log-reader.ts";
 import { readdirSync } from "node:fs";
 

@@ -1,8 +1,8 @@
 import { fstatSync } from "node:fs";
-import type { NodeId } from "../../topology/model.ts";
-import { getErrorCode } from "../../errors.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { getErrorCode } from "../../base/errors.ts";
 import { parseLogLine, type LogLine } from "./log-lines.ts";
-import { withOpenFile, readBytesAt } from "../file-reads.ts";
+import { withOpenFile, readBytesAt } from "../../base/file-reads.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const NEWLINE = 10;

@@ -1,0 +1,100 @@
+import { NO_CREDENTIALS } from "../src/redis/access.ts";
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { systemClock, pollUntil } from "../src/base/clock.ts";
+import { collectSnapshot } from "../src/cluster/collect-snapshot.ts";
+import type { NodeProcess, Snapshot } from "../src/cluster/snapshot.ts";
+import { listAllNodes, type Topology } from "../src/config/topology.ts";
+import type { CleanupStack } from "./cleanup-stack.ts";
+
+/** A Redis or Sentinel server to start: its working directory and the text of its configuration file. */
+export interface UnmanagedServer {
+  id: string;
+  dir: string;
+  conf: string;
+  sentinel: boolean;
+}
+
+/**
+ * A cluster started from plain configuration files, without Vedette. Serves as the baseline in benchmarks.
+ */
+export class UnmanagedCluster {
+  private children = new Map<string, ChildProcess>();
+
+  constructor(
+    scratch: CleanupStack,
+    private readonly servers: readonly UnmanagedServer[],
+  ) {
+    for (const { dir, conf } of servers) {
+      mkdirSync(dir, { recursive: true });
+      writeFileSync(join(dir, "node.conf"), conf);
+    }
+    scratch.defer(() => this.stop("SIGKILL"));
+  }
+
+  start(): void {
+    for (const { id, dir, sentinel } of this.servers) {
+      const args = [join(dir, "node.conf"), ...(sentinel ? ["--sentinel"] : [])];
+      this.children.set(id, spawn("redis-server", args, { cwd: dir, stdio: "ignore" }));
+    }
+  }
+
+  /**
+   * Stops all servers and resolves once they have exited. Stops the Sentinels first, so that the shutdown
+   * does not trigger a failover.
+   */
+  async stop(signal: "SIGTERM" | "SIGKILL" = "SIGTERM"): Promise<void> {
+    for (const isSentinel of [true, false]) {
+      const members = this.servers.filter((server) => server.sentinel === isSentinel);
+      await Promise.all(members.map((server) => this.stopServer(server.id, signal)));
+    }
+  }
+
+  /** Collects a cluster snapshot with Vedette's own code, using the child processes as the process list. */
+  observe(topology: Topology): Promise<Snapshot> {
+    const processes = listAllNodes(topology).map((node): NodeProcess => {
+      const pid = this.children.get(node.id)?.pid ?? null;
+      const state = pid === null ? "stopped" : "running";
+      return {
+        node: node.id,
+        state,
+        pid,
+        startedAt: null,
+        reason: null,
+        shouldRun: true,
+        isInBackoff: false,
+      };
+    });
+    const facts = {
+      processes,
+      supervisor: { running: false, pid: null, startedAt: null },
+      operation: null,
+      pause: null,
+      auxServices: [],
+    };
+    return collectSnapshot(topology, facts, { access: NO_CREDENTIALS, timeoutMs: 1_000, clock: systemClock });
+  }
+
+  private async stopServer(id: string, signal: NodeJS.Signals): Promise<void> {
+    const child = this.children.get(id);
+    this.children.delete(id);
+    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
+    const exited = once(child, "exit");
+    child.kill(signal);
+    const escalate = setTimeout(() => child.kill("SIGKILL"), 30_000); // allow-sleep: timeout for a graceful stop
+    await exited;
+    clearTimeout(escalate);
+  }
+}
+
+/** Polls until the condition is true. Returns the elapsed time in ms, or null on timeout. */
+export async function measureTimeUntil(
+  timeoutMs: number,
+  condition: () => Promise<boolean>,
+): Promise<number | null> {
+  const startedAt = performance.now();
+  const met = await pollUntil(condition, { timeoutMs, intervalMs: 50 });
+  return met === null ? null : performance.now() - startedAt;
+}

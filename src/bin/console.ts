@@ -1,0 +1,42 @@
+import { parseArgs } from "node:util";
+import { describeError } from "../base/errors.ts";
+import { serveConsole } from "../console/console-server.ts";
+import { createContext } from "../engine/context.ts";
+import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { loadTopology } from "../config/load-topology.ts";
+import { createConsoleDependencies } from "../console/console-dependencies.ts";
+import { escapeControlChars } from "../terminal/text-format.ts";
+
+const log = (line: string) =>
+  void process.stdout.write(`${new Date().toISOString()} ${escapeControlChars(line)}\n`);
+
+/**
+ * Runs the web console process: `node dist/console.js --dir DIR [-f FILE]`. `vedette up` starts it with the
+ * nodes, and the supervisor restarts it if it exits.
+ */
+async function main(args: string[]): Promise<void> {
+  const { values } = parseArgs({
+    args,
+    options: { dir: { type: "string" }, file: { type: "string", short: "f" } },
+  });
+  process.chdir(values.dir ?? ".");
+  const { topology } = loadTopology(values.file ?? null, process.cwd(), "local");
+  if (topology.console === null) return log("vedette.yaml has no console any more");
+  const secrets = readAvailableSecrets(topology, log);
+  const ctx = createContext(topology, new LocalRuntime(topology, secrets), secrets, log);
+  const shutdown = new AbortController();
+  for (const name of ["SIGTERM", "SIGINT"] as const) process.once(name, () => shutdown.abort());
+  process.on("SIGHUP", () => {}); // keep running when the terminal closes
+  await serveConsole(ctx, createConsoleDependencies(topology, topology.console), shutdown.signal, (url) =>
+    log(`serves ${url}`),
+  );
+}
+
+main(process.argv.slice(2)).then(
+  () => process.exit(0),
+  (error: unknown) => {
+    log(`console: ${describeError(error)}`);
+    process.exit(1);
+  },
+);

@@ -1,0 +1,8 @@
+import { runAsProcess } from "../terminal/io.ts";
+import { runKubectlPlugin } from "../cli/kubectl-plugin.ts";
+
+/**
+ * Runs the `kubectl-vedette` plugin, which kubectl finds on PATH. The launcher in scripts/build.mjs awaits
+ * this export by name.
+ */
+export const ended = runAsProcess(runKubectlPlugin);

@@ -1,0 +1,97 @@
+import { join } from "node:path";
+import { systemClock } from "../base/clock.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { describeError } from "../base/errors.ts";
+import { createContext, type Context } from "../engine/context.ts";
+import { observeWithoutLogs } from "../engine/observe-cluster.ts";
+import { SentinelSubscription } from "../features/history/sentinel-subscription.ts";
+import { ConnectionPool } from "../redis/connection-pool.ts";
+import { POD_STATE_DIR, TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
+import { ClusterPods, computeRoleLabels } from "../runtimes/kubernetes/cluster-pods.ts";
+import { installPasswords } from "../runtimes/kubernetes/prepare-pod.ts";
+import { readSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import { FailoverPropagator } from "../features/failover/crash/failover-propagator.ts";
+import { loadTopology } from "../config/load-topology.ts";
+import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import { escapeControlChars } from "../terminal/text-format.ts";
+
+/**
+ * The interval between observations, in ms. The supervisor reacts faster, so a change that it has not handled
+ * within one interval is left to the role labeler.
+ */
+const OBSERVE_INTERVAL_MS = 2_000;
+
+const log = (line: string) => void process.stdout.write(`${escapeControlChars(line)}\n`);
+
+/**
+ * Runs the role labeler on Kubernetes. It updates the pod labels that route clients to the master when the
+ * supervisor cannot, for example because the supervisor's Kubernetes node is lost. See
+ * `render/kubernetes/supervisor-objects.ts` for the rationale.
+ */
+async function main(namespace: string): Promise<void> {
+  const { topology } = loadTopology(join(POD_STATE_DIR, TOPOLOGY_FILE), POD_STATE_DIR, "kubernetes");
+  const pods = new ClusterPods(topology, namespace);
+  const pool = new ConnectionPool(() => {});
+  let standby: StandbyPropagator | undefined;
+  let [previousRoles, lastError] = ["", ""];
+  for (;;) {
+    try {
+      installPasswords(topology); // the passwords may have been rotated
+      const secrets = readSecrets(topology);
+      const ctx = { ...createContext(topology, new WatchOnlyRuntime(topology, secrets), secrets, log), pool };
+      const snapshot = await observeWithoutLogs(ctx);
+      const roles = JSON.stringify(computeRoleLabels(snapshot));
+      // If no master is visible, the role labeler itself may be partitioned.
+      if (snapshot.master !== null && roles === previousRoles) await pods.syncRoleLabels(snapshot);
+      (standby ??= new StandbyPropagator(ctx)).update(ctx, snapshot, await pods.listNodesOnSupervisorHost());
+      [previousRoles, lastError] = [roles, ""];
+    } catch (error) {
+      const message = describeError(error);
+      if (message !== lastError) log(message);
+      lastError = message;
+    }
+    await systemClock.sleep(OBSERVE_INTERVAL_MS);
+  }
+}
+
+/**
+ * Propagates the Sentinels' failover decision when the failed master ran on the same Kubernetes node as the
+ * supervisor. The supervisor handles all other failovers.
+ *
+ * This class ignores pauses and running operations, and a supervisor that is still alive propagates the
+ * decision too. That is safe, because the Sentinel leader would announce the same decision a second later.
+ */
+class StandbyPropagator {
+  private readonly subscriptions: SentinelSubscription[];
+  private snapshot: Snapshot | null = null;
+  private colocatedNodes: NodeId[] = [];
+
+  constructor(private readonly ctx: Context) {
+    const { topology } = ctx;
+    const propagator = new FailoverPropagator(ctx, {
+      getLastSnapshot: () => this.snapshot,
+      isRequestingFailover: () => false,
+      shouldPropagate: ({ forced, from }) =>
+        !forced && this.colocatedNodes.includes(findNodeByAddress(topology, from.host, from.port)?.id ?? ""),
+      onPropagating: () => {},
+      onPropagated: ({ leader, to }) => log(`has told the others that ${leader} made ${to} master`),
+    });
+    this.subscriptions = topology.sentinel.nodes.map(
+      (node) =>
+        new SentinelSubscription(ctx, node, {
+          onEvent: (event) => propagator.onEvent(event),
+          onLost: () => propagator.resetProgress(node.id),
+        }),
+    );
+  }
+
+  update({ access }: Context, snapshot: Snapshot, colocatedNodes: NodeId[]): void {
+    this.ctx.access = access;
+    this.snapshot = snapshot;
+    this.colocatedNodes = colocatedNodes;
+    for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
+  }
+}
+
+export const ended = main(process.env["VEDETTE_NAMESPACE"] ?? "default");

@@ -1,0 +1,288 @@
+import { appendFileSync, existsSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { systemClock } from "../base/clock.ts";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import { getErrorCode, describeError, toSingleLine } from "../base/errors.ts";
+import { createContext } from "../engine/context.ts";
+import { ConnectionPool } from "../redis/connection-pool.ts";
+import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
+import { startPodHousekeeping } from "../runtimes/kubernetes/pod-housekeeping.ts";
+import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
+import {
+  createReloadingSecrets,
+  readMountedSecrets,
+  getTrustedServerUids,
+} from "../runtimes/host/cluster-secrets.ts";
+import { getSupervisorLockName } from "../runtimes/host/supervisor-process.ts";
+import { createSupervisorFiles } from "../runtimes/host/supervisor-files.ts";
+import { SUPERVISOR_RESTART_SIGNAL, KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
+import { WatchOnlyRuntime } from "../runtimes/watch/watch-only-runtime.ts";
+import { RunawayScriptGuard } from "../supervisor/guards/runaway-script-guard.ts";
+import { SentinelMemoryGuard, flushLargeScriptCaches } from "../supervisor/guards/memory-guards.ts";
+import { ApplicationBlocker } from "../supervisor/guards/application-blocker.ts";
+import { LegacyAccessCloser } from "../features/security/access-migration/legacy-access-closer.ts";
+import { LegacyAccessTracker } from "../features/security/access-migration/legacy-access-tracker.ts";
+import { OverloadRecorder } from "../supervisor/guards/overload-recorder.ts";
+import { SentinelAccessBlocker } from "../supervisor/guards/sentinel-access-blocker.ts";
+import { Supervisor } from "../supervisor/supervisor.ts";
+import { ConnectionSlotGuard } from "../supervisor/guards/connection-slot-guard.ts";
+import { StuckNodeKiller } from "../supervisor/guards/stuck-node-killer.ts";
+import { WriteOutageMonitor } from "../supervisor/write-outage-monitor.ts";
+import { toContainerNetworkView } from "../config/container-view.ts";
+import { loadUntrustedTopology } from "../config/load-topology.ts";
+import { loadTopologyWithRuntime, openRuntime } from "../terminal/open-runtime.ts";
+import { escapeControlChars } from "../terminal/text-format.ts";
+import { ArchiveTask } from "../features/backup/archive-task.ts";
+import { CertificateRenewalTask } from "../features/security/certificate-renewal-task.ts";
+import { AlertDeliveryTask } from "../features/monitoring/alert-delivery-task.ts";
+import { KeyCountTask } from "../features/backup/key-count-task.ts";
+import { LostWritesTask } from "../features/lost-writes/lost-writes-task.ts";
+import { ScheduleTask } from "../features/backup/schedule-task.ts";
+import { startMetricsTask, type MetricsTask } from "../features/monitoring/metrics-task.ts";
+import { ErrorDeduplicator } from "../engine/background-task.ts";
+
+const RETRY_INTERVAL_MS = 1_000;
+
+const WATCH_ONLY_NOTICE =
+  "watches only: from here no process is seen to end, so fast failover is off and nothing is restarted but by Docker (docs/docker.md)";
+
+/**
+ * Runs the supervisor: `node dist/steward.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
+ * it. Docker Compose starts it in its own container with `--watch-only`.
+ */
+async function runSupervisor(args: string[], signal: AbortSignal): Promise<number> {
+  const { values } = parseArgs({
+    args,
+    options: {
+      file: { type: "string", short: "f" },
+      runtime: { type: "string" },
+      "watch-only": { type: "boolean", default: false },
+    },
+  });
+  const watchOnly = values["watch-only"];
+  const { topology, secrets, runtime } = watchOnly
+    ? openWatchOnlyCluster(values.file ?? null)
+    : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
+  if (runtime instanceof KubernetesRuntime) await acquireSupervisorLease(runtime);
+  const lock = tryAcquireLock(
+    runtime.paths.lockDir("steward"),
+    getSupervisorLockName(topology, secrets),
+    Date.now(),
+  );
+  if (!isLockAcquired(lock)) {
+    process.stdout.write(
+      `${formatLogLine(`cluster ${topology.name} has a steward already (pid ${lock.pid})`)}\n`,
+    );
+    return 0;
+  }
+  // Append by path instead of using the inherited descriptor, because log rotation renames the file.
+  const log = (line: string) => {
+    const dir = runtime.paths.logs;
+    if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
+    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${formatLogLine(line)}\n`);
+  };
+  // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
+  // unreadable, for example after a command run by another user.
+  const failureLog = new ErrorDeduplicator((reason) => log(`something failed: ${reason}`));
+  process
+    .removeAllListeners("unhandledRejection")
+    .on("unhandledRejection", (error) => failureLog.reportOnce(describeError(error)));
+  if (watchOnly) log(WATCH_ONLY_NOTICE);
+  const environment = createSupervisorFiles(topology, runtime, lock.token);
+  let supervisor: Supervisor | null = null;
+  let metricsTask: MetricsTask | null = null;
+  const pool = new ConnectionPool((host, port) => supervisor?.onConnectionClosed(host, port));
+  const ctx = { ...createContext(topology, runtime, secrets, log), pool };
+  const sentinelAdmission = new SentinelAccessBlocker(ctx);
+  try {
+    metricsTask = await startMetricsTask(topology, runtime.store, watchOnly, log, (reason) =>
+      environment.noteUnserved(reason),
+    );
+    // In watch-only mode the supervisor cannot access the nodes' files, which these tasks need.
+    const tasks = watchOnly
+      ? []
+      : [
+          new KeyCountTask(runtime, log),
+          new AlertDeliveryTask(topology, runtime, log),
+          new ScheduleTask(topology, runtime, log),
+          new ArchiveTask(topology, runtime, log),
+          new CertificateRenewalTask(topology, runtime, log),
+          new LostWritesTask(ctx, runtime, log),
+        ];
+    const unauthenticatedClients = new ConnectionSlotGuard(ctx, pool);
+    const overloads = new OverloadRecorder(ctx);
+    const subscribers = new SentinelMemoryGuard(ctx, overloads);
+    const runawayScripts = new RunawayScriptGuard(ctx, pool, overloads);
+    const nodeAdmission = new ApplicationBlocker(ctx, overloads);
+    const stuckNodes = new StuckNodeKiller(ctx, async (nodes, snapshot) => {
+      await runawayScripts.onNodesKilled(nodes);
+      await nodeAdmission.onNodesKilled(nodes, snapshot);
+    });
+    const portForwarders = new LegacyAccessTracker(ctx);
+    const legacyAccess = new LegacyAccessCloser(ctx);
+    const writes = new WriteOutageMonitor(ctx, () => environment.holdsLock());
+    const onObservation = (snapshot: Snapshot) => {
+      metricsTask?.onObservation(snapshot);
+      void unauthenticatedClients.onSnapshot(snapshot);
+      void flushLargeScriptCaches(ctx, snapshot);
+      void sentinelAdmission.onSnapshot(snapshot);
+      void writes.onSnapshot(snapshot);
+      void nodeAdmission.onSnapshot(snapshot);
+      void subscribers.onSnapshot();
+      if (!watchOnly) void portForwarders.onSnapshot(snapshot);
+      if (!watchOnly) void legacyAccess.onSnapshot(snapshot);
+      if (!watchOnly) void stuckNodes.onSnapshot(snapshot);
+      void runawayScripts.onSnapshot(snapshot);
+      for (const task of tasks) task.onObservation(snapshot);
+      if (runtime instanceof KubernetesRuntime) void runtime.pods.labelRoles(snapshot);
+    };
+    const activeSupervisor = new Supervisor(ctx, { ...environment, onSnapshot: onObservation });
+    supervisor = activeSupervisor;
+    if (runtime instanceof DockerRuntime || runtime instanceof KubernetesRuntime)
+      void watchRuntimeEvents(runtime, signal, () => activeSupervisor.onProcessChanged(), log);
+    await activeSupervisor.run(signal);
+  } finally {
+    metricsTask?.close();
+    pool.close();
+    sentinelAdmission.close();
+    if (environment.holdsLock()) lock.release();
+  }
+  return 0;
+}
+
+/**
+ * Releases the supervisor's Kubernetes Lease. The Lease is kept across a reload, so that commands running in
+ * the same pod can continue.
+ */
+let releaseLease: (() => Promise<void>) | null = null;
+
+/**
+ * Acquires and renews the supervisor's Kubernetes Lease. If the Lease is lost, the supervisor exits, which
+ * also terminates its container and all commands in it.
+ */
+async function acquireSupervisorLease(runtime: KubernetesRuntime): Promise<void> {
+  if (releaseLease === null) {
+    const log = (line: string) => void process.stdout.write(`${formatLogLine(line)}\n`);
+    startPodHousekeeping(log);
+    const stopRenewal = new AbortController();
+    const renewal = (await retryUntilSuccess(() => runtime.store.takeOver(log), log))
+      .keepRenewed(stopRenewal.signal)
+      .catch(exitWithError);
+    releaseLease = () => {
+      stopRenewal.abort();
+      return renewal;
+    };
+  }
+  await runtime.bindStateDir(); // on other runtimes, `vedette up` does this
+}
+
+/**
+ * Retries the task until it succeeds. Exiting whenever the Kubernetes API is unavailable would put the
+ * container into a restart backoff of several minutes.
+ */
+async function retryUntilSuccess<T>(task: () => Promise<T>, log: (line: string) => void): Promise<T> {
+  for (let lastError = ""; ; await systemClock.sleep(RETRY_INTERVAL_MS)) {
+    try {
+      return await task();
+    } catch (error) {
+      if (describeError(error) !== lastError) log(`waits: ${(lastError = describeError(error))}`);
+    }
+  }
+}
+
+function openManagedCluster(
+  file: string | null,
+  runtimeName: string | undefined,
+  log: (line: string) => void,
+) {
+  const { topology } = loadTopologyWithRuntime(file, runtimeName, () => {});
+  const secrets = createReloadingSecrets(topology);
+  return { topology, secrets, runtime: openRuntime(topology, secrets, log) };
+}
+
+/**
+ * Opens the cluster in watch-only mode. Reads the secrets that Compose mounts, because the files named in the
+ * configuration are not in this container.
+ */
+function openWatchOnlyCluster(file: string | null) {
+  // The bind-mounted file keeps its owner on the host. This mode executes nothing that the file names.
+  const topology = toContainerNetworkView(loadUntrustedTopology(file, process.cwd(), "docker").topology);
+  const secrets = { ...readMountedSecrets(process.env), owners: getTrustedServerUids(topology) };
+  return { topology, secrets, runtime: new WatchOnlyRuntime(topology, secrets) };
+}
+
+/**
+ * Subscribes to Docker or Kubernetes events, which report a process exit within milliseconds, and
+ * resubscribes after a failure such as an engine restart. Without events, the next observation detects the
+ * exit.
+ */
+async function watchRuntimeEvents(
+  runtime: DockerRuntime | KubernetesRuntime,
+  signal: AbortSignal,
+  onChange: () => void,
+  log: (line: string) => void,
+): Promise<void> {
+  let lastError = ""; // log each outage only once
+  while (!signal.aborted) {
+    try {
+      await runtime.watch(signal, onChange);
+      lastError = "";
+    } catch (error) {
+      const reason = describeError(error);
+      if (!signal.aborted && reason !== lastError)
+        log(`is not told what happens, and looks itself: ${reason}`);
+      lastError = reason;
+    }
+    await systemClock.sleep(RETRY_INTERVAL_MS, signal);
+  }
+}
+
+/**
+ * Appends a line to a log file and ignores system errors, so that a full disk does not stop the supervisor.
+ */
+function appendIfPossible(file: string, line: string): void {
+  try {
+    appendFileSync(file, line);
+  } catch (error) {
+    if (getErrorCode(error) === null) throw error;
+  }
+}
+
+/**
+ * Formats a log entry with a timestamp. Removes line breaks and escapes control characters, so that untrusted
+ * text cannot forge entries.
+ */
+function formatLogLine(line: string): string {
+  return `${new Date().toISOString()} ${escapeControlChars(toSingleLine(line))}`;
+}
+
+/**
+ * Runs the supervisor until SIGTERM or SIGINT. On the `SUPERVISOR_RESTART_SIGNAL` signal, restarts it in the
+ * same process, which reloads the topology and all secrets.
+ */
+async function runWithReloads(args: string[]): Promise<number> {
+  let controller = new AbortController();
+  let isShuttingDown = false;
+  for (const name of ["SIGTERM", "SIGINT"] as const)
+    process.on(name, () => {
+      isShuttingDown = true;
+      controller.abort();
+    });
+  process.on(SUPERVISOR_RESTART_SIGNAL, () => controller.abort());
+  process.on("SIGHUP", () => {}); // keep running when the terminal closes
+  for (;;) {
+    const code = await runSupervisor(args, controller.signal);
+    if (isShuttingDown || !controller.signal.aborted) {
+      await releaseLease?.();
+      return code;
+    }
+    controller = new AbortController();
+  }
+}
+
+function exitWithError(error: unknown): never {
+  process.stdout.write(`${formatLogLine(`steward: ${describeError(error)}`)}\n`);
+  process.exit(1);
+}
+
+runWithReloads(process.argv.slice(2)).then((code) => process.exit(code), exitWithError);

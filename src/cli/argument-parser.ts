@@ -1,0 +1,141 @@
+import { Command, Help, type CommanderError } from "commander";
+import { UsageError } from "../base/errors.ts";
+import { COMMANDS } from "./commands.ts";
+import type { CommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
+import type { Io } from "../terminal/io.ts";
+import type { CliOptions } from "../terminal/options.ts";
+import { VERSION } from "../base/version.ts";
+
+/**
+ * Matches aliases such as `connect-slave-2` (short for `connect redis-slave-2`) and `connect-sentinel-1`,
+ * with any node number.
+ */
+const CONNECT_ALIAS = /^connect-((?:slave|sentinel)-\d+)$/;
+
+/** Runs the handler of the parsed command. */
+type Dispatch = (run: CommandHandler, invocation: Invocation) => Promise<void>;
+
+/**
+ * Builds the commander parser for all commands.
+ *
+ * @param showAllCommands list every command in the help, instead of only the common ones
+ */
+export function buildArgumentParser(
+  io: Io,
+  passthroughArgs: string[],
+  dispatch: Dispatch,
+  showAllCommands: boolean,
+): Command {
+  const program = new Command("vedette")
+    .description("Highly available Redis with Sentinel: stand it up, run it, prove it.")
+    .version(VERSION, "-V, --version", "print the version")
+    .option("-f, --file <file>", "the cluster's file (default ./vedette.yaml, else the built-in defaults)")
+    .option("--runtime <name>", "where nodes run: local (processes), docker or kubernetes")
+    .option("-y, --yes", "do not ask before something is destroyed")
+    .option("--debug", "show stack traces")
+    .helpOption("-h, --help", "show help")
+    .helpCommand(false)
+    .showSuggestionAfterError()
+    .exitOverride()
+    .configureOutput({ writeOut: (text) => io.out(text), writeErr: () => {} });
+  if (!showAllCommands) {
+    const defaultHelp = new Help();
+    program.configureHelp({
+      formatHelp: (command, helper) =>
+        command === program ? renderShortHelp() : defaultHelp.formatHelp(command, helper),
+    });
+  }
+  for (const spec of COMMANDS) addCommand(program, spec, io, passthroughArgs, dispatch);
+  program.command("complete", { hidden: true }).action(async () => {
+    const { runCompleteCommand } = await import("./completions.ts");
+    await dispatch(runCompleteCommand, { io, args: [], options: {}, passthroughArgs });
+  });
+  if (showAllCommands)
+    program.addHelpText(
+      "after",
+      `\nAlso: connect-slave-N, connect-sentinel-N. Everything behind \`--\` goes to redis-cli.`,
+    );
+  return program;
+}
+
+function renderShortHelp(): string {
+  const formatRow = (usage: string, description: string) => `  ${usage.padEnd(24)}${description}`;
+  return [
+    "Usage: vedette COMMAND",
+    "",
+    "Highly available Redis with Sentinel: stand it up, run it, prove it.",
+    "",
+    ...COMMANDS.filter(({ common }) => common).map(({ usage, summary }) => formatRow(usage, summary)),
+    "",
+    formatRow("vedette COMMAND --help", "its options"),
+    formatRow("vedette --help --all", "every command"),
+    "",
+  ].join("\n");
+}
+
+function addCommand(
+  program: Command,
+  spec: CommandSpec,
+  io: Io,
+  passthroughArgs: string[],
+  dispatch: Dispatch,
+): void {
+  const command = registerCommand(program, spec).exitOverride().helpOption("-h, --help", "show help");
+  for (const [flags, description] of spec.options ?? []) command.option(flags, description);
+  command.action(async () => {
+    const run = await spec.load();
+    const args = command.processedArgs.flat().filter(isString);
+    await dispatch(run, { io, args, options: command.optsWithGlobals<CliOptions>(), passthroughArgs });
+  });
+}
+
+/** Registers a command with commander. A two-word name is registered as a subcommand of its first word. */
+function registerCommand(program: Command, spec: CommandSpec): Command {
+  const [first = "", second, ...others] = spec.usage.split(" ");
+  if (second === undefined || /^[<[]/.test(second)) {
+    return program.command(spec.usage).description(spec.summary).helpGroup(`${spec.group}:`);
+  }
+  const parent =
+    program.commands.find((each) => each.name() === first) ??
+    program.command(first).description(spec.summary).helpGroup(`${spec.group}:`).helpCommand(false);
+  return parent.command([second, ...others].join(" ")).description(spec.summary);
+}
+
+function isString(value: unknown): value is string {
+  return typeof value === "string";
+}
+
+/** Splits the arguments at `--` and expands aliases such as `connect-slave-2`. */
+export function splitArguments(argv: readonly string[]): { args: string[]; passthroughArgs: string[] } {
+  const separatorIndex = argv.indexOf("--");
+  const ownArgs = separatorIndex === -1 ? [...argv] : argv.slice(0, separatorIndex);
+  const aliasIndex = ownArgs.findIndex((word) => CONNECT_ALIAS.test(word));
+  const node = CONNECT_ALIAS.exec(ownArgs[aliasIndex] ?? "")?.[1];
+  if (node !== undefined) ownArgs.splice(aliasIndex, 1, "connect", `redis-${node}`);
+  return { args: ownArgs, passthroughArgs: separatorIndex === -1 ? [] : argv.slice(separatorIndex + 1) };
+}
+
+/**
+ * Converts a commander error into a `UsageError`. Returns null for `--help` and `--version`, which commander
+ * also reports as errors.
+ */
+export async function toUsageError(
+  error: CommanderError,
+  args: readonly string[],
+): Promise<UsageError | null> {
+  if (error.exitCode === 0) return null;
+  if (error.message.includes("missing required argument 'node'")) return createMissingNodeError(args);
+  const rawMessage = error.code === "commander.help" ? "a subcommand is missing" : error.message;
+  const message = rawMessage.replace(/^error: /, "").replace(/\n\(Did/, " (did");
+  return new UsageError(message, {
+    next: "type `vedette --help` for the list of commands",
+  });
+}
+
+async function createMissingNodeError(args: readonly string[]): Promise<UsageError> {
+  const { listCompletionCandidates } = await import("./completions.ts");
+  const { redis, sentinels } = listCompletionCandidates([...args, ""]);
+  return new UsageError(`Which node? ${[...redis, ...sentinels].join(", ")}`.trim(), {
+    next: `type its name behind the command, or \`vedette --help\``,
+  });
+}

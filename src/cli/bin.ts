@@ -1,5 +1,0 @@
-import { runAsProcess } from "./io.ts";
-import { runCli } from "./main.ts";
-
-/** Runs the CLI as the `vedette` process. The launcher in scripts/build.mjs awaits this export by name. */
-export const ended = runAsProcess(runCli);

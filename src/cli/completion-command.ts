@@ -1,0 +1,45 @@
+import { basename } from "node:path";
+import { RootCommand } from "@bomb.sh/tab";
+import { UsageError } from "../base/errors.ts";
+import type { Invocation } from "../terminal/command.ts";
+
+/** For each shell, the command that enables completion, with a hint on making it permanent. */
+const INSTALL_HINTS: Readonly<Record<string, string>> = {
+  bash: "source <(vedette completion bash)                        # in ~/.bashrc, to keep it",
+  zsh: "source <(vedette completion zsh)                         # in ~/.zshrc behind compinit, to keep it",
+  fish: "vedette completion fish > ~/.config/fish/completions/vedette.fish",
+  powershell: "vedette completion powershell | Out-String | Invoke-Expression   # in $PROFILE, to keep it",
+};
+
+/**
+ * A fallback for a function of the bash-completion package, which the generated script calls and minimal
+ * systems lack.
+ */
+const BASH_COMPLETION_FALLBACK = `if ! declare -F _get_comp_words_by_ref >/dev/null; then
+  _get_comp_words_by_ref() {
+    words=("\${COMP_WORDS[@]}") cword=$COMP_CWORD
+    cur=\${COMP_WORDS[COMP_CWORD]} prev=\${COMP_WORDS[COMP_CWORD - 1]}
+  }
+fi
+`;
+
+/** Implements `vedette completion`: prints the completion script for a shell (default: `$SHELL`). */
+export async function runCompletionCommand({ io, args }: Invocation): Promise<number> {
+  const shell = args[0] ?? basename(process.env["SHELL"] ?? "");
+  const install = INSTALL_HINTS[shell];
+  if (install === undefined) {
+    const message =
+      shell === ""
+        ? "making a completion script: for which shell?"
+        : `making a completion script for ${shell}`;
+    throw new UsageError(message, {
+      next: `type one of: ${Object.keys(INSTALL_HINTS)
+        .map((name) => `vedette completion ${name}`)
+        .join(", ")}`,
+    });
+  }
+  if (shell === "bash") io.out(BASH_COMPLETION_FALLBACK);
+  new RootCommand().setup("vedette", "vedette", shell);
+  if (io.terminal) io.log(`\n# to use it:\n#   ${install}`);
+  return 0;
+}

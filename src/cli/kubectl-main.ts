@@ -1,8 +1,0 @@
-import { runAsProcess } from "./io.ts";
-import { runKubectlPlugin } from "./kubernetes/plugin.ts";
-
-/**
- * Runs the `kubectl-vedette` plugin, which kubectl finds on PATH. The launcher in scripts/build.mjs awaits
- * this export by name.
- */
-export const ended = runAsProcess(runKubectlPlugin);

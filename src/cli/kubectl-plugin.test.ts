@@ -1,0 +1,32 @@
+import { expect, it } from "vitest";
+import { parse } from "yaml";
+import { selectCluster, overrideKubeContext } from "./kubectl-plugin.ts";
+
+it("selects the only cluster in a namespace, or the one named by --cluster", () => {
+  expect(selectCluster(["cache"], {})).toBe("cache");
+  expect(selectCluster(["cache", "queue"], { cluster: "queue" })).toBe("queue");
+});
+
+it.each<[string, string[], Parameters<typeof selectCluster>[1], string]>([
+  ["no cluster exists", [], { namespace: "data" }, "there is no cluster of Vedette's in namespace data"],
+  ["several clusters exist", ["cache", "queue"], {}, "there are several clusters in this namespace"],
+  [
+    "the named cluster does not exist",
+    ["cache"],
+    { cluster: "queue" },
+    "there is no cluster queue in this namespace",
+  ],
+])("throws a usage error if %s", (_, clusters, selector, reason) => {
+  expect(() => selectCluster(clusters, selector)).toThrow(reason);
+});
+
+it("uses the caller's kubectl context instead of the one in the configuration file", () => {
+  const text = "name: cache\nkubernetes: { context: laptop-of-ann, namespace: data, storage: 1Gi }\n";
+  const rewritten = overrideKubeContext(text, { namespace: "data" });
+  expect(parse(rewritten)).toEqual({ name: "cache", kubernetes: { namespace: "data", storage: "1Gi" } });
+  expect(parse(overrideKubeContext("name: cache\n", {}))).toEqual({ name: "cache", kubernetes: {} });
+  expect(parse(overrideKubeContext('{"name":"cache"}', { context: "live" }))).toEqual({
+    name: "cache",
+    kubernetes: { context: "live" },
+  });
+});

@@ -1,0 +1,124 @@
+import { Command, CommanderError } from "commander";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parse, stringify } from "yaml";
+import { describeError, UsageError, VedetteError } from "../base/errors.ts";
+import { INSTANCE_LABEL, formatComponentSelector } from "../render/kubernetes/object-helpers.ts";
+import { TOPOLOGY_FILE } from "../render/kubernetes/pod-paths.ts";
+import { SUPERVISOR_COMPONENT } from "../render/kubernetes/supervisor-objects.ts";
+import { readDeployedConfig } from "../runtimes/kubernetes/deployment-checks.ts";
+import { Kubectl } from "../runtimes/kubernetes/kubectl.ts";
+import type { Io } from "../terminal/io.ts";
+import { runCli } from "./main.ts";
+
+/** The plugin options that select a cluster, named like the kubectl flags. */
+interface ClusterSelector {
+  context?: string;
+  namespace?: string;
+  cluster?: string;
+}
+
+/**
+ * Implements `kubectl vedette COMMAND`, for users who can access Kubernetes but do not have the cluster's
+ * `vedette.yaml`. Reads the copy of that file that is stored in Kubernetes. Returns the exit code.
+ */
+export async function runKubectlPlugin(argv: readonly string[], io: Io): Promise<number> {
+  let code = 2;
+  const program = new Command("kubectl vedette")
+    .description("Vedette's commands for a cluster on Kubernetes, without its vedette.yaml")
+    .argument("[command...]", "as after `vedette`: status, switchover, drill kill ...")
+    .option("-n, --namespace <name>", "where the cluster is; else the context's")
+    .option("--context <name>", "of kubectl; else the current one")
+    .option("--cluster <name>", "which one, where there are several")
+    .passThroughOptions()
+    .exitOverride()
+    .configureOutput({ writeOut: (text) => io.out(text), writeErr: (text) => io.log(text.trimEnd()) })
+    .action(async (command: string[], selector: ClusterSelector) => {
+      if (command.length === 0) return program.outputHelp();
+      code = await withClusterConfigFile(selector, io, (file) =>
+        runCli(["-f", file, "--runtime", "kubernetes", ...command], io),
+      );
+    });
+  try {
+    await program.parseAsync(argv, { from: "user" });
+    return code;
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? 0 : 2;
+    if (!(error instanceof VedetteError)) throw error;
+    io.log(`kubectl vedette: ${describeError(error)}`);
+    if (error.next !== null) io.log(`  ${error.next}`);
+    return error.exitCode;
+  }
+}
+
+/**
+ * Downloads the cluster's configuration file to a temporary directory for the duration of one command. Warns
+ * if the command changed the file.
+ */
+async function withClusterConfigFile(
+  selector: ClusterSelector,
+  io: Io,
+  runCommand: (file: string) => Promise<number>,
+): Promise<number> {
+  const { context = null, namespace = null } = selector;
+  const kubectl = new Kubectl({ context, namespace });
+  const name = selectCluster(await listClusterNames(kubectl), selector);
+  const text = await readDeployedConfig(kubectl, name);
+  if (text === "")
+    throw new VedetteError(`Kubernetes has lost the ${TOPOLOGY_FILE} of ${name}`, {
+      next: "vedette up, where that file is",
+    });
+  const dir = mkdtempSync(join(tmpdir(), "kubectl-vedette-"));
+  try {
+    const file = join(dir, TOPOLOGY_FILE);
+    const original = overrideKubeContext(text, selector);
+    writeFileSync(file, original);
+    const code = await runCommand(file);
+    if (readFileSync(file, "utf8") !== original)
+      io.log(
+        `put the new docker.images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
+      );
+    return code;
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+async function listClusterNames(kubectl: Kubectl): Promise<string[]> {
+  const args = ["get", "statefulset", "-l", formatComponentSelector(SUPERVISOR_COMPONENT), "-o", "json"];
+  const { items } = JSON.parse(await kubectl.run("looking for clusters", args)) as {
+    items: { metadata: { labels: Record<string, string> } }[];
+  };
+  return items.map(({ metadata }) => metadata.labels[INSTANCE_LABEL] ?? "");
+}
+
+/**
+ * Returns the cluster named by `--cluster`, or the only one in the namespace.
+ * @throws UsageError if there is no match or more than one
+ */
+export function selectCluster(clusters: readonly string[], { cluster, namespace }: ClusterSelector): string {
+  const location = namespace === undefined ? "in this namespace" : `in namespace ${namespace}`;
+  const [only, another] = cluster === undefined ? clusters : clusters.filter((name) => name === cluster);
+  if (only !== undefined && another === undefined) return only;
+  if (clusters.length === 0)
+    throw new UsageError(`there is no cluster of Vedette's ${location}`, {
+      next: "name another one with -n; a new cluster is made by `vedette up`, where its vedette.yaml is",
+    });
+  const names = clusters.join(", ");
+  throw new UsageError(
+    cluster === undefined
+      ? `there are several clusters ${location}`
+      : `there is no cluster ${cluster} ${location}`,
+    { next: `say which one with --cluster: ${names}` },
+  );
+}
+
+/**
+ * Replaces the kubectl context and namespace in a configuration file with the caller's, because the file's
+ * author may use different context names.
+ */
+export function overrideKubeContext(text: string, { context, namespace }: ClusterSelector): string {
+  const file = parse(text) as { kubernetes?: object | null };
+  return stringify({ ...file, kubernetes: { ...file.kubernetes, context, namespace } });
+}

@@ -1,0 +1,134 @@
+import { readFileSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { compareFiles, writeFiles } from "../engine/write-files.ts";
+import { renderLocalFiles } from "../render/local-config-files.ts";
+import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
+import { renderDockerFiles } from "../render/compose/docker-config-files.ts";
+import { renderClusterManifest } from "../runtimes/kubernetes/deploy.ts";
+import { UsageError } from "../base/errors.ts";
+import { ComposeProject } from "../runtimes/docker/compose-project.ts";
+import { ensureSecrets, readSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import { getStatePaths } from "../state/state-paths.ts";
+import { assertStateDirUsable } from "../state/state-marker.ts";
+import { assertStateDirReserved } from "../runtimes/host/reserved-path.ts";
+import type { Topology } from "../config/topology.ts";
+import type { Invocation } from "../terminal/command.ts";
+import { createNotOnKubernetesError } from "../features/kubernetes/pod-exec.ts";
+import { loadTopologyFromOptions } from "../terminal/open-context.ts";
+
+/**
+ * Implements `vedette render`: writes the Redis configuration or Compose files, or prints the Kubernetes
+ * manifests.
+ */
+export async function runRenderCommand({ io, options }: Invocation): Promise<number> {
+  const { topology } = loadTopologyFromOptions(options);
+  if (topology.runtime === "kubernetes") {
+    if (options.out !== undefined)
+      throw createNotOnKubernetesError("render --out", "it prints one file: vedette render >FILE");
+    io.out(
+      await renderClusterManifest(
+        topology,
+        options.program === true,
+        parseKubeMinorVersion(options.kubeVersion),
+      ),
+    );
+    const secret = topology.security.tls?.secret;
+    if (secret !== undefined && secret.from !== "user" && options.program !== true)
+      io.log(
+        `pods wait for the Secret ${secret.name}, which vedette up alone makes: name one of yours in kubernetes.tlsSecret`,
+      );
+    return 0;
+  }
+  if (options.kubeVersion !== undefined)
+    throw new UsageError(
+      `rendering ${topology.name} for Kubernetes ${options.kubeVersion}: it runs elsewhere`,
+      {
+        next: "add --runtime kubernetes",
+      },
+    );
+  if (options.program === true)
+    throw new UsageError(`rendering the program of ${topology.name}: only pods need it`, {
+      next: "vedette render --program --runtime kubernetes",
+    });
+  const { subdirectory, files } = await renderRuntimeFiles(topology);
+  if (!options.dryRun) await writeMountedSecrets(topology);
+  const directory = options.out === undefined ? join(topology.baseDir, subdirectory) : resolve(options.out);
+  const written = options.dryRun ? compareFiles(directory, files) : writeFiles(directory, files);
+  const displayPath = relative(process.cwd(), directory) || ".";
+  for (const { path, status } of written) io.out(`${status.padEnd(9)}  ${join(displayPath, path)}`);
+  const changedCount = written.filter(({ status }) => status !== "unchanged").length;
+  if (options.dryRun)
+    io.log(changedCount === 0 ? "nothing would be written" : `${changedCount} would be written`);
+  else if (topology.runtime === "docker") io.log("Start it without Vedette: docker compose up -d");
+  return 0;
+}
+
+/**
+ * Returns the minor version from a Kubernetes version such as `v1.30.2` or `1.30`.
+ * @throws UsageError if the version is invalid or older than 1.20
+ */
+function parseKubeMinorVersion(version: string | undefined): number | undefined {
+  if (version === undefined) return undefined;
+  const minor = Number(/^v?1\.(\d+)(?:$|[.+-])/.exec(version)?.[1]);
+  if (minor >= 20) return minor;
+  throw new UsageError(`reading --kube-version ${version}: it is 1.20 or a later one`, {
+    next: "kubectl version tells the server's",
+  });
+}
+
+/**
+ * Generates the ACL users, passwords and certificates that the containers mount, so that `docker compose up`
+ * works without Vedette.
+ */
+async function writeMountedSecrets(topology: Topology): Promise<void> {
+  const { auth, password, tls } = topology.security;
+  const hasGeneratedSecrets =
+    auth === "acl" ||
+    password?.from === "generated" ||
+    tls !== null ||
+    topology.monitoring?.alertmanager != null;
+  if (topology.runtime !== "docker" || !hasGeneratedSecrets) return;
+  const paths = getStatePaths(topology);
+  assertStateDirReserved(topology);
+  assertStateDirUsable(topology, paths);
+  await ensureSecrets(topology, Date.now());
+  new ComposeProject(topology, paths, readSecrets(topology), "").writeSecrets();
+}
+
+/**
+ * Renders the files for the runtime and returns them with their target directory. Compose files go next to
+ * the configuration file, where users run `docker compose`.
+ */
+async function renderRuntimeFiles(
+  topology: Topology,
+): Promise<{ subdirectory: string; files: RenderedFile[] }> {
+  if (topology.runtime !== "docker")
+    return { subdirectory: "config", files: await renderLocalFiles(topology) };
+  const script = readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8");
+  const dir = toComposePath(relative(topology.baseDir, join(topology.stateDir, "docker")));
+  const secret = getMountedPasswordPath(topology, dir);
+  const parts = { script, passwordFile: secret, dir, supervisorHost: null };
+  return { subdirectory: ".", files: await renderDockerFiles(topology, parts) };
+}
+
+/**
+ * Returns the path from which Docker mounts the password for Vedette's own processes, or null if
+ * authentication is off.
+ */
+function getMountedPasswordPath({ security, baseDir }: Topology, dir: string): string | null {
+  const { auth, password } = security;
+  if (auth === "off") return null;
+  if (auth === "acl" || password?.from === "generated") return `${dir}/secret`;
+  if (password?.from === "file") return toComposePath(relative(baseDir, password.path));
+  throw new UsageError("rendering the Compose file: Docker mounts the password from a file", {
+    next: "set security.passwordFile, or leave the place of the password out: one is generated then",
+  });
+}
+
+/**
+ * Prefixes a relative path with `./`, because Compose treats a path without a leading dot as a volume name.
+ */
+function toComposePath(path: string): string {
+  return path.startsWith("/") || path.startsWith(".") ? path : `./${path}`;
+}

@@ -1,0 +1,46 @@
+import { resolve } from "node:path";
+import { formatAdoptionReport } from "../features/adopt/adoption-report.ts";
+import { finishRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
+import { rotatePasswordOperation } from "../features/security/password-rotation.ts";
+import { describeSecretSource } from "../config/settings/security-settings.ts";
+import type { Topology } from "../config/topology.ts";
+import { runOperationInCli } from "../terminal/run-operation.ts";
+import type { Invocation } from "../terminal/command.ts";
+import { openContext } from "../terminal/open-context.ts";
+import { renderPlanSteps } from "../terminal/render-steps.ts";
+
+/** Implements `vedette rotate password`: gives the selected users new passwords while the cluster runs. */
+export async function runRotatePasswordCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const reopen = () => openContext(io, options);
+  const ctx = reopen();
+  const request = {
+    users: typeof options.user === "string" ? options.user.split(",") : [],
+    passwordFile: options.from === undefined ? null : resolve(options.from),
+    reloadContext: reopen,
+  };
+  return runOperationInCli(invocation, ctx, rotatePasswordOperation, request, {
+    plan: ({ steps }, colors) => renderPlanSteps("rotate password", steps, colors),
+    result: ({ state }) => describeRotationState(ctx.topology, state),
+  });
+}
+
+/** Implements `vedette rotate finish`: revokes the old passwords, or resumes an interrupted rotation. */
+export async function runRotateFinishCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const reopen = () => openContext(io, options);
+  const ctx = reopen();
+  const request = { reloadContext: reopen, force: options.force === true };
+  return runOperationInCli(invocation, ctx, finishRotationOrRevocationOperation, request, {
+    result: (result) =>
+      [describeRotationState(ctx.topology, result.state), ...formatAdoptionReport(result)].join("\n"),
+    hasFailed: ({ problems }) => problems.length > 0,
+  });
+}
+
+/** Describes the state of a password rotation and what the user must do next. */
+function describeRotationState({ security }: Topology, state: "finished" | "waits-for-clients"): string {
+  return state === "finished"
+    ? "the new passwords are in force everywhere, and the old ones are gone"
+    : `both passwords are valid now. Give the new one (${describeSecretSource(security.password)}) to every client, then: vedette rotate finish`;
+}

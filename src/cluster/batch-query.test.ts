@@ -1,0 +1,28 @@
+import { once } from "node:events";
+import { createServer, type AddressInfo } from "node:net";
+import { expect, it, onTestFinished } from "vitest";
+import { systemClock } from "../base/clock.ts";
+import { NO_CREDENTIALS } from "../redis/access.ts";
+import { queryNodeBatch } from "./batch-query.ts";
+
+it("resets an unpooled connection after the query, to avoid TIME_WAIT", async () => {
+  let closed: Promise<unknown> = Promise.resolve("nobody came");
+  const server = createServer((socket) => {
+    closed = once(socket, "end");
+    closed.catch(() => {});
+    socket.on("data", (data) => socket.write("+OK\r\n".repeat(data.toString().split("*").length - 1)));
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const node = { id: "node", ...address, connectAddress: address };
+
+  const reply = await queryNodeBatch(node, [["PING"]], {
+    access: NO_CREDENTIALS,
+    timeoutMs: 10_000,
+    clock: systemClock,
+  });
+
+  expect(reply).toMatchObject({ replies: ["OK"] });
+  await expect(closed).rejects.toMatchObject({ code: "ECONNRESET" });
+});

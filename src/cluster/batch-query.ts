@@ -1,0 +1,85 @@
+import type { Clock } from "../base/clock.ts";
+import { describeError } from "../base/errors.ts";
+import type { ConnectionCredentials } from "../redis/access.ts";
+import { connect, type RedisArgument } from "../redis/connection.ts";
+import type { ConnectionPool } from "../redis/connection-pool.ts";
+import { RedisError } from "../redis/redis-error.ts";
+import { getConnectTarget, type ServerEndpoint } from "../config/topology.ts";
+
+export interface ObserveOptions {
+  /** The credentials and TLS settings used to query Redis nodes and Sentinels. */
+  access: ConnectionCredentials;
+  /**
+   * The timeout for each node, including connecting, in ms. Nodes are queried in parallel, so this also
+   * bounds the entire observation.
+   */
+  timeoutMs: number;
+  clock: Clock;
+  /**
+   * Keeps connections open between observations. Without a pool, each observation opens and closes its own.
+   */
+  pool?: ConnectionPool;
+}
+
+/** The address of a node or another server, with the name to use for it in error messages. */
+type QueryTarget = ServerEndpoint & { id: string };
+
+/** A Redis command followed by its arguments. */
+export type BatchCommand = [string, ...RedisArgument[]];
+
+/** One node's replies to a batch of commands, or the error that prevented them. */
+export type NodeReply = { replies: unknown[]; certificateUntil?: number | null } | { error: RedisError };
+
+/**
+ * Sends commands to one node in a single round trip, within the timeout. Returns a failure as a value instead
+ * of throwing.
+ */
+export async function queryNodeBatch(
+  node: QueryTarget,
+  commands: BatchCommand[],
+  options: ObserveOptions,
+): Promise<NodeReply> {
+  const { host, port } = getConnectTarget(node);
+  const deadline =
+    options.clock.monotonic() +
+    (options.pool?.getTimeoutMs(host, port, options.timeoutMs) ?? options.timeoutMs);
+  const getRemainingMs = () => Math.max(1, Math.round(deadline - options.clock.monotonic()));
+  try {
+    return await sendBatch(node, commands, options, getRemainingMs);
+  } catch (error) {
+    if (error instanceof RedisError) return { error };
+    return { error: new RedisError("other", `asking ${node.id}`, describeError(error), error) };
+  }
+}
+
+async function sendBatch(
+  node: QueryTarget,
+  commands: BatchCommand[],
+  options: ObserveOptions,
+  getRemainingMs: () => number,
+): Promise<NodeReply> {
+  const connectOptions = { ...getConnectTarget(node), ...options.access, timeoutMs: getRemainingMs() };
+  const { pool } = options;
+  const { connection, reused } = pool
+    ? await pool.get(connectOptions)
+    : { connection: await connect(connectOptions), reused: false };
+  try {
+    const replies = await connection.callPipelined(commands, getRemainingMs());
+    const [info] = replies;
+    if (info instanceof RedisError) pool?.drop(connection);
+    if (info instanceof RedisError) return { error: info };
+    return { replies, certificateUntil: connection.certificateExpiresAt };
+  } catch (error) {
+    if (error instanceof RedisError && error.kind === "timeout") pool?.markUnresponsive(connection);
+    else pool?.drop(connection);
+    // The pooled connection was closed, so the node may have restarted since the last observation. Retry on a
+    // new connection.
+    if (reused && error instanceof RedisError && error.kind === "closed")
+      return sendBatch(node, commands, options, getRemainingMs);
+    throw error;
+  } finally {
+    // Reset the connection. After a normal close it would stay in the kernel's socket table (TIME_WAIT) for a
+    // minute, and `assertOurs` has to read that table.
+    if (!pool) connection.abort();
+  }
+}

@@ -1,0 +1,201 @@
+import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
+import { listSwitchoverPreconditions } from "./switchover-preconditions.ts";
+import {
+  checkFailoverCandidateExists,
+  checkAddressesUnchanged,
+  checkLinkedReplicaExists,
+  checkMasterUpUnlessPaused,
+  checkReportedMasterUp,
+  checkNoForeignListeners,
+  checkAllNodesPresent,
+  checkNoFailoverInProgress,
+  checkNoForeignCandidate,
+  checkNoOtherOperation,
+  checkNotPaused,
+  checkSingleMaster,
+  checkClusterIsManaged,
+  checkQuorumAvailable,
+  checkQuorumIgnoringStalePeers,
+  checkSentinelsResponsive,
+  checkBackupSourceExists,
+  checkMasterWritable,
+  checkNoPendingRestore,
+  type Precondition,
+} from "./preconditions.ts";
+import { createClusterView, formatList, type OperationRefusal, type ClusterView } from "./cluster-view.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+export type OperationIntent =
+  | { operation: "testFailover" }
+  | { operation: "pause" }
+  | { operation: "reset" }
+  | { operation: "reinit"; node: NodeId }
+  | { operation: "testReplication" }
+  | { operation: "backup" }
+  | { operation: "flushAll" }
+  | { operation: "benchmark" }
+  | { operation: "stopNode"; node: NodeId }
+  /**
+   * A switchover. `to` is null to select the best replica. `lastMoveAt` is the time of the last master
+   * change, in ms since the Unix epoch.
+   */
+  | { operation: "switchover"; to: NodeId | null; lastMoveAt: number | null };
+
+/**
+ * Checks whether an operation may start. Returns the first failed precondition, or null if all of them hold.
+ *
+ * Only evaluates the given snapshot. An operation observes the cluster again before it acts, because the
+ * state may have changed.
+ */
+export function checkPreconditions(
+  topology: Topology,
+  snapshot: Snapshot,
+  intent: OperationIntent,
+): OperationRefusal | null {
+  const view = createClusterView(topology, snapshot);
+  return findFirstRefusal(view, [
+    checkAddressesUnchanged,
+    checkClusterIsManaged,
+    ...getPreconditions(intent),
+  ]);
+}
+
+function getPreconditions(intent: OperationIntent): Precondition[] {
+  if (intent.operation === "switchover") return listSwitchoverPreconditions(intent);
+  return "node" in intent
+    ? NODE_PRECONDITIONS[intent.operation](intent.node)
+    : OPERATION_PRECONDITIONS[intent.operation];
+}
+
+/** The preconditions of each operation, in order. The first one that fails is reported. */
+const OPERATION_PRECONDITIONS: Record<
+  Exclude<OperationIntent, { node: NodeId } | { to: NodeId | null }>["operation"],
+  Precondition[]
+> = {
+  testFailover: [
+    checkNoForeignListeners,
+    checkNoOtherOperation,
+    checkNotPaused,
+    checkQuorumAvailable,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+    checkNoForeignCandidate,
+    checkFailoverCandidateExists,
+  ],
+  testReplication: [checkReportedMasterUp, checkSingleMaster, checkMasterWritable, checkLinkedReplicaExists],
+  // A backup uses a replica if there is one, so it is also allowed during a failover.
+  backup: [checkNoOtherOperation, checkBackupSourceExists],
+  flushAll: [
+    checkNoOtherOperation,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+  ],
+  benchmark: [
+    checkNoOtherOperation,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+  ],
+  pause: [
+    checkNoOtherOperation,
+    checkSentinelsResponsive,
+    checkMasterUpUnlessPaused,
+    checkNoFailoverInProgress,
+  ],
+  reset: [
+    checkNoOtherOperation,
+    checkNotPaused,
+    checkQuorumIgnoringStalePeers,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkNoFailoverInProgress,
+    checkAllNodesPresent,
+  ],
+};
+
+const NODE_PRECONDITIONS: Record<
+  Extract<OperationIntent, { node: NodeId }>["operation"],
+  (node: NodeId) => Precondition[]
+> = {
+  stopNode: getStopPreconditions,
+  reinit: getReinitPreconditions,
+};
+
+function findFirstRefusal(view: ClusterView, conditions: Precondition[]): OperationRefusal | null {
+  for (const condition of conditions) {
+    const refusal = condition(view);
+    if (refusal !== null) return refusal;
+  }
+  return null;
+}
+
+/**
+ * Returns the preconditions for stopping a node. Stopping an already stopped node is allowed; stopping a
+ * master that cannot be replaced, or a Sentinel needed for the quorum, is not.
+ */
+function getStopPreconditions(id: NodeId): Precondition[] {
+  return [
+    checkNoOtherOperation,
+    (view) => checkNodeExists(view, id),
+    (view) => checkMasterReplaceable(view, id),
+    (view) => checkQuorumSurvives(view, id),
+  ];
+}
+
+function getReinitPreconditions(id: NodeId): Precondition[] {
+  return [
+    checkNoOtherOperation,
+    (view) => checkNodeExists(view, id),
+    (view) => checkIsReplica(view, id),
+    checkNoPendingRestore,
+    checkReportedMasterUp,
+    checkSingleMaster,
+    checkMasterWritable,
+    checkNoFailoverInProgress,
+  ];
+}
+
+/**
+ * Refuses to delete a node's data if the node is a Sentinel, or if either the Sentinels or the node itself
+ * report it as the master.
+ */
+function checkIsReplica({ snapshot, topology }: ClusterView, id: NodeId): OperationRefusal | null {
+  if (!topology.redis.nodes.some((node) => node.id === id)) {
+    return { reason: `${id} is a Sentinel and holds no data`, next: `vedette restart ${id}` };
+  }
+  const next = "rebuild a replica; to rebuild this node, move the master away from it first";
+  if (snapshot.master?.node === id) return { reason: `${id} is the master`, next };
+  const status = snapshot.nodes.find((node) => node.node === id);
+  return status?.role === "master" ? { reason: `${id} answers as a master`, next } : null;
+}
+
+function checkNodeExists({ topology }: ClusterView, id: NodeId): OperationRefusal | null {
+  const names = listAllNodes(topology).map((node) => node.id);
+  if (names.includes(id)) return null;
+  return { reason: `there is no node called ${id}`, next: `the nodes are ${formatList(names)}` };
+}
+
+function checkMasterReplaceable(view: ClusterView, id: NodeId): OperationRefusal | null {
+  if (view.master?.node !== id || view.master.state === "down") return null;
+  const refusal = checkNotPaused(view) ?? checkQuorumAvailable(view) ?? checkFailoverCandidateExists(view);
+  if (refusal === null) return null;
+  return { reason: `${id} is the master and nobody could take over: ${refusal.reason}`, next: refusal.next };
+}
+
+function checkQuorumSurvives(
+  { snapshot, reachableSentinels }: ClusterView,
+  id: NodeId,
+): OperationRefusal | null {
+  if (!reachableSentinels.some((sentinel) => sentinel.node === id)) return null;
+  const remaining = reachableSentinels.length - 1;
+  if (remaining >= snapshot.quorum.needed) return null;
+  return {
+    reason: `without ${id} only ${remaining} of ${snapshot.sentinels.length} Sentinels would answer, and ${snapshot.quorum.needed} must agree on a failover`,
+    next: "start the other Sentinels first: vedette up",
+  };
+}

@@ -1,0 +1,47 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import type { LegacyAccessStatus } from "../maintenance-status.ts";
+
+it("reports a single finding when all nodes and Sentinels reject the password", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const nodes = snapshot.nodes.map((node) => ({
+    ...node,
+    state: "unreachable" as const,
+    authError: true,
+  }));
+  const sentinels = snapshot.sentinels.map((sentinel) => ({ ...sentinel, up: false, authError: true }));
+  const quorum = { ok: false, needed: 2, reachable: 0 };
+  const allRejecting = { ...snapshot, master: null, quorum, nodes, sentinels };
+  expect(evaluateFindings(topology, allRejecting)).toMatchObject([
+    { code: "NODE_AUTH", node: null, message: "all 7 nodes and Sentinels that run reject our password" },
+  ]);
+  const [healthySentinel] = snapshot.sentinels;
+  const oneAccepting = {
+    ...allRejecting,
+    sentinels: [healthySentinel, ...sentinels.slice(1)].flatMap((each) => each ?? []),
+  };
+  expect(evaluateFindings(topology, oneAccepting).length).toBeGreaterThan(1);
+});
+
+function listAccessFindings(legacy: Partial<LegacyAccessStatus>, builder = buildDefaultCluster()): string[] {
+  const { topology, snapshot } = builder;
+  const nodes = snapshot.nodes.map((node, i) => ({ ...node, allowsAnonymous: i === 0 }));
+  const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
+  const legacyAccess = { since: 0, lastUsedAt: 0, endpoints: [], clients: [], ...flags, ...legacy };
+  return evaluateFindings(topology, { ...snapshot, nodes, legacyAccess })
+    .filter(({ code }) => code === "OPEN_TO_ALL" || code === "OLD_WAY_OPEN")
+    .map(({ code, severity }) => `${severity} ${code}`)
+    .toSorted();
+}
+
+it("accepts a passwordless node only while a migration keeps the passwordless user", () => {
+  expect(listAccessFindings({})).toEqual(["info OLD_WAY_OPEN"]);
+  expect(listAccessFindings({ hasAnonymousUser: false })).toEqual(["error OPEN_TO_ALL", "info OLD_WAY_OPEN"]);
+});
+
+it("reports errors when disabling legacy access was interrupted, but not while it runs", () => {
+  expect(listAccessFindings({ isClosing: true })).toEqual(["error OLD_WAY_OPEN", "error OPEN_TO_ALL"]);
+  const running = buildDefaultCluster().operation("up", "change");
+  expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info OLD_WAY_OPEN"]);
+});

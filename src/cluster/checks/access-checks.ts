@@ -1,0 +1,107 @@
+import { createFinding, type Finding } from "../finding.ts";
+import type { ClusterView } from "../cluster-view.ts";
+import type { LegacyEndpoint } from "../maintenance-status.ts";
+
+/** Reports nodes and Sentinels that accept clients without a password although authentication is enabled. */
+export function checkAnonymousAccess(view: ClusterView): Finding[] {
+  const { nodes, sentinels, legacyAccess } = view.snapshot;
+  // Anonymous access is expected while legacy access is enabled, which has its own finding.
+  if (legacyAccess?.hasAnonymousUser && !isClosingInterrupted(view)) return [];
+  return [...nodes, ...sentinels]
+    .filter(({ allowsAnonymous }) => allowsAnonymous)
+    .map(({ node }) =>
+      createFinding("OPEN_TO_ALL", "error", node, {
+        message: `${node} lets in everybody, though security.auth asks for a password`,
+        action: legacyAccess?.hasAnonymousUser ? "vedette up --finish" : getPasswordMismatchHint(view, node),
+      }),
+    );
+}
+
+/**
+ * Reports that the supervisor has blocked the application from running scripts. An operator must fix the
+ * script and lift the block.
+ */
+export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: ClusterView): Finding | null {
+  if (!scriptBlock) return null;
+  const { since, killedScripts } = scriptBlock;
+  return createFinding("SCRIPTS_REFUSED", "error", null, {
+    message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${killedScripts} that did not end held nodes within minutes`,
+    action: "fix the script, then vedette acl --allow-scripts",
+  });
+}
+
+/**
+ * Returns one finding if all running nodes and Sentinels reject the password. It replaces all other checks,
+ * because nothing else can be observed.
+ */
+export function checkClusterWideAuthFailure(view: ClusterView): Finding | null {
+  const running = listRunningServers(view);
+  if (running.length < 2 || !running.every(({ authError }) => authError)) return null;
+  return createFinding("NODE_AUTH", "error", null, {
+    message: `all ${running.length} nodes and Sentinels that run reject our password`,
+    action: RESTART_ALL_HINT,
+  });
+}
+
+/**
+ * Returns the advice for a node that runs with a different password than the configured one.
+ *
+ * If all nodes do, they must restart together: a single node with the new password could not replicate with
+ * the others.
+ */
+export function getPasswordMismatchHint(view: ClusterView, node: string): string {
+  const running = listRunningServers(view);
+  const isClusterWide =
+    running.length > 1 && running.every(({ authError, allowsAnonymous }) => authError || allowsAnonymous);
+  return isClusterWide
+    ? RESTART_ALL_HINT
+    : `vedette restart ${node}, which has it take the password of vedette.yaml`;
+}
+
+const RESTART_ALL_HINT =
+  "put the password back that it was started with; or vedette restart --all-at-once, which has all nodes take the one there is now";
+
+function listRunningServers({ snapshot: { nodes, sentinels } }: ClusterView) {
+  return [...nodes, ...sentinels].filter(({ pid, authError }) => pid !== null || authError);
+}
+
+/**
+ * Reports that legacy access from before a change of addresses, users or TLS is still enabled, as a reminder
+ * to disable it.
+ */
+export function checkLegacyAccess(view: ClusterView): Finding | null {
+  const { legacyAccess, observedAt } = view.snapshot;
+  if (!legacyAccess) return null;
+  if (isClosingInterrupted(view))
+    return createFinding("OLD_WAY_OPEN", "error", null, {
+      message:
+        "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
+      action: "vedette up --finish; a running supervisor also completes it",
+    });
+  const { clients, lastUsedAt, endpoints } = legacyAccess;
+  const [first, ...others] = clients;
+  const more = others.length === 0 ? "" : ` and ${others.length} more`;
+  const minutes = Math.max(0, Math.floor((observedAt - lastUsedAt) / 60_000));
+  const usageText =
+    first === undefined
+      ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
+      : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
+  return createFinding("OLD_WAY_OPEN", "info", null, {
+    message: `clients may still come in ${describeLegacyAccess(endpoints)}, and ${usageText}`,
+    action:
+      first === undefined
+        ? "vedette up ends it once nobody has for 10 minutes"
+        : "give them what vedette connect-info prints; vedette up ends it once nobody comes so any more",
+  });
+}
+
+/** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
+function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: ClusterView): boolean {
+  return legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
+}
+
+function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {
+  if (endpoints.some(({ isPlaintext }) => isPlaintext)) return "without TLS";
+  if (endpoints.some(({ tls }) => tls !== undefined)) return "with TLS";
+  return endpoints.length > 0 ? "at the old addresses" : "as the users of before";
+}

@@ -1,0 +1,99 @@
+import type { Topology } from "../../config/topology.ts";
+import { formatBytes } from "../../base/units.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import { areSentinelsStalled } from "../failover-readiness.ts";
+import type { RedisStatus } from "../snapshot.ts";
+import type { OverloadEvent } from "../maintenance-status.ts";
+import { getActiveOperation, type ClusterView } from "../cluster-view.ts";
+
+/** The script cache size above which a node is reported (bytes). Far more than a normal application needs. */
+const SCRIPT_CACHE_LIMIT_BYTES = 64 * 1024 * 1024;
+
+/** How long a recorded overload is reported (ms). It must exceed the `for` of VedetteFindingError, or a single event never alerts. */
+const OVERLOAD_VISIBLE_MS = 5 * 60_000;
+
+/** How often the record of a continuing overload is updated (ms). */
+export const OVERLOAD_REFRESH_MS = 30_000;
+
+const OVERLOADS: Record<OverloadEvent["cause"], { problem: string; fix: string }> = {
+  "endless-scripts": {
+    problem: "scripts repeatedly blocked data nodes and had to be killed",
+    fix: 'fix the script, or add "-@scripting" to security.application.commands and run vedette up',
+  },
+  "blocked-nodes": {
+    problem:
+      "long-running commands blocked data nodes while there was no master, so the nodes were restarted",
+    fix: "stop the client that sends these commands",
+  },
+  "sentinel-memory": {
+    problem: "a Sentinel used more than 512 MB, probably for the channel names of subscribers",
+    fix: "stop the client that subscribes (CLIENT LIST TYPE pubsub on that Sentinel shows it)",
+  },
+};
+
+/** Describes a recorded overload for a finding or a log line. */
+export function describeOverload({ cause, node }: OverloadEvent): string {
+  return `${node === null ? "" : `${node}: `}${OVERLOADS[cause].problem}`;
+}
+
+/**
+ * Returns true if the node's Lua script cache, which counts toward `maxmemory`, exceeds
+ * `SCRIPT_CACHE_LIMIT_BYTES`.
+ */
+export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
+  return (scriptBytes ?? 0) > SCRIPT_CACHE_LIMIT_BYTES;
+}
+
+/**
+ * Reports the conditions that the supervisor acts on only with `supervise.restrictApplication: on`. All are errors, so that
+ * VedetteFindingError alerts the operator.
+ */
+export function checkApplicationLoad(view: ClusterView): Finding[] {
+  return [...checkRecordedOverloads(view), ...checkScriptCaches(view), ...checkSentinelLoad(view)];
+}
+
+function checkRecordedOverloads({ topology, snapshot: { overloads, observedAt } }: ClusterView): Finding[] {
+  // The absolute value keeps a record from staying visible after the clock is set back.
+  const recent = (overloads ?? []).filter(({ at }) => Math.abs(observedAt - at) < OVERLOAD_VISIBLE_MS);
+  return recent.map((event) =>
+    createFinding("APPLICATION_OVERLOAD", "error", event.node, {
+      message: `${describeOverload(event)} (last seen ${new Date(event.at).toISOString()})`,
+      action: withOptInHint(topology, OVERLOADS[event.cause].fix),
+    }),
+  );
+}
+
+function checkScriptCaches({ topology, snapshot }: ClusterView): Finding[] {
+  return snapshot.nodes.filter(hasLargeScriptCache).map(({ node, scriptBytes }) =>
+    createFinding("APPLICATION_OVERLOAD", "error", node, {
+      message: `${node} caches ${formatBytes(scriptBytes ?? 0)} of Lua scripts (limit ${formatBytes(SCRIPT_CACHE_LIMIT_BYTES)}), which count toward maxmemory`,
+      action: withOptInHint(
+        topology,
+        `run SCRIPT FLUSH on ${node}, and pass values to scripts as arguments instead of generating scripts`,
+      ),
+    }),
+  );
+}
+
+function checkSentinelLoad({ topology, snapshot }: ClusterView): Finding[] {
+  const isExpected = getActiveOperation(snapshot.operation) !== null || snapshot.pause !== null;
+  const hasOtherCause = snapshot.sentinels.some(
+    ({ authError, foreignListener }) => authError || foreignListener !== null,
+  );
+  if (topology.security.auth !== "acl" || isExpected || hasOtherCause) return [];
+  // One snapshot does not show how long the master has been missing. A report needs no grace period.
+  if (!areSentinelsStalled(topology, snapshot, Infinity)) return [];
+  return [
+    createFinding("SENTINELS_UNRESPONSIVE", "error", null, {
+      message:
+        "there is no master, and too many Sentinels are running but unresponsive or in TILT mode; clients may be flooding them with requests",
+      action: withOptInHint(topology, "stop clients that flood the Sentinels, or block them with a firewall"),
+    }),
+  ];
+}
+
+function withOptInHint({ supervise }: Topology, fix: string): string {
+  return supervise.restrictApplication
+    ? fix
+    : `${fix}; to let the supervisor intervene, set supervise.restrictApplication: on`;
+}

@@ -1,0 +1,153 @@
+import { describe, expect, it } from "vitest";
+import {
+  createAuxServiceStatus as seen,
+  FIXTURE_NOW,
+  buildDefaultCluster,
+} from "../../../test/support/cluster-builder.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import { buildHealthChecks } from "../../features/diagnostics/status/health-checks.ts";
+import type { AuxServiceStatus } from "../snapshot.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import type { AlertDeliveryFailures } from "../maintenance-status.ts";
+
+const createStopped = (overrides: Partial<AuxServiceStatus> = {}) =>
+  seen({ state: "stopped", pid: null, ...overrides });
+
+function evaluateServices(...auxServices: AuxServiceStatus[]) {
+  const { topology, snapshot } = buildDefaultCluster();
+  const withServices = { ...snapshot, auxServices };
+  const all = evaluateFindings(topology, withServices);
+  const found = all.filter(({ code }) => code.startsWith("COMPANION"));
+  const check = buildHealthChecks(topology, withServices, all).find((each) => each.check === "monitoring");
+  return { found, check };
+}
+
+describe("auxiliary service checks", () => {
+  it("reports nothing while the services are running", () => {
+    expect(evaluateServices(seen())).toMatchObject({ found: [], check: { ok: true } });
+    expect(evaluateServices()).toEqual({ found: [], check: undefined });
+  });
+
+  it("reports a stopped or crash-looping service only if it should be running", () => {
+    expect(evaluateServices(createStopped({ reason: "exit code 1" }))).toMatchObject({
+      found: [
+        { code: "COMPANION_DOWN", severity: "warning", message: expect.stringContaining("exit code 1") },
+      ],
+      check: { ok: false },
+    });
+    const crashLoop = {
+      reason: "it ended 6 times within 60 s: opening storage failed",
+      nextRetryAt: FIXTURE_NOW + 20_000,
+    };
+    expect(evaluateServices(createStopped({ isInBackoff: true, crashLoop })).found).toMatchObject([
+      {
+        message: `redis-prometheus does not stay up: ${crashLoop.reason}; the steward tries again in 20s`,
+        action: expect.stringContaining("vedette logs"),
+      },
+    ]);
+    expect(evaluateServices(seen({ crashLoop: { ...crashLoop, nextRetryAt: null } })).found).toMatchObject([
+      { message: expect.stringContaining("runs again, and did not stay up before") },
+    ]);
+    expect(evaluateServices(createStopped({ shouldRun: false })).found).toEqual([]);
+  });
+
+  it("reports one finding for services with the same port conflict and names the settings to change", () => {
+    const portConflict = "cluster shop in /srv has the same ports";
+    const all = [1, 2, 3, 4].map((i) =>
+      createStopped({ node: `redis-exporter-${i}`, kind: "exporter", portConflict }),
+    );
+    const { found, check } = evaluateServices(...all, createStopped({ portConflict }));
+    expect(found).toMatchObject([
+      {
+        code: "COMPANION_BLOCKED",
+        severity: "warning",
+        node: null,
+        message: `4 exporters and redis-prometheus cannot run: ${portConflict}`,
+        action: expect.stringContaining("monitoring.exporters.port and monitoring.prometheus.port"),
+      },
+    ]);
+    expect(check?.ok).toBe(false);
+    expect(evaluateServices(createStopped({ portConflict, shouldRun: false })).found).toEqual([]);
+  });
+
+  it("reports only info when just the console has a port conflict", () => {
+    const portConflict = "port 6500 is taken by node (pid 7)";
+    expect(
+      evaluateServices(createStopped({ node: "redis-console", kind: "console", portConflict })).found,
+    ).toMatchObject([
+      {
+        severity: "info",
+        action: "set console.port to another and type vedette up, or set console: off",
+      },
+    ]);
+  });
+
+  it("reports a proxy that still listens on its previous address", () => {
+    const { topology, snapshot } = buildDefaultCluster();
+    const proxied = {
+      ...topology,
+      proxy: { bind: ["127.0.0.1"], writePort: 7001, readPort: 7002, statsPort: null, checkMs: 500 },
+    };
+    const getFindingsForUrl = (url: string) =>
+      evaluateFindings(proxied, {
+        ...snapshot,
+        auxServices: [seen({ node: "redis-proxy", kind: "proxy", url })],
+      });
+    expect(getFindingsForUrl("redis://127.0.0.1:6400")).toContainEqual(
+      expect.objectContaining({ code: "PROXY_DOWN", severity: "error", node: "redis-proxy" }),
+    );
+    expect(getFindingsForUrl("redis://127.0.0.1:7001").map(({ code }) => code)).not.toContain("PROXY_DOWN");
+  });
+
+  it("reports when the supervisor's metrics port is taken", () => {
+    const { topology, snapshot } = buildDefaultCluster();
+    const supervisor = { ...snapshot.supervisor, metricsError: "its port is taken" };
+    const codes = evaluateFindings(topology, { ...snapshot, supervisor }).map(({ code }) => code);
+    expect(codes).toContain("COMPANION_BLOCKED");
+    expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
+  });
+
+  it("reports one informational finding for all services whose binary is not installed", () => {
+    const exporters = Array.from({ length: 7 }, (_, i) =>
+      createStopped({
+        node: `redis-exporter-${i}`,
+        kind: "exporter",
+        shouldRun: false,
+        unavailableReason: "there is none",
+      }),
+    );
+    const { found, check } = evaluateServices(...exporters);
+    expect(found).toMatchObject([{ code: "COMPANION_MISSING", severity: "info", node: null }]);
+    expect(found[0]?.message).toContain("7 exporters");
+    expect(check?.ok).toBe(true);
+  });
+});
+
+function listDeliveryFindings(alertmanager: string, receivers: AlertDeliveryFailures["receivers"]): string[] {
+  const text = `monitoring: { alertmanager: ${alertmanager} }`;
+  const { topology } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml");
+  return evaluateFindings(topology, {
+    ...buildDefaultCluster().snapshot,
+    alertDeliveryFailures: { receivers },
+  })
+    .filter(({ code }) => code === "ALERTS_UNDELIVERED")
+    .map(({ severity, message }) => `${severity}: ${message}`);
+}
+
+const MAIL = 'email: { to: ops@example.com, from: r@example.com, smarthost: "mail.example.com:587" }';
+const WEBHOOK = "webhook: https://hooks.example.com/secret";
+
+it("reports undelivered alerts with the reason and without the webhook URL", () => {
+  const failure = { id: "webhook[0]", reason: "lookup hooks.example.com: no such host" };
+  expect(listDeliveryFindings(`{ ${WEBHOOK} }`, [failure])).toEqual([
+    `warning: alerts reach nobody: the webhook at hooks.example.com: ${failure.reason}`,
+  ]);
+  expect(listDeliveryFindings(`{ ${WEBHOOK}, ${MAIL} }`, [failure])).toEqual([
+    `warning: alerts do not reach all who are to get them: the webhook at hooks.example.com: ${failure.reason}`,
+  ]);
+});
+
+it("ignores delivery failures of receivers that are no longer configured", () => {
+  expect(listDeliveryFindings(`{ ${MAIL} }`, [{ id: "webhook[0]", reason: null }])).toEqual([]);
+  expect(listDeliveryFindings("off", [{ id: "webhook[0]", reason: null }])).toEqual([]);
+});

@@ -1,0 +1,179 @@
+import { listAuxServices, getAuxServiceUrl } from "../../config/aux-services.ts";
+import type { Topology } from "../../config/topology.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import type { AuxServiceStatus, Snapshot, SupervisorStatus } from "../snapshot.ts";
+import { formatList, type ClusterView } from "../cluster-view.ts";
+import { formatReasonSuffix } from "./remediation-hints.ts";
+import { describeCrashLoop, classifyAuxServiceOutage } from "./availability-checks.ts";
+import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
+
+/**
+ * Reports auxiliary services that are down, cannot start, or listen on the wrong address.
+ *
+ * A monitoring service that is down is at most a warning: clients are unaffected, but the next failure would
+ * go unreported. A proxy that is down is an error, because its clients lose access.
+ */
+export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[] {
+  const allStopped = snapshot.auxServices.filter((service) => service.state === "stopped");
+  const stopped = allStopped.filter(({ kind }) => kind !== "proxy");
+  const expected = stopped.filter((service) => service.shouldRun && service.unavailableReason === null);
+  return [
+    ...allStopped
+      .filter(({ kind }) => kind === "proxy")
+      .flatMap((service) => checkStoppedProxy(snapshot, service)),
+    ...snapshot.auxServices.map((service) => checkServiceAddress(topology, service)),
+    checkSupervisorMetrics(snapshot.supervisor),
+    ...expected
+      .filter((service) => service.portConflict === null)
+      .map((service) => createDownFinding(snapshot, service)),
+    ...groupByReason(expected, "portConflict").map(([reason, services]) =>
+      createPortConflictFinding(reason, services),
+    ),
+    // Grafana is optional, and `up` and `status` already mention briefly that it is not installed.
+    ...groupByReason(
+      stopped.filter(({ kind }) => kind !== "grafana"),
+      "unavailableReason",
+    ).map(([reason, services]) => createNotInstalledFinding(reason, services)),
+  ].filter((service) => service !== null);
+}
+
+/**
+ * Reports that the supervisor cannot serve its metrics. Prometheus might then scrape another cluster's
+ * supervisor on that port and attribute its metrics to this cluster.
+ */
+function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
+  if (!running || reason == null) return null;
+  return createFinding("COMPANION_BLOCKED", "warning", null, {
+    message: `Prometheus cannot ask the steward: ${reason}`,
+    action: "set monitoring.steward.port to another and type vedette up",
+  });
+}
+
+/**
+ * Reports a service that still listens on its previous address. Clients of the configured address would reach
+ * nothing, or send their data to a foreign process.
+ */
+function checkServiceAddress(topology: Topology, service: AuxServiceStatus): Finding | null {
+  const { node, kind, state, url } = service;
+  const config = listAuxServices(topology).find(({ id }) => id === node);
+  const expectedUrl = config === undefined ? url : getAuxServiceUrl(topology, config);
+  if (state === "stopped" || url === expectedUrl) return null;
+  return {
+    ...classifyAuxServiceOutage(service),
+    node,
+    message: `${node} is still at ${url}, and not at ${expectedUrl}${kind === "proxy" ? ": clients that go there reach nothing of ours" : ""}`,
+    action: "vedette up, which says what is in the way if it stays there",
+  };
+}
+
+/** Groups services by the reason why they cannot run, so that each reason produces one finding. */
+function groupByReason(
+  services: readonly AuxServiceStatus[],
+  key: "unavailableReason" | "portConflict",
+): [why: string, all: AuxServiceStatus[]][] {
+  const reasons = new Set(services.flatMap((service) => service[key] ?? []));
+  return [...reasons].map((reason) => [reason, services.filter((service) => service[key] === reason)]);
+}
+
+function createDownFinding(snapshot: Snapshot, service: AuxServiceStatus): Finding {
+  const { node, reason, isInBackoff } = service;
+  return createFinding("COMPANION_DOWN", "warning", node, {
+    message: isInBackoff
+      ? describeCrashLoop(service, snapshot)
+      : `${node} is not running${formatReasonSuffix(reason)}`,
+    action: isInBackoff ? `fix what it says (vedette logs ${node} has more), then vedette up` : "vedette up",
+  });
+}
+
+function checkStoppedProxy(snapshot: Snapshot, service: AuxServiceStatus): Finding[] {
+  const { node, url, unavailableReason, portConflict, shouldRun } = service;
+  const impact = `clients that go to ${url} reach nothing`;
+  const common = { severity: "error", node } as const;
+  if (unavailableReason !== null) {
+    const action = "install it and type vedette up, or set proxy: off";
+    return [
+      {
+        ...common,
+        code: "PROXY_MISSING",
+        message: `${node} cannot run: ${unavailableReason}; ${impact}`,
+        action,
+      },
+    ];
+  }
+  if (!shouldRun) return [];
+  if (portConflict !== null) {
+    const action = "give it others (proxy.bind, proxy.writePort, proxy.readPort) and type vedette up";
+    return [
+      { ...common, code: "PROXY_DOWN", message: `${node} cannot run: ${portConflict}; ${impact}`, action },
+    ];
+  }
+  const downFinding = createDownFinding(snapshot, service);
+  return [{ ...downFinding, ...common, code: "PROXY_DOWN", message: `${downFinding.message}; ${impact}` }];
+}
+
+function createPortConflictFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
+  const consoles = services.filter(({ kind }) => kind === "console");
+  const monitors = services.filter(({ kind }) => kind !== "console");
+  const keys = new Set([
+    ...consoles.map(() => "console.port"),
+    ...monitors.map(({ kind }) => `monitoring.${kind === "exporter" ? "exporters" : kind}.port`),
+  ]);
+  const disableSettings = [
+    ...(consoles.length > 0 ? ["console: off"] : []),
+    ...(monitors.length > 0 ? ["monitoring: off"] : []),
+  ];
+  // A console that cannot start affects neither clients nor alerting.
+  const severity = monitors.length === 0 ? "info" : "warning";
+  return createFinding("COMPANION_BLOCKED", severity, getSoleServiceId(services), {
+    message: `${formatServiceList(services)} cannot run: ${reason}`,
+    action: `set ${formatList([...keys])} to ${keys.size === 1 ? "another" : "others"} and type vedette up, or set ${formatList(disableSettings)}`,
+  });
+}
+
+function createNotInstalledFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
+  const settingSuffix = services[0]?.kind === "alertmanager" ? ".alertmanager" : "";
+  return createFinding("COMPANION_MISSING", "info", getSoleServiceId(services), {
+    message: `${formatServiceList(services)} cannot run: ${reason}`,
+    action: `install it and type vedette up, or set monitoring${settingSuffix}: off`,
+  });
+}
+
+function getSoleServiceId([first, ...others]: readonly AuxServiceStatus[]): string | null {
+  return others.length > 0 ? null : (first?.node ?? null);
+}
+
+/** Lists services by name and summarizes many exporters, for example `7 exporters and redis-prometheus`. */
+function formatServiceList(services: readonly AuxServiceStatus[]): string {
+  const exporters = services.filter(({ kind }) => kind === "exporter");
+  const others = services.filter(({ kind }) => kind !== "exporter").map(({ node }) => node);
+  return formatList([
+    ...(exporters.length > 3 ? [`${exporters.length} exporters`] : exporters.map(({ node }) => node)),
+    ...others,
+  ]);
+}
+
+/**
+ * Reports alerts that could not be delivered. Monitoring can be fully running and still notify no receiver.
+ */
+export function checkAlertDelivery({
+  topology,
+  snapshot: { alertDeliveryFailures },
+}: ClusterView): Finding | null {
+  const settings = topology.monitoring?.alertmanager ?? null;
+  if (settings === null || !alertDeliveryFailures) return null;
+  const receivers = listAlertChannels(settings);
+  const failures = receivers.flatMap(({ id, name }) => {
+    const failure = alertDeliveryFailures.receivers.find((entry) => entry.id === id);
+    return failure === undefined
+      ? []
+      : [`${name}: ${failure.reason ?? "vedette logs redis-alertmanager tells why"}`];
+  });
+  if (failures.length === 0) return null;
+  const scopeText =
+    failures.length === receivers.length ? "reach nobody" : "do not reach all who are to get them";
+  return createFinding("ALERTS_UNDELIVERED", "warning", null, {
+    message: `alerts ${scopeText}: ${failures.join("; ")}`,
+    action:
+      "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try it: vedette alerts --test",
+  });
+}

@@ -1,0 +1,181 @@
+import prettyMs from "pretty-ms";
+import { createFinding, type Finding, type FindingCode } from "../finding.ts";
+import type {
+  AuxServiceStatus,
+  CrashLoop,
+  NodeProcess,
+  Snapshot,
+  Progress,
+  RedisStatus,
+  SentinelStatus,
+} from "../snapshot.ts";
+import type { ClusterView } from "../cluster-view.ts";
+import { getPasswordMismatchHint } from "./access-checks.ts";
+import { formatProgressPercent } from "../node-progress.ts";
+import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { formatReasonSuffix, getExitHint, getWaitingNodeHint } from "./remediation-hints.ts";
+import { createMaxClientsFinding } from "./client-limit-checks.ts";
+
+/**
+ * Returns the finding that explains why a data node is not up, or null if it is up. A master that is down or
+ * unreachable is left to `MASTER_DOWN`.
+ */
+export function checkNodeAvailability(view: ClusterView, node: RedisStatus): Finding | null {
+  const isMaster = view.master?.node === node.node;
+  if (node.authError) return createAuthFailureFinding(view, node, "NODE_AUTH");
+  if (isAtMaxClients(node)) return createMaxClientsFinding(view, node.node);
+  if (node.state === "loading") return createLoadingFinding(node, isMaster);
+  if (node.state === "up") return null;
+  if (node.isInBackoff) return createCrashLoopFinding(view, node);
+  if (isMaster) return null;
+  if (node.state === "waiting") return createWaitingFinding(view, node);
+  if (node.state === "unreachable") return createUnreachableFinding(view, node);
+  return createNotRunningFinding(view, node, "NODE_DOWN", "it was stopped on request, or never started");
+}
+
+/** Returns the finding that explains why a Sentinel does not reply. */
+export function createSentinelDownFinding(view: ClusterView, sentinel: SentinelStatus): Finding {
+  if (sentinel.authError) return createAuthFailureFinding(view, sentinel, "SENTINEL_AUTH");
+  if (isAtMaxClients(sentinel)) return createMaxClientsFinding(view, sentinel.node);
+  if (sentinel.isInBackoff) return createCrashLoopFinding(view, sentinel);
+  if (sentinel.pid !== null) return createSentinelHungFinding(sentinel);
+  return createNotRunningFinding(view, sentinel, "SENTINEL_DOWN", "it was stopped on request");
+}
+
+function createAuthFailureFinding(
+  view: ClusterView,
+  { node, reason }: RedisStatus | SentinelStatus,
+  code: FindingCode,
+): Finding {
+  return createFinding(code, "error", node, {
+    message: `${node} rejects our password${formatReasonSuffix(reason)}`,
+    action: getPasswordMismatchHint(view, node),
+  });
+}
+
+function createLoadingFinding({ node, progress }: RedisStatus, isMaster: boolean): Finding {
+  return createFinding("NODE_LOADING", isMaster ? "error" : "warning", node, {
+    message: `${node} reads its data set${formatProgressSuffix(progress)} and answers nothing else yet`,
+    action: "vedette status --watch",
+  });
+}
+
+function formatProgressSuffix(progress: Progress | null): string {
+  return progress === null || progress.total === null ? "" : ` (${formatProgressPercent(progress)})`;
+}
+
+function createCrashLoopFinding(view: ClusterView, status: RedisStatus | SentinelStatus): Finding {
+  const { node } = status;
+  return createFinding("NODE_GAVE_UP", "error", node, {
+    message: describeCrashLoop(status, view.snapshot),
+    action: getExitHint(view, status) ?? `vedette logs ${node}, then vedette start ${node}`,
+  });
+}
+
+function createWaitingFinding(view: ClusterView, status: RedisStatus): Finding {
+  const { node, reason } = status;
+  return createFinding("NODE_WAITING", "warning", node, {
+    message: `${node} waits to be started safely${formatReasonSuffix(reason)}`,
+    action: getWaitingNodeHint(view, status),
+  });
+}
+
+function createUnreachableFinding(view: ClusterView, status: RedisStatus): Finding {
+  const { node, reason, pid } = status;
+  const label = pid === null ? node : `${node} (process ${pid})`;
+  const message = `${label} does not answer${formatReasonSuffix(reason)}`;
+  if (reason === NOT_LISTENING_YET_REASON)
+    return createFinding("NODE_UNREACHABLE", "warning", node, { message, action: "vedette status --watch" });
+  const isBusyWithScript = reason?.includes("BUSY ") === true;
+  return createFinding("NODE_UNREACHABLE", "error", node, {
+    message,
+    action: isBusyWithScript
+      ? `vedette restart ${node}, which ends the script, or the server where the script has written`
+      : (getExitHint(view, status) ?? `vedette logs ${node}, then vedette restart ${node}`),
+  });
+}
+
+function createSentinelHungFinding({ node, reason, pid }: SentinelStatus): Finding {
+  return createFinding("SENTINEL_DOWN", "warning", node, {
+    message: `${node} (process ${pid}) does not answer${formatReasonSuffix(reason)}`,
+    action:
+      reason === NOT_LISTENING_YET_REASON
+        ? "vedette status --watch"
+        : `vedette logs ${node}, then vedette restart ${node}`,
+  });
+}
+
+/**
+ * Creates the finding for a data node or Sentinel that has no process.
+ *
+ * @param stoppedReason the reason to show if the node is not supposed to be running
+ */
+function createNotRunningFinding(
+  view: ClusterView,
+  status: RedisStatus | SentinelStatus,
+  code: FindingCode,
+  stoppedReason: string,
+): Finding {
+  const { node, reason, shouldRun } = status;
+  const { snapshot } = view;
+  const reasonSuffix = formatReasonSuffix(shouldRun ? reason : stoppedReason);
+  const willBeRestarted = shouldRun && snapshot.supervisor.running && snapshot.pause === null;
+  return createFinding(code, "warning", node, {
+    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the steward restarts it" : ""}`,
+    action:
+      getExitHint(view, status) ??
+      (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
+  });
+}
+
+type ProcessSummary = Pick<NodeProcess, "node" | "pid" | "reason" | "crashLoop">;
+type CodeAndSeverity = Pick<Finding, "code" | "severity">;
+
+/**
+ * Reports nodes and auxiliary services that are running again after a crash loop. They may exit again, so the
+ * finding stays active until they have been up for a full restart window.
+ */
+export function checkRecentCrashLoops({
+  topology,
+  snapshot: { nodes, sentinels, auxServices },
+}: ClusterView): Finding[] {
+  const checkProcess = (
+    { node, pid, crashLoop }: ProcessSummary,
+    classification: CodeAndSeverity,
+  ): Finding[] => {
+    if (pid === null || !crashLoop) return [];
+    const message = `${node} runs again, and did not stay up before (${crashLoop.reason}): this is told until it has run for ${prettyMs(topology.supervise.windowMs)}`;
+    return [{ node, message, action: "vedette status --watch", ...classification }];
+  };
+  return [
+    ...[...nodes, ...sentinels].flatMap((status) =>
+      checkProcess(status, { code: "NODE_GAVE_UP", severity: "error" }),
+    ),
+    ...auxServices.flatMap((status) => checkProcess(status, classifyAuxServiceOutage(status))),
+  ];
+}
+
+/**
+ * Returns the finding code and severity for an auxiliary service that is down. Only the proxy is an error,
+ * because its clients lose access.
+ */
+export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSeverity {
+  return kind === "proxy"
+    ? { code: "PROXY_DOWN", severity: "error" }
+    : { code: "COMPANION_DOWN", severity: "warning" };
+}
+
+/** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */
+export function describeCrashLoop({ node, reason, crashLoop }: ProcessSummary, snapshot: Snapshot): string {
+  const cause = crashLoop?.reason ?? reason;
+  return `${node} does not stay up${cause === null ? "" : `: ${cause}`}; ${describeNextRetry(crashLoop ?? null, snapshot)}`;
+}
+
+function describeNextRetry(crashLoop: CrashLoop | null, { supervisor, pause, observedAt }: Snapshot): string {
+  if (!supervisor.running) return "nobody tries again, as the steward is not running";
+  if (pause !== null) return "the steward tries again after the pause";
+  const remainingMs = (crashLoop?.nextRetryAt ?? observedAt) - observedAt;
+  return remainingMs < 1_000
+    ? "the steward tries again now"
+    : `the steward tries again in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;
+}

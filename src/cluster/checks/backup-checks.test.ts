@@ -1,0 +1,97 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import type { Snapshot } from "../snapshot.ts";
+
+const { topology, snapshot } = buildDefaultCluster();
+const withBackup = (change: Partial<typeof topology.backup>) => ({
+  ...topology,
+  backup: { ...topology.backup, ...change },
+});
+const archiving = withBackup({ pointInTime: true, archiveEveryMs: 60_000 });
+const listBackupFindings = (change: Partial<Snapshot>, config = topology) =>
+  evaluateFindings(config, { ...snapshot, ...change })
+    .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL|KEYS/.test(code))
+    .map(({ code, message }) => `${code}: ${message}`);
+
+it("reports failed scheduled backups, pruning and drills only while a schedule is configured", () => {
+  const at = Date.parse("2026-01-31T02:00:00Z");
+  const nightly = withBackup({ schedule: "0 2 * * *", drill: "0 3 1 * *" });
+  const succeeded = { lastDueAt: 1, at, running: false, attempts: 1, error: null };
+  const failed = { ...succeeded, error: "the disk is full" };
+  expect(listBackupFindings({}, nightly)).toEqual([]);
+  expect(listBackupFindings({ backup: succeeded, drill: succeeded }, nightly)).toEqual([]);
+  expect(listBackupFindings({ backup: failed, prune: failed, drill: failed })).toEqual([]);
+  expect(listBackupFindings({ backup: failed, prune: failed, drill: failed }, nightly)).toEqual([
+    "BACKUP_FAILED: the backup of 2026-01-31T02:00:00.000Z failed: the disk is full",
+    "PRUNE_FAILED: old backups could not all be deleted at 2026-01-31T02:00:00.000Z: the disk is full",
+    "DRILL_FAILED: the drill of a restore at 2026-01-31T02:00:00.000Z failed: the disk is full",
+  ]);
+});
+
+it("reports a key-count drop immediately and names the backup that has the keys", () => {
+  const { observedAt } = snapshot;
+  const baseline = {
+    id: "dump-1",
+    location: topology.backupDir,
+    time: observedAt,
+    keys: { db0: 1000 },
+    expires: {},
+    sampledExpiryTimes: [],
+    drop: null,
+  };
+  const withKeys = (keys: Record<string, number>) => ({
+    nodes: snapshot.nodes.map((node) => ({ ...node, keys })),
+  });
+  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
+  expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({}) })).toEqual([
+    expect.stringMatching(
+      /^KEYS_FELL: most keys are gone: 1000 were to be expected after dump-1 .*, and there are 0$/,
+    ),
+  ]);
+  expect(listBackupFindings({ keyBaseline: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual(
+    [],
+  );
+  const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
+  expect(evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEYS_FELL")?.action).toContain(
+    "vedette restore dump-1 --to s3://other brings",
+  );
+  const drop = { time: observedAt, keys: 0 };
+  expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
+    expect.stringMatching(/^KEYS_FELL: most keys of dump-1 .* were gone at .*, and there are as many again$/),
+  ]);
+  expect(listBackupFindings({ keyBaseline: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
+});
+
+describe("the AOF archive check", () => {
+  const { observedAt } = snapshot;
+  const createArchiveStatus = (agoMs: number | null, error: string | null = null) => ({
+    node: "redis-slave-1",
+    at: observedAt,
+    restorableUntil: agoMs === null ? null : observedAt - agoMs,
+    error,
+  });
+
+  it("reports an archive that is more than three intervals behind, with the reason", () => {
+    expect(listBackupFindings({ archive: createArchiveStatus(180_000) }, archiving)).toEqual([]);
+    expect(listBackupFindings({ archive: createArchiveStatus(180_001) }, archiving)[0]).toMatch(
+      /^ARCHIVE_BEHIND: the archive ends at .*: nobody adds to it$/,
+    );
+    expect(listBackupFindings({ archive: createArchiveStatus(null, "no node") }, archiving)).toEqual([
+      "ARCHIVE_BEHIND: the archive reaches nowhere yet: no node",
+    ]);
+  });
+
+  it("allows 15 s of lag even with a very short interval", () => {
+    const frequent = { ...archiving, backup: { ...archiving.backup, archiveEveryMs: 1_000 } };
+    expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);
+    expect(listBackupFindings({ archive: createArchiveStatus(15_001) }, frequent)).toHaveLength(1);
+  });
+
+  it("reports nothing before the first archive, when archiving is disabled, or during an operation", () => {
+    expect(listBackupFindings({ archive: null }, archiving)).toEqual([]);
+    expect(listBackupFindings({ archive: createArchiveStatus(999_999) })).toEqual([]);
+    const operation = { name: "restore", pid: 1, since: observedAt, token: 1 } as Snapshot["operation"];
+    expect(listBackupFindings({ archive: createArchiveStatus(999_999), operation }, archiving)).toEqual([]);
+  });
+});

@@ -1,0 +1,105 @@
+import { formatS3Url } from "../../config/s3-url.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import { detectMasterKeyCountDrop } from "../key-count-drop.ts";
+import type { ClusterView } from "../cluster-view.ts";
+
+/**
+ * Reports key-count drops, failed scheduled backups, pruning and restore drills, and an AOF archive that has
+ * fallen behind.
+ */
+export function checkBackups(view: ClusterView): Finding[] {
+  return [
+    checkKeyCountDrop(view),
+    checkScheduledBackup(view),
+    checkBackupPruning(view),
+    checkArchiveLag(view),
+    checkRestoreDrill(view),
+  ].filter((each) => each !== null);
+}
+
+/**
+ * Reports a large drop in the key count. Deletions reach the replicas and all later backups, so an operator
+ * must notice while an earlier backup still exists.
+ */
+function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null {
+  const { keyBaseline } = snapshot;
+  const currentDrop = detectMasterKeyCountDrop(snapshot);
+  if (!keyBaseline || (currentDrop === null && keyBaseline.drop === null)) return null;
+  const { id, location, time, drop } = keyBaseline;
+  const { backupDir, backup } = topology;
+  const backupArgs =
+    location === (backup.s3 === null ? backupDir : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
+  const backupLabel = `${id} (${new Date(time).toISOString()})`;
+  // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
+  const severity = currentDrop === null ? "info" : "warning";
+  return createFinding("KEYS_FELL", severity, null, {
+    message:
+      currentDrop === null
+        ? `most keys of ${backupLabel} were gone at ${new Date(drop?.time ?? 0).toISOString()}, and there are as many again`
+        : `most keys are gone: ${currentDrop.expected} were to be expected after ${backupLabel}, and there are ${currentDrop.actual}`,
+    action: `vedette restore ${backupArgs} brings them back; vedette backup release ${backupArgs}, if they were deleted on purpose`,
+  });
+}
+
+/**
+ * Reports that the last scheduled backup failed. A successful manual backup does not clear this, because it
+ * may use different credentials.
+ */
+function checkScheduledBackup({ topology, snapshot: { backup } }: ClusterView): Finding | null {
+  if (!backup?.error || topology.backup.schedule === null) return null;
+  return createFinding("BACKUP_FAILED", "warning", null, {
+    message: `the backup of ${new Date(backup.at).toISOString()} failed: ${backup.error}`,
+    action: "fix that, then vedette backup --scheduled",
+  });
+}
+
+/**
+ * Reports that pruning old backups failed. This is a separate finding because the backup itself succeeded.
+ */
+function checkBackupPruning({ topology, snapshot: { prune } }: ClusterView): Finding | null {
+  if (!prune?.error || topology.backup.schedule === null) return null;
+  return createFinding("PRUNE_FAILED", "warning", null, {
+    message: `old backups could not all be deleted at ${new Date(prune.at).toISOString()}: ${prune.error}`,
+    action: "fix that, then vedette backup --scheduled",
+  });
+}
+
+const MIN_ARCHIVE_LAG_LIMIT_MS = 15_000;
+
+/**
+ * How many intervals the archive may fall behind before it is reported. A node restart or a large base file
+ * can delay it harmlessly.
+ */
+const MAX_ARCHIVE_LAG_INTERVALS = 3;
+
+/**
+ * Reports an AOF archive that is so far behind that a point-in-time recovery would lose more than the
+ * configuration allows.
+ */
+function checkArchiveLag({
+  topology,
+  snapshot: { archive, observedAt, operation },
+}: ClusterView): Finding | null {
+  const { pointInTime, archiveEveryMs } = topology.backup;
+  if (!pointInTime || !archive || operation !== null) return null;
+  const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveEveryMs, MIN_ARCHIVE_LAG_LIMIT_MS);
+  const lagMs = observedAt - (archive.restorableUntil ?? 0);
+  if (lagMs <= maxLagMs) return null;
+  const coverageText =
+    archive.restorableUntil === null
+      ? "reaches nowhere yet"
+      : `ends at ${new Date(archive.restorableUntil).toISOString()}`;
+  const reason = archive.error === null ? "nobody adds to it" : archive.error;
+  return createFinding("ARCHIVE_BEHIND", "warning", archive.node, {
+    message: `the archive ${coverageText}: ${reason}`,
+    action: "vedette backup archive tells what keeps it",
+  });
+}
+
+function checkRestoreDrill({ topology, snapshot: { drill } }: ClusterView): Finding | null {
+  if (!drill?.error || topology.backup.drill === null) return null;
+  return createFinding("DRILL_FAILED", "warning", null, {
+    message: `the drill of a restore at ${new Date(drill.at).toISOString()} failed: ${drill.error}`,
+    action: "vedette drill restore --sandbox shows it step by step",
+  });
+}

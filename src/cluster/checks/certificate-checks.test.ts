@@ -1,0 +1,44 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import type { Topology } from "../../config/topology.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+
+const { topology, snapshot } = buildDefaultCluster();
+const DAY_MS = 86_400_000;
+const tls = { clients: "optional", providedFiles: null, dir: "/tls" } as const;
+const secured: Topology = { ...topology, security: { ...topology.security, tls } };
+
+function listExpiryFindings(days: number | null, config = secured, reason: string | null = null): string[] {
+  const expiresAt = days === null ? null : snapshot.observedAt + days * DAY_MS;
+  const nodes = snapshot.nodes.map((node, index) =>
+    index === 1 ? { ...node, certificateExpiresAt: expiresAt, reason } : node,
+  );
+  return evaluateFindings(config, { ...snapshot, nodes })
+    .filter(({ code }) => code === "CERTIFICATE_EXPIRES")
+    .map(
+      ({ severity, node, message, action }) =>
+        `${severity} ${node} ${/ (is valid|has run out)/.exec(message)?.[1]}: ${action}`,
+    );
+}
+
+it("warns 30 days before a certificate expires, and reports an error from 3 days before", () => {
+  expect([listExpiryFindings(null), listExpiryFindings(31)]).toEqual([[], []]);
+  expect(listExpiryFindings(29)).toEqual(["warning redis-slave-1 is valid: vedette certs renew"]);
+  expect(listExpiryFindings(2)).toEqual(["error redis-slave-1 is valid: vedette certs renew"]);
+  expect(listExpiryFindings(null, secured, "connecting to 127.0.0.1:6380: certificate has expired")).toEqual([
+    "error redis-slave-1 has run out: vedette restart --all-at-once, which makes new ones where they are Vedette's own",
+  ]);
+  expect(listExpiryFindings(2, topology)).toEqual([]);
+  const own = { ca: "/ca", cert: "/my.crt", key: "/key" };
+  const withOwn = { ...secured, security: { ...secured.security, tls: { ...tls, providedFiles: own } } };
+  expect(listExpiryFindings(2, withOwn)[0]).toContain("put a new certificate into /my.crt");
+});
+
+it("reports a single finding when all certificates have expired", () => {
+  const reason = "connecting: certificate has expired";
+  const nodes = snapshot.nodes.map((each) => ({ ...each, state: "unreachable" as const, reason }));
+  const sentinels = snapshot.sentinels.map((each) => ({ ...each, up: false, reason }));
+  expect(evaluateFindings(secured, { ...snapshot, nodes, sentinels })).toMatchObject([
+    { code: "CERTIFICATE_EXPIRES", severity: "error", node: null },
+  ]);
+});

@@ -1,0 +1,40 @@
+import { findNode, getDirectiveValue, type NodeId, type Topology } from "../../config/topology.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import type { ClusterView } from "../cluster-view.ts";
+
+/**
+ * The fraction of `maxclients` above which a node is reported. The remaining slots fill quickly when a
+ * failover makes all clients reconnect.
+ */
+const CLIENT_WARNING_FRACTION = 0.8;
+
+/** Reports data nodes and Sentinels that are close to `maxclients`. */
+export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[] {
+  return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
+    if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
+    return createFinding("NODE_CROWDED", "warning", node, {
+      message: `${node} has ${clients} clients and turns away all above ${maxClients} (maxclients)`,
+      action: getMaxClientsHint(topology, node),
+    });
+  });
+}
+
+/**
+ * Creates the finding for a node that has reached `maxclients`. It still serves existing connections,
+ * including those of Sentinels and replicas, so no failover occurs.
+ */
+export function createMaxClientsFinding({ topology }: ClusterView, id: string): Finding {
+  const node = findNode(topology, id);
+  const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
+  return createFinding("NODE_FULL", "error", id, {
+    message: `${id} turns new clients away, as it has as many as it may${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
+    action: getMaxClientsHint(topology, id),
+  });
+}
+
+function getMaxClientsHint(topology: Topology, id: NodeId): string {
+  const kind = findNode(topology, id)?.kind ?? "redis";
+  // A Sentinel reads `maxclients` only at startup.
+  const applyCommand = kind === "redis" ? "vedette up" : `vedette restart ${id}`;
+  return `end clients that nobody needs; to let more in, raise ${kind}.config.maxclients in vedette.yaml, then ${applyCommand}`;
+}

@@ -1,0 +1,211 @@
+import prettyBytes from "pretty-bytes";
+import { createFinding, type Finding } from "../finding.ts";
+import type { RedisStatus } from "../snapshot.ts";
+import { findRedisNodeConfig, formatNodeOrAddress, isSameNode, type ClusterView } from "../cluster-view.ts";
+import { formatReasonSuffix, getLinkDownHint, getDiskWriteHint } from "./remediation-hints.ts";
+import { formatBytes } from "../../base/units.ts";
+import { getDirectiveValue } from "../../config/topology.ts";
+import { checkNodeAvailability } from "./availability-checks.ts";
+
+/** The replication lag above which a replica is reported, because promoting it would lose too much data. */
+const LAG_LIMIT = { bytes: 10e6, seconds: 10 };
+/**
+ * How long a replica may take to connect to its master after it starts. Until then, the finding suggests
+ * waiting instead of reading the log.
+ */
+const LINK_STARTUP_GRACE_SECONDS = 5;
+/** The fraction of `maxmemory` above which memory usage is reported. */
+const MEMORY_WARNING_FRACTION = 0.9;
+
+/** Checks the availability, replication, memory and persistence of each data node. */
+export function checkDataNodes(view: ClusterView): Finding[] {
+  return view.snapshot.nodes.flatMap((node) => {
+    const liveFindings =
+      node.state === "up"
+        ? [checkReplica(view, node), checkTrackingTable(node) ?? checkMemoryUsage(view, node)]
+        : [];
+    const persistence = [checkLastSave(node), checkAofEnabled(view, node) ?? checkAofWrites(node)];
+    return [checkNodeAvailability(view, node), ...liveFindings, ...persistence].filter(
+      (each) => each !== null,
+    );
+  });
+}
+
+/**
+ * Checks a replica's replication state. Returns only the first problem, because it explains the later ones.
+ */
+function checkReplica(view: ClusterView, node: RedisStatus): Finding | null {
+  if (node.role !== "replica" || node.node === view.master?.node) return null;
+  if (view.isFailingOver) return null;
+  const wrongSource = checkReplicaSource(view, node);
+  if (wrongSource !== null) return wrongSource;
+  if (node.link === "sync" && node.logErrors.link === undefined) return createSyncingFinding(node);
+  if (!view.masterUp) return null;
+  if (node.link !== "up") return createLinkDownFinding(view, node);
+  return checkReplicaLag(node) ?? checkReplicaPriority(view, node);
+}
+
+function checkReplicaSource(
+  { topology, snapshot: { master } }: ClusterView,
+  node: RedisStatus,
+): Finding | null {
+  if (master === null || node.replicaOf === null || isSameNode(topology, node.replicaOf, master)) return null;
+  return createFinding("REPLICA_WRONG_MASTER", "warning", node.node, {
+    message: `${node.node} follows ${formatNodeOrAddress(topology, node.replicaOf)}, expected ${formatNodeOrAddress(topology, master)}`,
+    action: `wait for the Sentinels to redirect it (vedette status --watch), else vedette restart ${node.node}`,
+  });
+}
+
+function createLinkDownFinding(
+  { master }: ClusterView,
+  { node, lagSeconds, uptimeSeconds, logErrors }: RedisStatus,
+): Finding {
+  const defaultAction =
+    (uptimeSeconds ?? 0) < LINK_STARTUP_GRACE_SECONDS ? "vedette status --watch" : `vedette logs ${node}`;
+  const durationText = lagSeconds === null ? "" : ` for ${lagSeconds} s`;
+  return createFinding("REPLICA_LINK_DOWN", "warning", node, {
+    message: `${node} has had no link to ${master?.node ?? "its master"}${durationText}${formatReasonSuffix(logErrors.link)}`,
+    action: getLinkDownHint(node, master?.node ?? "its master", logErrors.link) ?? defaultAction,
+  });
+}
+
+function createSyncingFinding({ node }: RedisStatus): Finding {
+  return createFinding("REPLICA_SYNCING", "warning", node, {
+    message: `${node} copies the data set from its master and cannot be promoted yet`,
+    action: "vedette status --watch",
+  });
+}
+
+function checkReplicaLag({ node, lagBytes, lagSeconds }: RedisStatus): Finding | null {
+  const bytes = lagBytes ?? 0;
+  const seconds = lagSeconds ?? 0;
+  if (bytes <= LAG_LIMIT.bytes && seconds <= LAG_LIMIT.seconds) return null;
+  return createFinding("REPLICA_LAGS", "warning", node, {
+    message: `${node} is ${prettyBytes(bytes)} behind and last heard from the master ${seconds} s ago (limits: ${prettyBytes(LAG_LIMIT.bytes)}, ${LAG_LIMIT.seconds} s)`,
+    action: `vedette logs ${node}`,
+  });
+}
+
+/**
+ * Reports a synced replica that still has priority 0. Safe start sets priority 0 until the initial sync
+ * completes and should then restore the configured value.
+ */
+function checkReplicaPriority(view: ClusterView, node: RedisStatus): Finding | null {
+  const priority = findRedisNodeConfig(view, node.node)?.priority ?? 0;
+  if (node.priority !== 0 || priority === 0) return null;
+  return createFinding("REPLICA_NOT_PROMOTABLE", "warning", node.node, {
+    message: `${node.node} has synced but its replica-priority is still 0, expected ${priority}: no failover would choose it`,
+    action: "vedette up",
+  });
+}
+
+/**
+ * Reports a node whose memory is filled by the `CLIENT TRACKING` table.
+ *
+ * INFO reports the number of tracked key names but not their size. Redis removes a name when its key changes
+ * or is evicted, so on a full node more names than keys means that eviction cannot free the table. Replicas
+ * have their own table and may be promoted.
+ */
+function checkTrackingTable(status: RedisStatus): Finding | null {
+  const { node, role, memoryBytes, maxMemoryBytes, trackedKeys } = status;
+  const keyCount = countKeys(status);
+  if (memoryBytes === null || !maxMemoryBytes || memoryBytes <= MEMORY_WARNING_FRACTION * maxMemoryBytes)
+    return null;
+  if (keyCount === null || (trackedKeys ?? 0) <= keyCount) return null;
+  const isMaster = role === "master";
+  const refusesWrites = isMaster && isOutOfMemory(status, status.evictionPolicy);
+  return createFinding("TRACKING_TABLE_LARGE", refusesWrites ? "error" : "warning", node, {
+    message: `${node} uses ${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory${refusesWrites ? " and refuses writes (OOM)" : ""}: it has ${keyCount} keys, but CLIENT TRACKING stores ${trackedKeys} key names, which cannot be evicted`,
+    action: `stop the client that uses CLIENT TRACKING, then ${isMaster ? "vedette switchover and " : ""}vedette restart ${node}`,
+  });
+}
+
+function countKeys({ keys }: RedisStatus): number | null {
+  return keys === null ? null : Object.values(keys).reduce((sum, count) => sum + count, 0);
+}
+
+/**
+ * Returns true if the node is at `maxmemory` with nothing to evict. Redis then replies OOM to every command
+ * that needs memory (processCommand).
+ */
+function isOutOfMemory(status: RedisStatus, policy: string | null): boolean {
+  const isFull = (status.memoryBytes ?? 0) >= (status.maxMemoryBytes || Infinity);
+  return isFull && (policy === "noeviction" || countKeys(status) === 0);
+}
+
+/**
+ * Reports a master that is near `maxmemory`; replicas ignore that limit. A full cache that evicts keys is
+ * normal and only `info`.
+ */
+function checkMemoryUsage(view: ClusterView, status: RedisStatus): Finding | null {
+  const { node, role, memoryBytes, maxMemoryBytes } = status;
+  if (role !== "master" || memoryBytes === null || maxMemoryBytes === null || maxMemoryBytes === 0)
+    return null;
+  if (memoryBytes <= MEMORY_WARNING_FRACTION * maxMemoryBytes) return null;
+  const policy = status.evictionPolicy ?? getConfiguredEvictionPolicy(view, node);
+  const refusesWrites = isOutOfMemory(status, policy);
+  const evictsKeys = !refusesWrites && policy.startsWith("allkeys-");
+  const used = `${formatBytes(memoryBytes)} of ${formatBytes(maxMemoryBytes)} maxmemory`;
+  const tracking = status.trackedKeys
+    ? `; this includes ${status.trackedKeys} key names stored for CLIENT TRACKING`
+    : "";
+  // The ACL log stores denied key, channel and user names at full length. INFO does not report its size.
+  const aclLog =
+    refusesWrites && view.topology.security.auth === "acl"
+      ? `; if the data does not explain it, a client may have filled the ACL log with long names: vedette connect ${node} -- ACL LOG RESET`
+      : "";
+  const severity = refusesWrites ? "error" : evictsKeys ? "info" : "warning";
+  return createFinding("MEMORY_HIGH", severity, node, {
+    message: `${node} uses ${used}: ${evictsKeys ? "it evicts keys to stay below" : refusesWrites ? "it refuses writes (OOM)" : "at the limit it may refuse writes"}${tracking}`,
+    action: `raise maxmemory in vedette.yaml, then vedette up${aclLog}`,
+  });
+}
+
+/** Returns the node's configured `maxmemory-policy`, or the Redis default `noeviction`. */
+export function getConfiguredEvictionPolicy(view: ClusterView, node: string): string {
+  return (
+    getDirectiveValue(findRedisNodeConfig(view, node) ?? { directives: [] }, "maxmemory-policy") ??
+    "noeviction"
+  );
+}
+
+/** Reports a failed RDB save, after which Redis may reject writes (`stop-writes-on-bgsave-error`). */
+function checkLastSave({ node, persistence, logErrors }: RedisStatus): Finding | null {
+  if (persistence === null || persistence.lastSaveOk) return null;
+  return createFinding("SAVE_FAILING", "error", node, {
+    message: `the last snapshot (RDB) of ${node} failed, and it may refuse writes until one succeeds${formatReasonSuffix(logErrors.save)}`,
+    action:
+      getDiskWriteHint(node, logErrors.save) ?? `check free disk space and memory, then vedette logs ${node}`,
+  });
+}
+
+/**
+ * Reports a node that has AOF disabled although the topology enables it.
+ *
+ * `CONFIG SET appendonly no` leaves the old AOF behind, and the next start loads only that file, even if a
+ * newer RDB exists. Replicas that are not in sync are skipped, because Redis disables AOF during a full
+ * resync (readSyncBulkPayload in replication.c).
+ */
+function checkAofEnabled(view: ClusterView, { node, role, link, persistence }: RedisStatus): Finding | null {
+  const isAofConfigured = findRedisNodeConfig(view, node)?.appendOnly === true;
+  if (!isAofConfigured || persistence === null || persistence.aofEnabled) return null;
+  if (role !== "master" && link !== "up") return null;
+  return createFinding("AOF_OFF", "error", node, {
+    message: `${node} writes no append-only file any more (appendonly is no, expected yes): after a crash it would start with what the file had when it was switched off`,
+    action: "vedette doctor --fix",
+  });
+}
+
+function checkAofWrites({ node, persistence, logErrors }: RedisStatus): Finding | null {
+  if (persistence === null || !persistence.aofEnabled) return null;
+  if (persistence.lastAofWriteOk && persistence.lastAofRewriteOk) return null;
+  const severity = persistence.lastAofWriteOk ? "warning" : "error";
+  return createFinding("AOF_FAILING", severity, node, {
+    message: `${
+      persistence.lastAofWriteOk
+        ? `the last rewrite of ${node}'s append-only file failed, and the file keeps growing`
+        : `${node} cannot write its append-only file, and refuses writes`
+    }${formatReasonSuffix(logErrors.aofWrite)}`,
+    action: getDiskWriteHint(node, logErrors.aofWrite) ?? `check free disk space, then vedette logs ${node}`,
+  });
+}

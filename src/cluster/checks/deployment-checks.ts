@@ -1,0 +1,165 @@
+import { formatRelease } from "../version-compatibility.ts";
+import { createFinding, type Finding } from "../finding.ts";
+import { getSentinelMajority, isPersistenceDisabled } from "../../config/topology.ts";
+import { describePause } from "../failover-pause.ts";
+import { formatList, type ClusterView } from "../cluster-view.ts";
+import { getConfiguredEvictionPolicy } from "./data-node-checks.ts";
+
+/**
+ * Reports deployment properties that are worth knowing even if they are intended, such as node placement and
+ * disabled persistence. All are `info`, except a stopped supervisor and mixed versions.
+ */
+export function checkDeployment(view: ClusterView): Finding[] {
+  return [
+    checkSupervisorRunning(view),
+    checkFailoverPause(view),
+    checkMixedVersions(view),
+    checkSingleHost(view),
+    checkSentinelPlacement(view),
+    checkDataNodePlacement(view),
+    checkSentinelCount(view),
+    checkReplicaCount(view),
+    checkAllKeysEviction(view),
+    checkPersistenceEnabled(view),
+  ].filter((each) => each !== null);
+}
+
+function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
+  if (snapshot.supervisor.running) return null;
+  return createFinding("STEWARD_DOWN", "warning", null, {
+    message:
+      "Vedette's supervisor (steward) is not running: nobody restarts a node that dies, and failover takes Sentinel's own pace",
+    action: "vedette up",
+  });
+}
+
+/**
+ * Reports a failover pause as `info`. The user requested it and it expires on its own, so it must not fail
+ * health checks during maintenance.
+ */
+function checkFailoverPause({ snapshot: { pause, observedAt } }: ClusterView): Finding | null {
+  if (pause === null) return null;
+  return createFinding("PAUSED", "info", null, {
+    message: `${describePause(pause, observedAt)}; until then nobody is promoted and nothing is restarted`,
+    action: "vedette resume, as soon as you are done",
+  });
+}
+
+/**
+ * Reports data nodes that run different versions. A replica that is older than its master may be unable to
+ * load the master's data.
+ */
+function checkMixedVersions({ snapshot }: ClusterView): Finding | null {
+  const byVersion = new Map<string, string[]>();
+  for (const { node, product, version } of snapshot.nodes) {
+    const release = formatRelease({ product, version });
+    if (version !== null) byVersion.set(release, [...(byVersion.get(release) ?? []), node]);
+  }
+  if (byVersion.size < 2) return null;
+  const groups = [...byVersion].map(([version, nodes]) => `${version} on ${formatList(nodes)}`);
+  return createFinding("VERSION_MIX", "warning", null, {
+    message: `the nodes run different versions: ${groups.join("; ")}`,
+    action: "vedette upgrade has each run the version that is installed, replicas first",
+  });
+}
+
+function checkSingleHost({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+  const [first, ...others] = topology.redis.nodes.map(({ id, host }) => hostByNode?.get(id) ?? host);
+  if (others.length === 0 || others.some((host) => host !== first)) return null;
+  return createFinding("ONE_HOST", "info", null, {
+    message: `all nodes are on ${first}: the cluster survives the death of processes, not of the machine`,
+    action: "for more, put replicas and Sentinels on other machines",
+  });
+}
+
+/**
+ * Reports a host whose loss would leave no Sentinel majority to promote the replicas on other hosts. Only
+ * `info`, because it is unavoidable with two hosts.
+ */
+function checkSentinelPlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+  const { nodes } = topology.sentinel;
+  const sharedHost = [...new Set(hostByNode?.values())].find((host) => {
+    const remaining = nodes.filter(({ id }) => hostByNode?.get(id) !== host).length;
+    return remaining < getSentinelMajority(topology) && nodes.length - remaining > 1;
+  });
+  if (sharedHost === undefined) return null;
+  const colocated = nodes.filter(({ id }) => hostByNode?.get(id) === sharedHost).map(({ id }) => id);
+  return createFinding("SENTINELS_TOGETHER", "info", null, {
+    message: `${formatList(colocated)} are on ${sharedHost}: when that machine dies, no majority is left, and nobody takes over`,
+    action: `once there is another machine: ${getRelocationHint(colocated.at(-1))}`,
+  });
+}
+
+const getRelocationHint = (node = "") =>
+  `vedette restart ${node}, after deleting its PersistentVolumeClaim where that disk is the machine's own`;
+
+/**
+ * Reports a host that runs so many data nodes that its loss or isolation would stop or lose writes.
+ *
+ * Kubernetes spreads pods only as far as there are hosts: with the default four nodes on three hosts, two
+ * share a host.
+ */
+function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterView): Finding | null {
+  const { nodes } = topology.redis;
+  const needed = Math.max(...nodes.map(({ minReplicas }) => minReplicas.toWrite));
+  const listNodesOn = (host: string) =>
+    nodes.filter(({ id }) => hostByNode?.get(id) === host).map(({ id }) => id);
+  const describeImpact = (colocatedCount: number) => {
+    const remaining = nodes.length - colocatedCount;
+    if (colocatedCount < 2 || remaining === 0) return null;
+    if (remaining - 1 < needed)
+      return "when that machine dies, too few replicas are left, and all writes are refused";
+    // A master that can reach most of its replicas does not consider itself isolated (`guard` in
+    // assets/pod.sh).
+    return (colocatedCount - 1) * 2 > nodes.length - 1
+      ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
+      : null;
+  };
+  const sharedHost = [...new Set(hostByNode?.values())].find(
+    (host) => describeImpact(listNodesOn(host).length) !== null,
+  );
+  if (sharedHost === undefined) return null;
+  return createFinding("NODES_TOGETHER", "info", null, {
+    message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: ${describeImpact(listNodesOn(sharedHost).length)}`,
+    action: `have no more data nodes than machines (redis.replicas); or, once there is another one: ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
+  });
+}
+
+function checkSentinelCount({ topology }: ClusterView): Finding | null {
+  const count = topology.sentinel.nodes.length;
+  if (count >= 3) return null;
+  return createFinding("FEW_SENTINELS", "info", null, {
+    message: `with ${count} Sentinel${count > 1 ? "s" : ""} the loss of one ends failover: three are the least that survive it`,
+    action: "set sentinel.count to 3 in vedette.yaml, then vedette up",
+  });
+}
+
+function checkReplicaCount({ topology }: ClusterView): Finding | null {
+  if (topology.redis.nodes.length > 1) return null;
+  return createFinding("NO_REPLICAS", "info", null, {
+    message: "there is no replica: when the master dies nobody can take over",
+    action: "set redis.replicas in vedette.yaml, then vedette up",
+  });
+}
+
+function checkAllKeysEviction(view: ClusterView): Finding | null {
+  const evicting = view.topology.redis.nodes.filter((node) =>
+    getConfiguredEvictionPolicy(view, node.id).startsWith("allkeys-"),
+  );
+  const [first] = evicting;
+  if (first === undefined) return null;
+  const evicted = view.master?.evictedKeys ?? 0;
+  return createFinding("EVICTION", "info", null, {
+    message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} drops any key without an error when memory is full (${evicted} so far)`,
+    action: "right for a cache; for data you must keep set profile: store in vedette.yaml",
+  });
+}
+
+function checkPersistenceEnabled({ topology }: ClusterView): Finding | null {
+  const nonPersistent = topology.redis.nodes.filter(isPersistenceDisabled).map((node) => node.id);
+  if (nonPersistent.length === 0) return null;
+  return createFinding("PERSISTENCE_OFF", "info", null, {
+    message: `${formatList(nonPersistent)} keep${nonPersistent.length > 1 ? "" : "s"} nothing on disk: data lives only as long as the processes do`,
+    action: "right for a cache; else set appendonly yes in vedette.yaml, then vedette up",
+  });
+}

@@ -1,0 +1,134 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { findStaleSentinelEntries } from "../../features/failover/plan-sentinel-reset.ts";
+import { checkPreconditions } from "../check-preconditions.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import { canReplaceMaster } from "../failover-readiness.ts";
+
+type ClusterBuilder = ReturnType<typeof buildDefaultCluster>;
+
+const listCodes = ({ topology, snapshot }: Pick<ClusterBuilder, "topology" | "snapshot">) =>
+  evaluateFindings(topology, snapshot).map(({ code, severity }) => `${severity} ${code}`);
+const getRefusalReason = ({ topology, snapshot }: ClusterBuilder, operation: "testFailover" | "switchover") =>
+  checkPreconditions(
+    topology,
+    snapshot,
+    operation === "switchover" ? { operation, to: null, lastMoveAt: null } : { operation },
+  )?.reason;
+
+it.each([
+  [1, "warning", "the next failover would promote it first", /not yours/],
+  [100, "warning", "a failover may promote it", /not yours/],
+  [0, "info", "it is never promoted", undefined],
+] as const)(
+  "reports an unmanaged replica with priority %i and refuses a failover if it is promotable",
+  (priority, severity, consequence, reason) => {
+    const builder = buildDefaultCluster().foreignReplica({ priority });
+    const found = evaluateFindings(builder.topology, builder.snapshot).filter(
+      ({ code }) => code === "FOREIGN_REPLICA",
+    );
+    expect(found).toMatchObject([{ severity, message: expect.stringContaining(`10.0.0.9:6379 copies`) }]);
+    expect(found[0]?.message).toContain(consequence);
+    for (const operation of ["testFailover", "switchover"] as const)
+      if (reason === undefined) expect(getRefusalReason(builder, operation)).toBeUndefined();
+      else expect(getRefusalReason(builder, operation)).toMatch(reason);
+  },
+);
+
+it("refuses a failover even if the unmanaged replica reports its link as down", () => {
+  const builder = buildDefaultCluster().foreignReplica({ linkUp: false });
+  for (const operation of ["testFailover", "switchover"] as const)
+    expect(getRefusalReason(builder, operation)).toMatch(
+      /10.0.0.9:6379 is not yours, and the Sentinels may promote it/,
+    );
+  expect(canReplaceMaster(builder.topology, builder.snapshot, "redis-master")).toBe(false);
+});
+
+it("reports an unmanaged replica that is down as a stale entry", () => {
+  const builder = buildDefaultCluster().foreignReplica({
+    linkUp: false,
+    flags: ["slave", "s_down", "disconnected"],
+  });
+  expect(listCodes(builder)).toContain("warning SENTINEL_STALE_ENTRY");
+  expect(listCodes(builder).join()).not.toContain("FOREIGN_REPLICA");
+});
+
+it.each([
+  ["replicates from the master", {}, "info ADOPTING"],
+  ["has not been polled since a failover", { linkUp: false, runId: null }, "info ADOPTING"],
+  ["does not replicate", { linkUp: false }, "warning ADOPTING"],
+  ["is down", { linkUp: false, runId: null, flags: ["slave", "s_down", "disconnected"] }, "warning ADOPTING"],
+])("reports only ADOPTING, not a stale entry, for an adopted server that %s", (_, entry, expected) => {
+  const { topology, snapshot } = buildDefaultCluster().foreignReplica(entry);
+  const externalMaster = { host: "10.0.0.9", port: 6379, isSynced: true };
+  const found = listCodes({ topology, snapshot: { ...snapshot, externalMaster } });
+  expect(found.filter((code) => code !== "info ONE_HOST")).toEqual([expected]);
+});
+
+it("treats a replication client without a port as harmless", () => {
+  const builder = buildDefaultCluster().foreignReplica({
+    port: 0,
+    linkUp: false,
+    flags: ["slave", "s_down", "disconnected"],
+  });
+  expect(listCodes(builder)).toContain("info FOREIGN_REPLICA");
+  expect(listCodes(builder).join()).not.toContain("SENTINEL_STALE_ENTRY");
+  expect(getRefusalReason(builder, "testFailover")).toBeUndefined();
+  expect(findStaleSentinelEntries(builder.topology, builder.snapshot)[0]?.entries).toEqual([
+    "a copy without a port at 10.0.0.9",
+  ]);
+});
+
+it("reports a live unmanaged Sentinel once, and a dead one as a stale entry", () => {
+  const unmanaged = { host: "10.0.0.9", port: 26379 };
+  const listWarnings = (up: boolean) => {
+    const { topology, snapshot } = buildDefaultCluster();
+    const sentinels = snapshot.sentinels.map((sentinel) => ({
+      ...sentinel,
+      otherSentinels: 3,
+      peers: [...sentinel.peers, { ...unmanaged, up, lastPingReplyMs: 0 }],
+    }));
+    return evaluateFindings(topology, { ...snapshot, sentinels }).filter(
+      ({ severity }) => severity === "warning",
+    );
+  };
+  expect(listWarnings(true)).toMatchObject([{ code: "FOREIGN_SENTINEL", node: null }]);
+  expect(listWarnings(false).map(({ code }) => code)).toEqual(["SENTINEL_STALE_ENTRY"]);
+});
+
+it("allows a switchover from an unmanaged master to a managed replica", () => {
+  const builder = buildDefaultCluster().reportedMaster({ host: "10.0.0.9", port: 6379, node: null });
+  const { topology } = builder;
+  const nodes = builder.snapshot.nodes.map((node) => ({
+    ...node,
+    role: "replica" as const,
+    link: "up" as const,
+    priority: 100,
+    replicaOf: { host: "10.0.0.9", port: 6379 },
+  }));
+  const replicas = nodes.map(({ host, port }) => ({
+    host,
+    port,
+    flags: ["slave"],
+    linkUp: true,
+    priority: 100,
+    offset: 0,
+    runId: null,
+  }));
+  const sentinels = builder.snapshot.sentinels.map((each) => ({ ...each, masterNode: null, replicas }));
+  const snapshot = { ...builder.snapshot, nodes, sentinels };
+  expect(evaluateFindings(topology, snapshot)[0]).toMatchObject({
+    code: "MASTER_UNKNOWN",
+    action: "vedette switchover --to redis-master",
+  });
+  expect(
+    checkPreconditions(topology, snapshot, {
+      operation: "switchover",
+      to: "redis-slave-1",
+      lastMoveAt: null,
+    }),
+  ).toBeNull();
+  expect(checkPreconditions(topology, snapshot, { operation: "testFailover" })?.reason).toContain(
+    "no node of this cluster",
+  );
+});

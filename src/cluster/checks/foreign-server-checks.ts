@@ -1,0 +1,175 @@
+import { createFinding, type Finding } from "../finding.ts";
+import {
+  getForeignListenerHint,
+  listDisplacedNodes,
+  describeForeignListeners,
+  canHaveLeakedPasswords,
+} from "../foreign-listeners.ts";
+import type { Address, RedisStatus, SentinelStatus } from "../snapshot.ts";
+import { isSameNode, formatList, type ClusterView } from "../cluster-view.ts";
+import { getDriftAdvice } from "../../config/drift-advice.ts";
+import { listForeignSentinels, listReplicationToolHosts, listForeignReplicas } from "../sentinel-entries.ts";
+import type { Topology } from "../../config/topology.ts";
+import { isExternalMaster } from "../external-master.ts";
+
+/**
+ * Reports foreign processes that listen on node addresses. The affected node is down, or will fail at its
+ * next start.
+ */
+export function checkForeignListeners(view: ClusterView): Finding[] {
+  const displaced = listDisplacedNodes(view.snapshot);
+  const [first, another] = displaced;
+  if (first === undefined) return [];
+  const isMistakenForReplica = view.masterUp && displaced.some((each) => isListedAsReplica(view, each));
+  const consequence = isMistakenForReplica
+    ? "; the Sentinels take it for a replica, and will have it give its data up for the master's"
+    : ", which is not this cluster's: no command touches it";
+  const mayHavePasswords = canHaveLeakedPasswords(view.topology, displaced);
+  const hint = isMistakenForReplica
+    ? "stop it, or move it to another port, at once"
+    : getForeignListenerHint(first.foreignListener);
+  return [
+    createFinding("NOT_OURS", "error", another === undefined ? first.node : null, {
+      message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas tell it their passwords" : ""}`,
+      action: mayHavePasswords
+        ? "have it stopped, at once; then vedette up, and vedette rotate password; with security.tls: on nobody would tell it any"
+        : hint,
+    }),
+  ];
+}
+
+/**
+ * Returns true if a Sentinel lists the address as a replica. Sentinel identifies nodes by address and sends
+ * `REPLICAOF` to any server that listens there (sentinelRefreshInstanceInfo).
+ */
+function isListedAsReplica(
+  { topology, reachableSentinels }: ClusterView,
+  other: RedisStatus | SentinelStatus,
+): boolean {
+  return reachableSentinels.some(({ replicas }) =>
+    replicas.some((each) => isSameNode(topology, each, other)),
+  );
+}
+
+/**
+ * Reports that the running nodes do not match the configured addresses or access settings. No other check is
+ * meaningful then, because queries reach the wrong node or are rejected.
+ */
+export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterView): Finding | null {
+  if (addressMismatch == null) return null;
+  return createFinding("ELSEWHERE", "error", null, {
+    message: addressMismatch,
+    action: getDriftAdvice(addressMismatch),
+  });
+}
+
+/**
+ * Reports changes to the configuration file that have not been applied. The cluster keeps serving with its
+ * previous settings.
+ */
+export function checkUnappliedChanges({ snapshot: { unappliedChanges } }: ClusterView): Finding | null {
+  if (unappliedChanges == null) return null;
+  return createFinding("NOT_APPLIED", "info", null, {
+    message: unappliedChanges,
+    action: getDriftAdvice(unappliedChanges),
+  });
+}
+
+/**
+ * Reports unmanaged Sentinels that monitor this cluster's master. They are usually left over on a
+ * decommissioned host.
+ */
+export function checkForeignSentinels({
+  topology,
+  reachableSentinels,
+  snapshot: { externalMaster },
+}: ClusterView): Finding[] {
+  const all = reachableSentinels.flatMap((sentinel) => listForeignSentinels(topology, sentinel));
+  const isAdopted = (address: Address) =>
+    externalMaster?.sentinels?.some((known) => isSameNode(topology, address, known));
+  const foreignSentinels = dedupeAddresses(topology, all).filter((address) => !isAdopted(address));
+  return foreignSentinels.map(({ host, port }) =>
+    createFinding("FOREIGN_SENTINEL", "warning", null, {
+      message: `the Sentinel ${host}:${port} watches the master and is not yours: it votes, and may fail over by its own settings`,
+      action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette reset`,
+    }),
+  );
+}
+
+type ReplicaEntry = SentinelStatus["replicas"][number];
+
+/**
+ * Reports unmanaged servers that replicate from the master. Sentinel treats them like any other replica and
+ * may promote one.
+ */
+export function checkForeignReplicas(view: ClusterView): Finding[] {
+  const { topology, reachableSentinels, snapshot } = view;
+  const all = reachableSentinels
+    .flatMap((sentinel) => listForeignReplicas(topology, sentinel))
+    .filter((replica) => !isExternalMaster(snapshot, replica));
+  const replicas = dedupeAddresses(topology, all);
+  const serverFindings = replicas.map((replica) => {
+    const others = replicas.filter((other) => other !== replica);
+    return createForeignReplicaFinding(topology, replica, getBestPriority(view, others));
+  });
+  return [...serverFindings, checkReplicationTools(reachableSentinels)].filter((result) => result !== null);
+}
+
+function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | null {
+  const hosts = new Set(sentinels.flatMap(listReplicationToolHosts));
+  if (hosts.size === 0) return null;
+  return createFinding("FOREIGN_REPLICA", "info", null, {
+    message: `a program at ${formatList([...hosts])} copies the master, or did: it has no port, and is never promoted`,
+    action: "none is needed; vedette reset has the Sentinels forget it once it has gone",
+  });
+}
+
+function createForeignReplicaFinding(
+  topology: Topology,
+  { host, port, priority }: ReplicaEntry,
+  lowestPriority: number,
+): Finding {
+  const address = `${host}:${port}`;
+  const isUnpromotable = priority === 0;
+  const consequence = isUnpromotable
+    ? "it is never promoted"
+    : priority < lowestPriority
+      ? "the next failover would promote it first"
+      : "a failover may promote it";
+  return createFinding("FOREIGN_REPLICA", isUnpromotable ? "info" : "warning", null, {
+    message: `${address} copies the master and is not yours: ${consequence}`,
+    action: `vedette up, if it was a node of this cluster; else ${isUnpromotable ? "stop it if nobody needs it" : getPreventPromotionHint(topology, { host, port })}`,
+  });
+}
+
+/** Returns advice on how to prevent an unmanaged replica from being promoted. */
+export function getPreventPromotionHint({ security }: Topology, { host, port }: Address): string {
+  // Changing its priority would require authenticating to the unmanaged server.
+  if (security.auth !== "off")
+    return "stop it, and vedette rotate password unless you know who gave it one; a node of this cluster belongs into vedette.yaml";
+  return `stop it, or type redis-cli -h ${host} -p ${port} CONFIG SET replica-priority 0; a node of this cluster belongs into vedette.yaml`;
+}
+
+/**
+ * Returns the command that replaces an unmanaged master without its cooperation. Its most recent writes may
+ * be lost.
+ */
+export function getForcedFailoverCommand({ topology, reachableSentinels }: ClusterView): string {
+  const sentinel = reachableSentinels[0]?.node ?? topology.sentinel.nodes[0].id;
+  return `vedette connect ${sentinel} -- SENTINEL FAILOVER ${topology.name}`;
+}
+
+/**
+ * Returns the lowest priority above 0 among the managed replicas and `others`, which is the one that Sentinel
+ * prefers (sentinelSelectSlave).
+ */
+function getBestPriority({ snapshot }: ClusterView, others: readonly ReplicaEntry[]): number {
+  const managed = snapshot.nodes.filter(({ role }) => role === "replica");
+  const priorities = [...managed, ...others].map(({ priority }) => priority ?? 0);
+  return Math.min(...priorities.filter((priority) => priority > 0));
+}
+
+/** Removes duplicate addresses, since several Sentinels may list the same server. */
+function dedupeAddresses<T extends Address>(topology: Topology, all: readonly T[]): T[] {
+  return all.filter((address, i) => i === all.findIndex((other) => isSameNode(topology, address, other)));
+}

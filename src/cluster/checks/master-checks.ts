@@ -1,0 +1,266 @@
+import prettyMs from "pretty-ms";
+import { createFinding, type Finding } from "../finding.ts";
+import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
+import { checkInterruptedAdoption, isExternalMaster } from "../external-master.ts";
+import { isFlaggedUnreachable } from "../sentinel-entries.ts";
+import { describePause } from "../failover-pause.ts";
+import { isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { selectFailoverCandidate } from "../failover-candidates.ts";
+import { listLinkedReplicas } from "../preconditions.ts";
+import { findRedisNodeConfig, formatList, formatNodeOrAddress, type ClusterView } from "../cluster-view.ts";
+import { findFailoverBlocker } from "../failover-readiness.ts";
+import { getExitHint, getWaitingNodeHint } from "./remediation-hints.ts";
+import { getForcedFailoverCommand } from "./foreign-server-checks.ts";
+
+/** Checks that there is exactly one master, that the Sentinels report it, and that it accepts writes. */
+export function checkMaster(view: ClusterView): Finding[] {
+  return [
+    checkMasterMajority(view),
+    checkUnmanagedMaster(view),
+    checkAdoption(view),
+    checkMasterDown(view),
+    checkMasterRole(view),
+    ...checkStaleMasters(view),
+    ...checkFencedMasters(view),
+    checkMinReplicas(view),
+    checkFailoverInProgress(view),
+  ].filter((entry) => entry !== null);
+}
+
+/**
+ * Reports that the Sentinels have no majority for one master. Skipped during a failover, and when too few
+ * Sentinels are reachable, which is `NO_QUORUM`.
+ */
+function checkMasterMajority({
+  topology,
+  snapshot,
+  reachableSentinels,
+  isFailingOver,
+}: ClusterView): Finding | null {
+  if (snapshot.master !== null || isFailingOver || snapshot.quorum.reachable < snapshot.quorum.needed)
+    return null;
+  const reports = reachableSentinels.map(
+    ({ node, master }) =>
+      `${node} names ${master === null ? "nobody" : formatNodeOrAddress(topology, master)}`,
+  );
+  if (reachableSentinels.every(({ master }) => master === null)) return null;
+  return createFinding("NO_MASTER", "error", null, {
+    message: `no majority of the Sentinels names one master: ${formatList(reports)}`,
+    action: "vedette sentinel-status",
+  });
+}
+
+function checkUnmanagedMaster(view: ClusterView): Finding | null {
+  const { master } = view.snapshot;
+  if (master === null || master.node !== null || isExternalMaster(view.snapshot, master)) return null;
+  // Fall back to any linked replica: one that the Sentinels have not polled yet becomes eligible shortly.
+  const candidate = selectFailoverCandidate(view) ?? listLinkedReplicas(view)[0]?.node ?? null;
+  return createFinding("MASTER_UNKNOWN", "error", null, {
+    message: `the Sentinels name ${master.host}:${master.port} as master, which is no node of this cluster`,
+    action:
+      candidate === null
+        ? "vedette down, then vedette up --force-master NODE, with the node whose data you want to keep"
+        : view.topology.security.auth === "off"
+          ? `vedette switchover --to ${candidate}`
+          : getForcedFailoverCommand(view),
+  });
+}
+
+/** Reports the stage of an adoption. The finding is expected until the external server is decommissioned. */
+function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView): Finding | null {
+  const { externalMaster, master } = snapshot;
+  if (!externalMaster) return null;
+  const server = `${externalMaster.host}:${externalMaster.port}`;
+  const createAdoptionFinding = (severity: Finding["severity"], message: string, action: string) =>
+    createFinding("ADOPTING", severity, null, { message, action });
+  const interrupted = checkInterruptedAdoption(externalMaster);
+  if (interrupted !== null) return createAdoptionFinding("warning", interrupted.reason, interrupted.next);
+  if (master !== null && isExternalMaster(snapshot, master))
+    return createAdoptionFinding(
+      "info",
+      `the master is ${server}, which ${topology.name} copies to take its place`,
+      "vedette switchover makes a node of the cluster master; vedette adopt --back leaves that server as it was",
+    );
+  // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
+  // since.
+  const canBeReplicating = ({ linkUp, flags, runId }: SentinelStatus["replicas"][number]) =>
+    runId === null ? !flags.includes("s_down") : linkUp && !isFlaggedUnreachable(flags);
+  const isReplicating = reachableSentinels.some(({ replicas }) =>
+    replicas.some((entry) => isExternalMaster(snapshot, entry) && canBeReplicating(entry)),
+  );
+  // Sentinel data is up to 10 s old and may date from when the external server was still a master, waiting
+  // for the proxy.
+  const replicaCount = snapshot.nodes.find(({ node }) => node === master?.node)?.connectedReplicas ?? 0;
+  const isCounted =
+    reachableSentinels.length > 0 &&
+    reachableSentinels.every(
+      ({ replicas }) =>
+        replicas.some((entry) => isExternalMaster(snapshot, entry)) && replicas.length === replicaCount,
+    );
+  if (!isReplicating && !isCounted)
+    return createAdoptionFinding(
+      "warning",
+      `${server}, whose place ${topology.name} has taken, does not copy the master: what clients write there is lost`,
+      "stop it, then vedette adopt --finish",
+    );
+  return createAdoptionFinding(
+    "info",
+    `${server}, whose place ${topology.name} has taken, copies the master: the way back`,
+    "once no client is there any more: stop it, then vedette adopt --finish; vedette adopt --back makes it master again",
+  );
+}
+
+/**
+ * Reports a master that is down and whether a failover will follow. A master that rejects the password, has
+ * reached `maxclients` or is loading has its own finding.
+ */
+function checkMasterDown(view: ClusterView): Finding | null {
+  const { master, masterUp, isFailingOver, topology, snapshot } = view;
+  if (master === null || masterUp || master.authError || isAtMaxClients(master)) return null;
+  const downAfterText = prettyMs(topology.sentinel.downAfterMs);
+  const { pause } = snapshot;
+  const others = snapshot.nodes.filter(({ node, state }) => node !== master.node && state === "up");
+  const blocker = findFailoverBlocker(topology, snapshot, master.node);
+  // A Sentinel starts a failover even with no replica to promote, and sentinelFailoverSelectSlave then aborts
+  // it.
+  const isInProgress = isFailingOver && others.length > 0;
+  const willFailOver = pause === null && blocker === null;
+  const forecast = isInProgress
+    ? "a failover is under way"
+    : willFailOver
+      ? `the Sentinels promote a replica once it has been silent for ${downAfterText}`
+      : pause === null
+        ? `no failover can happen: ${blocker}`
+        : `nobody is promoted: ${describePause(pause, snapshot.observedAt)}`;
+  return createFinding("MASTER_DOWN", "error", master.node, {
+    message: `the master ${master.node} ${describeDownState(master)}; ${forecast}`,
+    action:
+      willFailOver || isInProgress
+        ? "vedette status --watch"
+        : (getExitHint(view, master) ??
+          `${getMasterRecoveryHint(view, master)}${pause === null ? "" : ", or vedette resume"}`),
+  });
+}
+
+/**
+ * Returns the command that brings the master back. `start` does nothing for a node that hangs or waits in
+ * safe start, because its process is already running.
+ */
+function getMasterRecoveryHint(view: ClusterView, status: RedisStatus): string {
+  const { node, state, reason } = status;
+  if (reason === NOT_LISTENING_YET_REASON) return "vedette status --watch";
+  if (state === "waiting") return getWaitingNodeHint(view, status);
+  return `vedette ${state === "unreachable" ? "restart" : "start"} ${node}`;
+}
+
+function describeDownState({ state, reason }: RedisStatus): string {
+  const stateText =
+    state === "waiting"
+      ? "waits to be started"
+      : state === "unreachable"
+        ? "does not answer"
+        : "is not running";
+  return reason === null ? stateText : `${stateText} (${reason})`;
+}
+
+/**
+ * Reports that the node that the Sentinels return to clients is a replica and rejects writes. This happens
+ * when older configuration files are restored after a failover.
+ */
+function checkMasterRole({ master, topology, isFailingOver }: ClusterView): Finding | null {
+  if (master === null || master.role !== "replica" || isFailingOver) return null;
+  const sourceName =
+    master.replicaOf === null ? "another node" : formatNodeOrAddress(topology, master.replicaOf);
+  return createFinding("MASTER_IS_REPLICA", "error", master.node, {
+    message: `the Sentinels name ${master.node} as master but it is a replica of ${sourceName}`,
+    action: `vedette restart ${master.node}`,
+  });
+}
+
+/**
+ * Reports writable masters other than the one that the Sentinels report. Fenced masters accept no writes and
+ * have their own finding.
+ */
+function checkStaleMasters(view: ClusterView): Finding[] {
+  const { snapshot, master, isFailingOver } = view;
+  const writable = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
+  const stale = writable.filter((node) => node.node !== master?.node);
+  if (writable.length > 1) {
+    const others = master !== null && stale.length < writable.length ? stale : writable;
+    return others.map((node) => createTwoMastersFinding(view, node, writable));
+  }
+  if (isFailingOver || snapshot.master === null) return [];
+  return stale.map((node) => createStaleMasterFinding(view, node));
+}
+
+function createTwoMastersFinding(
+  { master }: ClusterView,
+  node: RedisStatus,
+  writable: RedisStatus[],
+): Finding {
+  const names = formatList(writable.map((other) => other.node));
+  const consequence =
+    master === null || master.node === node.node
+      ? "only one of them keeps its writes"
+      : `${master.node} is the named one, so ${node.node} will be demoted and loses what it takes now`;
+  return createFinding("TWO_MASTERS", "error", node.node, {
+    message: `${names} both take writes as master: ${consequence}`,
+    action:
+      master === null || master.node === node.node
+        ? "vedette sentinel-status"
+        : `vedette restart ${node.node}`,
+  });
+}
+
+function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: RedisStatus): Finding {
+  const reportedMaster = snapshot.master === null ? "nobody" : formatNodeOrAddress(topology, snapshot.master);
+  return createFinding("MASTER_NOT_NAMED", "error", node.node, {
+    message: `${node.node} takes writes as master but the Sentinels name ${reportedMaster}: its writes will be lost`,
+    action: `vedette restart ${node.node}`,
+  });
+}
+
+function checkFencedMasters({ snapshot, master }: ClusterView): Finding[] {
+  return snapshot.nodes
+    .filter((node) => node.fenced)
+    .map((node) =>
+      createFinding("MASTER_FENCED", node.node === master?.node ? "error" : "warning", node.node, {
+        message: `${node.node} started as master and refuses writes until the Sentinels have confirmed it twice`,
+        action: `vedette status --watch; if it stays, vedette logs ${node.node}`,
+      }),
+    );
+}
+
+/**
+ * Reports a master that replies `NOREPLICAS` to every write because `min-replicas-to-write` is not met. A
+ * connected replica that hangs does not count toward the minimum.
+ */
+function checkMinReplicas(view: ClusterView): Finding | null {
+  const { master, snapshot } = view;
+  if (master === null || master.minReplicas === null || master.fenced) return null;
+  const { toWrite, good } = master.minReplicas;
+  if (good >= toWrite) return null;
+  const hung = snapshot.nodes.find(({ node, state }) => node !== master.node && state === "unreachable");
+  // The value was raised manually above the configured one, which `vedette up` would not correct.
+  const isManuallyRaised = toWrite > (findRedisNodeConfig(view, master.node)?.minReplicas.toWrite ?? toWrite);
+  return createFinding("TOO_FEW_REPLICAS", "error", master.node, {
+    message: `${master.node} refuses writes: ${good} replicas acknowledge them, min-replicas-to-write asks for ${toWrite}`,
+    action:
+      hung === undefined
+        ? isManuallyRaised
+          ? "vedette doctor --fix"
+          : "vedette up"
+        : `vedette restart ${hung.node}`,
+  });
+}
+
+function checkFailoverInProgress({ isFailingOver, reachableSentinels }: ClusterView): Finding | null {
+  if (!isFailingOver) return null;
+  const leaders = reachableSentinels
+    .filter(({ flags }) => flags.includes("failover_in_progress"))
+    .map(({ node }) => node);
+  return createFinding("FAILOVER_IN_PROGRESS", "warning", null, {
+    message: `a failover is under way, led by ${formatList(leaders)}`,
+    action: "vedette status --watch",
+  });
+}

@@ -1,0 +1,200 @@
+import { getEngineBinaryName } from "../../render/node-start-env.ts";
+import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
+import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
+import { getContainerName } from "../../config/settings/docker-settings.ts";
+import { getDirectiveValue, type RedisNode, type Topology } from "../../config/topology.ts";
+import { canReplaceMaster } from "../failover-readiness.ts";
+import type { RedisStatus, SentinelStatus } from "../snapshot.ts";
+import { classifyFailure, isAtMaxClients, NOT_LISTENING_YET_REASON } from "../failure-cause.ts";
+import { findRedisNodeConfig, type ClusterView } from "../cluster-view.ts";
+
+/**
+ * Returns the suggested fix for a node that exited, based on the error in its log. Returns null if the cause
+ * is not recognized.
+ */
+export function getExitHint(
+  view: ClusterView,
+  { node, port, logErrors }: RedisStatus | SentinelStatus,
+): string | null {
+  switch (classifyFailure(logErrors.exit)) {
+    case "newer data":
+    case "missing module":
+    case "few databases":
+      return getIncompatibleDataHint(view, logErrors.exit ?? "");
+    case "damaged data":
+      return getCorruptDataHint(view, node, logErrors.exit ?? "");
+    case "taken port":
+      return `stop whoever listens at port ${port}, then vedette up`;
+    case "full disk":
+      return `free disk space, then vedette start ${node}`;
+    case "closed file":
+      return `let the user that runs ${node} have access to it, then vedette start ${node}`;
+    case "wrong configuration":
+      return `fix what vedette validate names, or the line in ${describeServerConfPath(view, node)} itself, then vedette start ${node}`;
+    default:
+      return null;
+  }
+}
+
+/**
+ * Returns the suggested fix for a replica whose replication link is down, based on the error in its log.
+ * Returns null if the cause is not recognized.
+ */
+export function getLinkDownHint(node: string, master: string, logError: string | undefined): string | null {
+  if (classifyFailure(logError) === "wrong password")
+    return `vedette restart ${node}, which has it log in with the password of vedette.yaml`;
+  // A master that cannot write to disk returns this error to all clients, including its replicas.
+  const isMasterError = /\b(?:from master|MASTER aborted|MISCONF)\b/.test(logError ?? "");
+  const affectedNode = isMasterError ? master : node;
+  return (
+    getDiskWriteHint(affectedNode, logError) ??
+    getConnectivityHint(node, master, logError ?? "") ??
+    (isMasterError ? `vedette logs ${master}` : null)
+  );
+}
+
+/**
+ * Returns the suggested fix when a replica cannot connect to its master, based on the error messages of
+ * replication.c.
+ */
+function getConnectivityHint(node: string, master: string, logError: string): string | null {
+  if (/DENIED|protected mode/i.test(logError))
+    return "security: on in vedette.yaml, then vedette restart --all-at-once: without a password a node lets in its own machine alone";
+  if (/\bSSL\b|certificate/i.test(logError))
+    return "vedette certs show; vedette certs renew where one has run out or is not trusted";
+  if (
+    /refused|time(?:d |)out|no route|unreachable|host is down|reset by peer|assign requested/i.test(logError)
+  )
+    return `see what keeps ${node} from ${master} (a firewall, a route, a wrong address): vedette addresses`;
+  return null;
+}
+
+/**
+ * Returns the suggested fix for a running node that cannot write its data files, or null if the cause is not
+ * recognized.
+ */
+export function getDiskWriteHint(node: string, logError: string | undefined): string | null {
+  const retryStep = `then vedette connect ${node} -- BGSAVE`; // otherwise Redis retries only at the next `save` point
+  switch (classifyFailure(logError)) {
+    case "full disk":
+      return `free disk space where ${node} keeps its data, ${retryStep}`;
+    case "closed file":
+      return `let the user that runs ${node} write there, ${retryStep}`;
+    default:
+      return null;
+  }
+}
+
+/**
+ * Returns the suggested fix for intact data that this server cannot load. The fix must never replace that
+ * data.
+ */
+function getIncompatibleDataHint({ topology }: ClusterView, logError: string): string {
+  const restartStep = "then vedette up: the data is well";
+  const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
+  if (classifyFailure(logError) === "missing module")
+    return `load the module that has ${module ?? "its data"} again (loadmodule under redis.config), ${restartStep}`;
+  if (classifyFailure(logError) === "few databases")
+    return `set redis.config.databases to as many as there were, ${restartStep}`;
+  const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
+  const upgradeStep =
+    topology.runtime === "local"
+      ? "install the newer Redis again"
+      : "set docker.images.redis to the newer Redis";
+  return command === undefined
+    ? `${upgradeStep} that has written its data, ${restartStep}`
+    : `${upgradeStep}, or load the module, that knows ${command}, ${restartStep}`;
+}
+
+/**
+ * Returns the suggested fix for corrupt data. Prefers a reinit from another node, because that loses nothing.
+ */
+function getCorruptDataHint(view: ClusterView, id: string, logError: string): string | null {
+  const { topology, snapshot, master, masterUp } = view;
+  const node = findRedisNodeConfig(view, id);
+  if (node === null) return null;
+  const reinit = `vedette reinit ${id}`;
+  const isOnlyNode = topology.redis.nodes.length === 1;
+  if (!isOnlyNode && master?.node !== id)
+    return masterUp ? reinit : `once there is a master again: ${reinit}`;
+  if (!isOnlyNode && canReplaceMaster(topology, snapshot, id))
+    return `vedette status --watch; once another node is master: ${reinit}`;
+  return getFileRepairHint(view, node, logError);
+}
+
+/**
+ * Returns the suggested fix for corrupt data that no other node can supply.
+ *
+ * An AOF starts with an RDB base file, which cannot be repaired by truncation. Every suggestion copies the
+ * files first, because they may be the only copy of the data.
+ */
+function getFileRepairHint({ topology }: ClusterView, node: RedisNode, logError: string): string {
+  const dataDir = topology.runtime === "local" ? node.dataDir : CONTAINER_DATA_DIR;
+  // A pod whose server cannot start has no container in which to run the repair.
+  if (topology.runtime === "kubernetes" || !node.appendOnly || /\bRDB\b|base/.test(logError))
+    return `vedette restore latest, which keeps the damaged data aside; without a backup copy ${dataDir} before you try to fix it`;
+  const dir = `${dataDir}/${getDirectiveValue(node, "appenddirname") ?? "appendonlydir"}`;
+  const manifest = `${dir}/${getDirectiveValue(node, "appendfilename") ?? "appendonly.aof"}.manifest`;
+  // Try the manifest first, because older checkers mistake an incremental file with a key such as "file:1"
+  // for a manifest.
+  const fallback =
+    "if it rejects the base file, as Valkey 9.1 does, pass it the last file that the manifest lists instead";
+  return `${buildAofRepairCommand(topology, node, dir, manifest)}, which cuts off what cannot be read (${fallback}), then vedette start ${node.id}`;
+}
+
+function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string, manifest: string): string {
+  const { engine, images } = topology.docker;
+  const isDocker = topology.runtime === "docker";
+  const binary = isDocker ? getEngineBinaryName(engine, "redis-check-aof") : "redis-check-aof";
+  const repairCommand = `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;
+  if (!isDocker) return repairCommand;
+  const container = getContainerName(topology.name, node.id);
+  return `docker run --rm -it --volumes-from ${container} ${images.redis} sh -c ${shellQuoteIfNeeded(repairCommand)}`;
+}
+
+/** Returns the location of the configuration file that the server reads and rewrites. */
+function describeServerConfPath({ topology }: ClusterView, id: string): string {
+  const kind = topology.sentinel.nodes.some((node) => node.id === id) ? "sentinel" : "redis";
+  return topology.runtime === "local"
+    ? `${topology.stateDir}/${kind}/${id}/${kind}.conf`
+    : `${CONTAINER_NODE_DIR}/${kind}.conf of its container`;
+}
+
+/** Formats a reason as a message suffix (`: reason`), or returns an empty string if there is none. */
+export function formatReasonSuffix(reason: string | null | undefined): string {
+  return reason == null ? "" : `: ${reason}`;
+}
+
+/**
+ * Returns the commands that restore the quorum: a restart of each hung Sentinel, or `vedette up` if none
+ * hangs.
+ */
+export function getQuorumHint({ snapshot }: ClusterView): string {
+  const hung = snapshot.sentinels.filter(isHung).map(({ node }) => node);
+  return hung.length === 0 ? "vedette up" : hung.map((id) => `vedette restart ${id}`).join(", then ");
+}
+
+function isHung(sentinel: SentinelStatus): boolean {
+  const { up, pid, authError, reason } = sentinel;
+  return (
+    !up && pid !== null && !authError && !isAtMaxClients(sentinel) && reason !== NOT_LISTENING_YET_REASON
+  );
+}
+
+/**
+ * Returns the suggested fix for a node that safe start is holding back. A plain `vedette start` would do
+ * nothing, because its process is already running.
+ */
+export function getWaitingNodeHint(view: ClusterView, { node, reason }: RedisStatus): string {
+  const { quorum } = view.snapshot;
+  if (quorum.reachable < quorum.needed)
+    return `${getQuorumHint(view)}: it goes on by itself once the Sentinels answer`;
+  // Forcing a master while one is up would create a second master. A failover gives the Sentinels an epoch
+  // that every node trusts.
+  if (view.masterUp) return "vedette sentinel-status; if waiting does not end: vedette switchover";
+  // An empty node that became master would erase the data on all other nodes.
+  const forceHint = /data directory is empty/.test(reason ?? "")
+    ? "vedette up --force-master NODE, with the node that has the data"
+    : `if ${node} holds the data that you want: vedette start ${node} --force-master`;
+  return `vedette sentinel-status; if waiting does not end, ${forceHint}`;
+}

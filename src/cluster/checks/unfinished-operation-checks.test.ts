@@ -1,0 +1,70 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { checkPreconditions } from "../check-preconditions.ts";
+import { evaluateFindings } from "../evaluate-findings.ts";
+import type { Snapshot } from "../snapshot.ts";
+
+const evaluateSnapshot = (overrides: Partial<Snapshot>) => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const modified = { ...snapshot, ...overrides };
+  return {
+    codes: evaluateFindings(topology, modified).map(({ code }) => code),
+    reinit: checkPreconditions(topology, modified, { operation: "reinit", node: "redis-slave-1" }),
+  };
+};
+
+it("reports a restore and refuses a reinit until the restore is committed", () => {
+  expect(evaluateSnapshot({ restore: null }).reinit).toBeNull();
+  expect(evaluateSnapshot({ restore: { source: "dump-1", isComplete: true } })).toMatchObject({
+    codes: ["RESTORE_NOT_COMMITTED", "ONE_HOST"],
+    reinit: { reason: "the data from before the restore of dump-1 is kept" },
+  });
+});
+
+it("reports an interrupted restore as the only finding", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const nodes = snapshot.nodes.map((node) => ({ ...node, state: "down" as const, pid: null }));
+  const modified = { ...snapshot, nodes, restore: { source: "dump-1", isComplete: false } };
+  expect(evaluateFindings(topology, modified)).toMatchObject([
+    { code: "RESTORE_UNFINISHED", severity: "error", message: "the restore of dump-1 was cut short" },
+  ]);
+  const operation = {
+    name: "restore dump-1",
+    kind: "restore" as const,
+    pid: 1,
+    since: 0,
+    token: 1,
+    isWaiting: false,
+  };
+  expect(evaluateFindings(topology, { ...modified, operation })[0]?.message).toBe("dump-1 is being restored");
+});
+
+const { topology, snapshot } = buildDefaultCluster();
+const listRotationFindings = (overrides: Partial<Snapshot>) =>
+  evaluateFindings(topology, { ...snapshot, ...overrides }).filter(
+    ({ code }) => code === "ROTATION_UNFINISHED",
+  );
+
+it("reports an unfinished password rotation only while no rotation is running", () => {
+  const rotation = { users: ["application"], since: Date.UTC(2026, 0, 31) };
+  expect(listRotationFindings({})).toEqual([]);
+  expect(listRotationFindings({ rotation })).toMatchObject([
+    {
+      severity: "info",
+      message: "the old and the new password of application are both valid since 2026-01-31T00:00:00.000Z",
+      action: "give your clients the new one, then vedette rotate finish",
+    },
+  ]);
+  expect(listRotationFindings({ rotation: { users: ["backup"], since: null } })).toMatchObject([
+    { action: "vedette rotate finish" },
+  ]);
+  const operation = {
+    name: "rotate password",
+    kind: "rotate" as const,
+    pid: 1,
+    since: 0,
+    token: 1,
+    isWaiting: false,
+  };
+  expect(listRotationFindings({ rotation, operation })).toEqual([]);
+});

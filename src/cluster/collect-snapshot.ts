@@ -1,0 +1,125 @@
+import type { ClusterNode, Topology } from "../config/topology.ts";
+import { queryNodeBatch, type NodeReply, type ObserveOptions, type BatchCommand } from "./batch-query.ts";
+import { assembleSnapshot } from "./assemble-snapshot.ts";
+import { buildRedisStatus } from "./redis-status.ts";
+import { buildSentinelStatus } from "./sentinel-status.ts";
+import type { NodeProcess, RuntimeStatus, Snapshot } from "./snapshot.ts";
+import { parseInfo, getServerInfo } from "../redis/info.ts";
+import { RedisError } from "../redis/redis-error.ts";
+
+/**
+ * Queries all data nodes and Sentinels in parallel, one round trip each, and returns a snapshot of the
+ * cluster.
+ *
+ * Never throws for a dead, hung or foreign node; the snapshot records that state. Replies from a foreign
+ * process are discarded, and only its presence is recorded.
+ */
+export async function collectSnapshot(
+  topology: Topology,
+  facts: RuntimeStatus,
+  options: ObserveOptions,
+): Promise<Snapshot> {
+  const processes = new Map(facts.processes.map((process) => [process.node, process]));
+  const managedPids = new Set(facts.processes.flatMap(({ serverPid }) => serverPid ?? []));
+  const collectStatus = async <T>(
+    node: ClusterNode,
+    commands: BatchCommand[],
+    buildStatus: (process: NodeProcess, reply: NodeReply) => T,
+  ): Promise<T> => {
+    const process = getNodeProcess(processes, node);
+    const reply = await queryNodeBatch(node, commands, options);
+    if (!isForeignListener(process, reply, managedPids)) return buildStatus(process, reply);
+    return {
+      ...buildStatus(process, createDisplacedReply(`${node.host}:${node.port}`)),
+      foreignListener: "another process",
+    };
+  };
+  // A cluster without a password is meant to be open, so there is no need to check the default user.
+  const aclCommands: BatchCommand[] = options.access.password === null ? [] : [["ACL", "GETUSER", "default"]];
+  const redisCommands = [...REDIS_STATUS_COMMANDS, ...aclCommands];
+  const sentinelCommands = [...listSentinelStatusCommands(topology.name), ...aclCommands];
+  const [nodes, sentinels] = await Promise.all([
+    Promise.all(
+      topology.redis.nodes.map((node) =>
+        collectStatus(node, redisCommands, (process, reply) => buildRedisStatus(node, process, reply)),
+      ),
+    ),
+    Promise.all(
+      topology.sentinel.nodes.map((node) =>
+        collectStatus(node, sentinelCommands, (process, reply) =>
+          buildSentinelStatus(topology, node, process, reply),
+        ),
+      ),
+    ),
+  ]);
+  return assembleSnapshot(topology, facts, { nodes, sentinels, observedAt: options.clock.now() });
+}
+
+// CONFIG GET accepts several parameters, and INFO several sections, only since Redis 7.0.
+const REDIS_STATUS_COMMANDS: BatchCommand[] = [
+  ["INFO"],
+  ["CONFIG", "GET", "replica-priority"],
+  ["CONFIG", "GET", "min-replicas-to-write"],
+  // Only the entry ID is used. Exporters may not run SLOWLOG GET, because it exposes keys and values.
+  ["SLOWLOG", "GET", "1"],
+];
+
+function listSentinelStatusCommands(name: string): BatchCommand[] {
+  return [
+    ["INFO"],
+    ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+    ["SENTINEL", "MASTER", name],
+    ["SENTINEL", "REPLICAS", name],
+    ["SENTINEL", "SENTINELS", name],
+    ["SENTINEL", "CKQUORUM", name],
+    ["SENTINEL", "DEBUG"],
+  ];
+}
+
+/**
+ * Returns the node's process, or a stopped placeholder if the runtime knows none. Such a node may still
+ * reply.
+ */
+function getNodeProcess(processes: Map<string, NodeProcess>, node: ClusterNode): NodeProcess {
+  return (
+    processes.get(node.id) ?? {
+      node: node.id,
+      state: "stopped",
+      pid: null,
+      startedAt: null,
+      reason: null,
+      shouldRun: false,
+      isInBackoff: false,
+    }
+  );
+}
+
+/**
+ * Returns true if the reply from a node's address came from a process that this cluster did not start, such
+ * as another directory's cluster with the same default ports.
+ *
+ * @param managedPids the server PIDs of all managed nodes; a managed node on another node's address is not
+ *   foreign
+ */
+export function isForeignListener(
+  process: NodeProcess,
+  reply: NodeReply,
+  managedPids: ReadonlySet<number>,
+): boolean {
+  if ("error" in reply && reply.error.kind === "stranger") return true;
+  if (process.serverPid === undefined) return false;
+  if ("error" in reply) return process.serverPid === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
+  const [info] = reply.replies;
+  // Parse only the first section here. The full reply is parsed later.
+  const [server = ""] = typeof info === "string" ? info.split("\r\n\r\n", 1) : [];
+  const { pid } = getServerInfo(parseInfo(server));
+  return pid !== null && !managedPids.has(pid);
+}
+
+/** Error kinds that prove that a server is listening on the address. */
+const LIVE_SERVER_ERROR_KINDS = new Set<RedisError["kind"]>(["auth", "loading", "reply", "tls", "closed"]);
+
+/** Creates the error reply that is recorded for a node whose address is in use by a foreign process. */
+function createDisplacedReply(address: string): NodeReply {
+  return { error: new RedisError("refused", `asking ${address}`, "another process answers there") };
+}

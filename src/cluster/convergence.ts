@@ -1,0 +1,168 @@
+import { findNodeByAddress, type NodeId, type Topology } from "../config/topology.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+import { formatNodeOrAddress, isSameNode } from "./cluster-view.ts";
+
+/**
+ * Lists the conditions that keep the cluster from being fully healthy, one message each. The list is empty
+ * once the cluster has converged.
+ *
+ * A converged cluster would survive the immediate loss of its master: every Sentinel is reachable, agrees
+ * with the others, and has polled every replica and found it eligible. A Sentinel that has not polled yet
+ * replies `NOGOODSLAVE`.
+ */
+export function listConvergenceIssues(topology: Topology, snapshot: Snapshot): string[] {
+  const master = snapshot.master;
+  if (master === null)
+    return [
+      ...snapshot.sentinels.flatMap(listReachabilityIssues),
+      "no majority of the Sentinels names a master yet",
+    ];
+  return [
+    ...snapshot.nodes.flatMap((node) => listDataNodeIssues(topology, node, master)),
+    ...snapshot.sentinels.flatMap((sentinel) => listSentinelIssues(topology, sentinel, snapshot)),
+  ];
+}
+
+/**
+ * Returns a short phrase for what a converging cluster is waiting for, such as `3 replicas to sync`. Returns
+ * null if there is a problem that needs a full message.
+ */
+export function summarizeConvergenceWait(topology: Topology, snapshot: Snapshot): string | null {
+  const { master, nodes, sentinels } = snapshot;
+  if (master === null) return null;
+  const isNodeOk = ({ state, logErrors }: RedisStatus) => state === "up" && logErrors.link === undefined;
+  const isSentinelOk = (status: SentinelStatus) =>
+    status.up && status.quorumOk !== false && getFailureFlags(status).length === 0;
+  if (!nodes.every(isNodeOk) || !sentinels.every(isSentinelOk)) return null;
+  const pending = nodes.filter((node) => listDataNodeIssues(topology, node, master).length > 0);
+  if (pending.some(({ node }) => node === master.node))
+    return `the Sentinels to confirm ${master.node} as master`;
+  if (pending.length > 0) return `${pending.length} ${pending.length === 1 ? "replica" : "replicas"} to sync`;
+  return "the Sentinels to agree and know every replica";
+}
+
+/**
+ * Lists the conditions that keep one data node or Sentinel from being ready, regardless of the health of the
+ * other nodes.
+ */
+export function listNodeConvergenceIssues(
+  topology: Topology,
+  { nodes, sentinels, master }: Snapshot,
+  id: NodeId,
+): string[] {
+  const sentinel = sentinels.find(({ node }) => node === id);
+  if (sentinel !== undefined)
+    return [...listReachabilityIssues(sentinel), ...listPendingPeerLinks(topology, sentinel, sentinels)];
+  const status = nodes.find(({ node }) => node === id);
+  return status === undefined ? [] : listDataNodeIssues(topology, status, master);
+}
+
+/** Returns true if the message contains one of the node IDs as a complete word. */
+export function doesMentionNode(message: string, nodes: readonly NodeId[]): boolean {
+  const words = new Set(message.split(/[\s:,]+/));
+  return nodes.some((node) => words.has(node));
+}
+
+function listDataNodeIssues(topology: Topology, status: RedisStatus, master: Snapshot["master"]): string[] {
+  if (status.state !== "up")
+    return [`${status.node} is ${status.state}${status.reason === null ? "" : `: ${status.reason}`}`];
+  if (status.node === master?.node) {
+    if (status.role !== "master") return [`${status.node} is named master but still a replica`];
+    return status.fenced ? [`${status.node} refuses writes until the Sentinels confirm it as master`] : [];
+  }
+  if (status.role !== "replica") return [`${status.node} is not a replica yet`];
+  if (status.link !== "up") {
+    const detail = status.logErrors.link === undefined ? "" : `: ${status.logErrors.link}`;
+    return [`${status.node} is not in sync with its master yet${detail}`];
+  }
+  // A chained replica stops receiving data when the intermediate replica exits.
+  if (master !== null && status.replicaOf !== null && !isSameNode(topology, status.replicaOf, master))
+    return [`${status.node} still follows ${formatNodeOrAddress(topology, status.replicaOf)}`];
+  const configuredPriority = topology.redis.nodes.find((node) => node.id === status.node)?.priority ?? 0;
+  return status.priority === 0 && configuredPriority > 0 ? [`${status.node} may not be promoted yet`] : [];
+}
+
+function listSentinelIssues(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
+  if (!status.up) return listReachabilityIssues(status);
+  if (status.masterNode !== snapshot.master?.node || status.epoch !== snapshot.epoch) {
+    return [`${status.node} does not agree with the others yet`];
+  }
+  const failureFlags = getFailureFlags(status);
+  if (failureFlags.length > 0) return [`${status.node} reports ${failureFlags.join(", ")}`];
+  if (status.quorumOk === false) return [`${status.node} sees no quorum: ${status.quorumMessage ?? ""}`];
+  const expectedPeers = topology.sentinel.nodes.length - 1;
+  if (status.otherSentinels !== null && status.otherSentinels < expectedPeers) {
+    return [`${status.node} knows ${status.otherSentinels} of ${expectedPeers} other Sentinels yet`];
+  }
+  return [
+    ...listPendingPeerLinks(topology, status, snapshot.sentinels),
+    ...listIneligibleReplicas(topology, status, snapshot),
+  ];
+}
+
+/**
+ * How long peers may take to connect to a Sentinel after it starts. After that, a missing link will not
+ * recover on its own and is reported as a finding.
+ */
+const SENTINEL_STARTUP_GRACE_SECONDS = 10;
+
+/** Returns true if the Sentinel is still within its startup grace period. */
+export function isSentinelJustStarted({ uptimeSeconds }: SentinelStatus): boolean {
+  return uptimeSeconds !== null && uptimeSeconds < SENTINEL_STARTUP_GRACE_SECONDS;
+}
+
+/** Returns true if Sentinel `from` knows Sentinel `to` but has no link to it, although `to` is up. */
+export function isPeerLinkDown(topology: Topology, from: SentinelStatus, to: SentinelStatus): boolean {
+  const entries = from.peers.filter(
+    ({ host, port }) => findNodeByAddress(topology, host, port)?.id === to.node,
+  );
+  return to.up && entries.length > 0 && !entries.some(({ up }) => up);
+}
+
+/**
+ * Lists the peers that have not yet reconnected to a Sentinel that just started.
+ *
+ * Reconnecting takes up to one ping period (sentinelReconnectInstance). Until then the restarted Sentinel
+ * receives no vote requests, so it could start an election right after another Sentinel has won and promote a
+ * second replica.
+ */
+function listPendingPeerLinks(
+  topology: Topology,
+  status: SentinelStatus,
+  others: readonly SentinelStatus[],
+): string[] {
+  if (!isSentinelJustStarted(status)) return [];
+  return others
+    .filter((other) => isPeerLinkDown(topology, other, status))
+    .map(({ node }) => `${node} has not reached ${status.node} yet`);
+}
+
+function getFailureFlags({ flags }: SentinelStatus): string[] {
+  return flags.filter((flag) => ["s_down", "o_down", "failover_in_progress"].includes(flag));
+}
+
+/**
+ * Lists the replicas that the Sentinel does not yet consider eligible. Skips replicas that are not up,
+ * because they are reported separately.
+ */
+function listIneligibleReplicas(topology: Topology, status: SentinelStatus, snapshot: Snapshot): string[] {
+  const up = new Set(snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node));
+  return topology.redis.nodes
+    .filter((node) => node.id !== snapshot.master?.node && !node.hidden && up.has(node.id))
+    .flatMap((node) => {
+      const isEligible = status.replicas.some(
+        (entry) =>
+          findNodeByAddress(topology, entry.host, entry.port)?.id === node.id &&
+          entry.linkUp &&
+          (entry.priority > 0 || node.priority === 0) &&
+          !entry.flags.some((flag) => flag === "s_down" || flag === "disconnected"),
+      );
+      return isEligible ? [] : [`${status.node} has not found ${node.id} fit to be promoted yet`];
+    });
+}
+
+function listReachabilityIssues(status: SentinelStatus): string[] {
+  return status.up
+    ? []
+    : [`${status.node} does not answer${status.reason === null ? "" : `: ${status.reason}`}`];
+}

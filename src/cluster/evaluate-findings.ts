@@ -1,0 +1,145 @@
+import type { Topology } from "../config/topology.ts";
+import {
+  FINDING_CODES,
+  createSeverityComparator,
+  type Finding,
+  type FindingCode,
+  type Severity,
+} from "./finding.ts";
+import {
+  checkAnonymousAccess,
+  checkScriptBlock,
+  checkClusterWideAuthFailure,
+  checkLegacyAccess,
+} from "./checks/access-checks.ts";
+import { checkDeployment } from "./checks/deployment-checks.ts";
+import { checkApplicationLoad } from "./checks/application-load-checks.ts";
+import { checkBackups } from "./checks/backup-checks.ts";
+import { checkCertificateExpiry, checkAllCertificatesExpired } from "./checks/certificate-checks.ts";
+import { checkSentinelClocks, checkSentinelTiming } from "./checks/sentinel-timing-checks.ts";
+import { checkAuxServices, checkAlertDelivery } from "./checks/aux-service-checks.ts";
+import { checkRecentCrashLoops } from "./checks/availability-checks.ts";
+import {
+  checkAddressMismatch,
+  checkForeignListeners,
+  checkForeignSentinels,
+  checkUnappliedChanges,
+  checkForeignReplicas,
+} from "./checks/foreign-server-checks.ts";
+import { checkClientCounts } from "./checks/client-limit-checks.ts";
+import { checkLostWrites } from "./checks/lost-writes-checks.ts";
+import { checkMaster } from "./checks/master-checks.ts";
+import { checkDataNodes } from "./checks/data-node-checks.ts";
+import { checkUnfinishedRestore, checkUnfinishedRotation } from "./checks/unfinished-operation-checks.ts";
+import { checkSentinels } from "./checks/sentinel-checks.ts";
+import type { Snapshot } from "./snapshot.ts";
+import { formatList, createClusterView, type ClusterView } from "./cluster-view.ts";
+
+/**
+ * Runs all checks on a snapshot and returns the findings, most severe first.
+ *
+ * This is the only place that decides cluster health: commands, the console, metrics and exit codes all use
+ * its result. Findings that are only a consequence of another are omitted. For example, a node that is down
+ * gets no finding about its replication link.
+ */
+export function evaluateFindings(topology: Topology, snapshot: Snapshot): Finding[] {
+  const view = createClusterView(topology, snapshot);
+  const addressMismatch = checkAddressMismatch(view);
+  if (addressMismatch !== null) return [addressMismatch];
+  const restore = checkUnfinishedRestore(view);
+  if (restore?.severity === "error") return [...checkForeignListeners(view), restore];
+  const clusterWide =
+    checkAllNodesDown(view) ?? checkClusterWideAuthFailure(view) ?? checkAllCertificatesExpired(view);
+  if (clusterWide !== null) return [...checkForeignListeners(view), clusterWide];
+  const all = [
+    ...checkForeignListeners(view),
+    ...checkMaster(view),
+    ...checkAnonymousAccess(view),
+    checkScriptBlock(view),
+    ...checkApplicationLoad(view),
+    ...checkCertificateExpiry(view),
+    ...checkDataNodes(view),
+    ...checkRecentCrashLoops(view),
+    ...checkClientCounts(view),
+    ...checkForeignReplicas(view),
+    ...checkSentinels(view),
+    ...checkForeignSentinels(view),
+    ...checkSentinelClocks(view),
+    ...checkSentinelTiming(view),
+    ...checkAuxServices(view),
+    checkAlertDelivery(view),
+    ...checkBackups(view),
+    ...checkLostWrites(view),
+    restore,
+    checkUnfinishedRotation(view),
+    checkLegacyAccess(view),
+    checkUnappliedChanges(view),
+    ...checkDeployment(view),
+  ].filter((finding) => finding !== null);
+  return mergeDuplicateFindings(all)
+    .filter((finding) => shouldReportFinding(snapshot, finding))
+    .sort(createSeverityComparator(FINDING_CODES));
+}
+
+/**
+ * Returns false if the user has dismissed the finding. Only `info` findings can be dismissed; warnings and
+ * errors are always reported.
+ */
+export function shouldReportFinding(
+  { dismissed }: Snapshot,
+  { code, severity }: { code: string; severity: Severity },
+): boolean {
+  return severity !== "info" || dismissed?.[code] === undefined;
+}
+
+/** Findings that usually affect several Sentinels identically and that one command fixes for all of them. */
+const MERGEABLE_CODES: ReadonlySet<FindingCode> = new Set([
+  "SENTINEL_MISSES_REPLICA",
+  "SENTINEL_STALE_ENTRY",
+  "SENTINEL_TILT",
+  "SENTINEL_TIMING",
+]);
+
+/**
+ * Merges identical findings from several Sentinels into one, because they need only one fix. An example is a
+ * stale replica entry on all Sentinels.
+ */
+function mergeDuplicateFindings(all: readonly Finding[]): Finding[] {
+  const groups = new Map<string, [Finding, ...Finding[]]>();
+  for (const [index, finding] of all.entries()) {
+    const { code, node, message, action } = finding;
+    const messageWithoutNode = message.replaceAll(node ?? "", "");
+    const key = MERGEABLE_CODES.has(code) ? JSON.stringify([code, messageWithoutNode, action]) : `${index}`;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [finding]);
+    else group.push(finding);
+  }
+  return [...groups.values()].map(([first, ...others]) => {
+    const nodes = others.flatMap(({ node }) => node ?? []);
+    if (nodes.length === 0) return first;
+    return { ...first, node: null, message: `${first.message}; the same with ${formatList(nodes)}` };
+  });
+}
+
+/**
+ * Returns one finding for a cluster in which no process runs, instead of one per node. Returns null if a node
+ * is crash-looping, because that needs its own finding.
+ */
+function checkAllNodesDown({ snapshot: { nodes, sentinels } }: ClusterView): Finding | null {
+  const isAllDown =
+    nodes.every((node) => node.state === "down" && !node.isInBackoff) &&
+    sentinels.every(
+      (sentinel) => !sentinel.up && !sentinel.authError && sentinel.pid === null && !sentinel.isInBackoff,
+    );
+  if (!isAllDown) return null;
+  const shouldBeRunning = [...nodes, ...sentinels].some((node) => node.shouldRun);
+  return {
+    code: shouldBeRunning ? "ALL_DOWN" : "NOT_STARTED",
+    severity: "error",
+    node: null,
+    message: shouldBeRunning
+      ? "nothing runs, though it was started and nobody stopped it: a reboot, or all processes were killed"
+      : "nothing runs: the cluster has not been started, or was taken down",
+    action: "vedette up",
+  };
+}

@@ -1,0 +1,201 @@
+import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
+import { isOlderRelease } from "./version-compatibility.ts";
+import {
+  findRedisNodeConfig,
+  formatList,
+  formatNodeOrAddress,
+  isSameNode,
+  type OperationRefusal,
+  type ClusterView,
+} from "./cluster-view.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+import { isFlaggedUnreachable } from "./sentinel-entries.ts";
+
+/**
+ * Maximum replication lag of a switchover target, in bytes. Writes stay paused while the target catches up.
+ */
+export const MAX_SWITCHOVER_LAG_BYTES = 10_000_000;
+
+/**
+ * Returns true if the Sentinel considers the node eligible for promotion, based on its last poll of the node.
+ */
+export function isEligibleForSentinel(
+  { topology }: ClusterView,
+  sentinel: SentinelStatus,
+  node: RedisStatus,
+): boolean {
+  const entry = sentinel.replicas.find((replica) => isSameNode(topology, replica, node));
+  if (entry === undefined || entry.priority === 0) return false;
+  return entry.linkUp && !isFlaggedUnreachable(entry.flags);
+}
+
+/** Returns the reason why the node cannot be the target of a switchover now, or null if it can. */
+export function checkSwitchoverTarget(view: ClusterView, id: NodeId): OperationRefusal | null {
+  const config = findRedisNodeConfig(view, id);
+  const status = view.snapshot.nodes.find((node) => node.node === id);
+  if (config === null || status === undefined) return refuseUnknownTarget(view, id);
+  if (view.master?.node === id) return { reason: `${id} is the master already`, next: "vedette status" };
+  return (
+    checkConfiguredPriority(config) ??
+    checkReplicaState(status) ??
+    checkReplicationSource(view, status) ??
+    checkEligibleForSentinels(view, status)
+  );
+}
+
+function refuseUnknownTarget({ topology }: ClusterView, id: NodeId): OperationRefusal {
+  const isSentinel = topology.sentinel.nodes.some((node) => node.id === id);
+  const names = topology.redis.nodes.map((node) => node.id);
+  const reason = isSentinel ? `${id} is a Sentinel` : `there is no node called ${id}`;
+  return { reason, next: `the nodes are ${formatList(names)}` };
+}
+
+function checkConfiguredPriority({ id, priority }: RedisNode): OperationRefusal | null {
+  if (priority > 0) return null;
+  const reason = `${id} has replica-priority 0 in vedette.yaml: it must never be promoted`;
+  return { reason, next: "choose another one with --to" };
+}
+
+function checkReplicaState(status: RedisStatus): OperationRefusal | null {
+  const id = status.node;
+  if (status.state !== "up") return { reason: `${id} is ${status.state}`, next: "vedette up" };
+  if (status.role !== "replica") return { reason: `${id} is no replica`, next: "vedette status" };
+  if (status.link === "sync")
+    return { reason: `${id} is being synced just now`, next: "vedette status --watch" };
+  if (status.link !== "up") {
+    return { reason: `${id} has no link to the master`, next: "vedette up, then vedette health" };
+  }
+  if ((status.priority ?? 0) === 0) {
+    return { reason: `${id} may not be promoted yet`, next: "wait a little: vedette status --watch" };
+  }
+  const lagBytes = status.lagBytes;
+  if (lagBytes === null || lagBytes <= MAX_SWITCHOVER_LAG_BYTES) return null;
+  const reason = `${id} is ${lagBytes} bytes behind; writes would be paused until it has caught up`;
+  return { reason, next: "vedette status --watch, and try again when it is closer" };
+}
+
+/**
+ * Refuses a replica of the wrong master. After a failover, a replica may keep replicating through the old
+ * master for a while.
+ */
+function checkReplicationSource(
+  { topology, snapshot: { master } }: ClusterView,
+  { node, replicaOf }: RedisStatus,
+): OperationRefusal | null {
+  if (master === null || replicaOf === null || isSameNode(topology, replicaOf, master)) return null;
+  return {
+    reason: `${node} still follows ${formatNodeOrAddress(topology, replicaOf)}`,
+    next: "wait a little: vedette status --watch",
+  };
+}
+
+function checkEligibleForSentinels(view: ClusterView, status: RedisStatus): OperationRefusal | null {
+  const rejecting = view.reachableSentinels.find(
+    (sentinel) => !isEligibleForSentinel(view, sentinel, status),
+  );
+  if (rejecting === undefined) return null;
+  return {
+    reason: `${rejecting.node} has not found ${status.node} fit to be promoted yet: Sentinels ask every ${view.topology.sentinel.periods.info / 1000} s`,
+    next: "wait a little: vedette sentinel-status",
+  };
+}
+
+/**
+ * Returns the replica that a failover would promote, or null if none is eligible.
+ *
+ * Uses Sentinel's order (sentinelSelectSlave: priority, then offset, then run ID), but with the replicas'
+ * current state instead of Sentinel's last poll.
+ */
+export function selectFailoverCandidate(view: ClusterView): NodeId | null {
+  return selectBestReplica(view, listEligibleReplicas(view));
+}
+
+/**
+ * Returns the target of a switchover without `--to`: the best eligible replica among those with the oldest
+ * version. During a rolling upgrade, older replicas may be unable to load data from a newer master.
+ */
+export function selectSwitchoverTarget(view: ClusterView): NodeId | null {
+  const eligible = listEligibleReplicas(view);
+  const oldest = eligible.filter((node) => !eligible.some((other) => isOlderRelease(other, node)));
+  return selectBestReplica(view, oldest);
+}
+
+function listEligibleReplicas(view: ClusterView): RedisStatus[] {
+  return view.snapshot.nodes.filter((node) => checkSwitchoverTarget(view, node.node) === null);
+}
+
+function selectBestReplica(view: ClusterView, eligible: readonly RedisStatus[]): NodeId | null {
+  const getPriority = (node: RedisStatus) => findRedisNodeConfig(view, node.node)?.priority ?? Infinity;
+  const [best] = eligible.toSorted(
+    (a, b) =>
+      getPriority(a) - getPriority(b) ||
+      (b.offset ?? 0) - (a.offset ?? 0) ||
+      (a.runId ?? "").localeCompare(b.runId ?? ""),
+  );
+  return best?.node ?? null;
+}
+
+/**
+ * Returns the replica that the Sentinel would promote based on its last poll, or null if it considers none
+ * eligible.
+ *
+ * Sentinel picks the lowest priority above 0, then the highest offset, then the smallest run ID
+ * (compareSlavesForPromotion).
+ */
+export function predictSentinelChoice(topology: Topology, sentinel: SentinelStatus): NodeId | null {
+  const eligible = sentinel.replicas.filter(
+    ({ priority, flags }) =>
+      priority > 0 &&
+      !flags.some((flag) => flag === "s_down" || flag === "o_down" || flag === "disconnected"),
+  );
+  const [first] = eligible.toSorted(
+    (a, b) => a.priority - b.priority || (b.offset ?? 0) - (a.offset ?? 0) || compareRunIds(a.runId, b.runId),
+  );
+  return first === undefined ? null : (findNodeByAddress(topology, first.host, first.port)?.id ?? null);
+}
+
+/** Compares run IDs like `strcasecmp`. An unknown run ID sorts last. */
+function compareRunIds(left: string | null, right: string | null): number {
+  if (left === null || right === null) return Number(left === null) - Number(right === null);
+  const [a, b] = [left.toLowerCase(), right.toLowerCase()];
+  return a < b ? -1 : Number(a > b);
+}
+
+export type SentinelChoiceQuality =
+  /** The Sentinel would promote a replica that has all the surviving data. */
+  | "good"
+  /** A replica is still reading data that the failed master sent. */
+  | "draining"
+  /**
+   * The Sentinel's last poll (up to 10 s old) would make it promote a replica that has less data than
+   * another.
+   */
+  | "stale";
+
+/**
+ * Checks whether a forced failover on this Sentinel would promote the most up-to-date replica.
+ *
+ * Sentinel compares the offsets from its last poll, but after a crash only the current offsets matter.
+ * Priorities are the user's decision, so only replicas with the best priority are compared.
+ */
+export function evaluateSentinelChoice(
+  topology: Topology,
+  sentinel: SentinelStatus,
+  snapshot: Snapshot,
+): SentinelChoiceQuality {
+  const promotable = snapshot.nodes.filter(
+    (node) => node.state === "up" && node.role === "replica" && (node.priority ?? 0) > 0,
+  );
+  const bestPriority = Math.min(...promotable.map((node) => node.priority ?? Infinity));
+  const contenders = promotable.filter((node) => node.priority === bestPriority);
+  if (contenders.length < 2) return "good";
+  const highest = Math.max(...contenders.map(getOffset));
+  if (contenders.every((node) => getOffset(node) === highest)) return "good";
+  if (contenders.some((node) => node.link === "up")) return "draining";
+  const chosen = contenders.find((node) => node.node === predictSentinelChoice(topology, sentinel));
+  return chosen !== undefined && getOffset(chosen) === highest ? "good" : "stale";
+}
+
+function getOffset({ offset }: RedisStatus): number {
+  return offset ?? 0;
+}

@@ -1,0 +1,45 @@
+import prettyBytes from "pretty-bytes";
+import { selectFailoverCandidate } from "./failover-candidates.ts";
+import { describePause } from "./failover-pause.ts";
+import { findFailoverBlocker } from "./failover-readiness.ts";
+import type { Snapshot } from "./snapshot.ts";
+import { createClusterView } from "./cluster-view.ts";
+import type { NodeId, Topology } from "../config/topology.ts";
+
+/**
+ * Returns a sentence that says which replica would take over if the master failed now, how soon, and how far
+ * it lags.
+ */
+export function describeFailoverForecast(topology: Topology, snapshot: Snapshot): string {
+  const { master, pause, observedAt, supervisor, nodes } = snapshot;
+  if (master?.node == null) return "Nobody of this cluster is master.";
+  const { node } = master;
+  const state = nodes.find((each) => each.node === node)?.state;
+  const isDown = state === "down" || state === "unreachable";
+  const condition = isDown
+    ? `${node} ${state === "down" ? "is down" : "does not answer"}`
+    : `If ${node} dies now`;
+  const conjunction = isDown ? " and" : ",";
+  if (pause !== null)
+    return `${condition}${conjunction} nobody takes over: ${describePause(pause, observedAt)}.`;
+  const blocker = findFailoverBlocker(topology, snapshot, node);
+  if (blocker !== null) return `${condition}${conjunction} nobody takes over: ${blocker}.`;
+  const successor = predictNextMaster(topology, snapshot);
+  const lag = nodes.find((each) => each.node === successor)?.lagBytes ?? null;
+  const lagText = lag === null ? "" : `; it is ${prettyBytes(lag)} behind`;
+  // A process that is still running may only be busy, so its failover has to wait for the down-after period.
+  const isFast = supervisor.running && topology.failover.fast && state !== "unreachable";
+  const delayText = isFast ? "at once" : `after ${topology.sentinel.downAfterMs / 1000} s`;
+  return `${condition}${conjunction} ${successor ?? "one of its replicas"} takes over ${delayText}${lagText}.`;
+}
+
+/**
+ * Returns the replica that would be promoted if the master failed now, or null if there is none or it cannot
+ * be determined.
+ */
+export function predictNextMaster(topology: Topology, snapshot: Snapshot): NodeId | null {
+  const node = snapshot.master?.node ?? null;
+  if (node === null || snapshot.pause !== null || findFailoverBlocker(topology, snapshot, node) !== null)
+    return null;
+  return selectFailoverCandidate(createClusterView(topology, snapshot));
+}

@@ -1,0 +1,96 @@
+import { getSentinelMajority, type NodeId, type Topology } from "../config/topology.ts";
+import { describePause } from "./failover-pause.ts";
+import type { SentinelStatus, Snapshot } from "./snapshot.ts";
+import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
+import { hasMaster } from "./cluster-view.ts";
+
+/**
+ * Returns the number of Sentinels that a failover requires: the greater of the majority and the quorum. Uses
+ * the quorum that the running Sentinels report, or the configured one if none does.
+ */
+export function getRequiredFailoverVotes(
+  topology: Topology,
+  sentinels: readonly Pick<SentinelStatus, "up" | "quorum">[],
+): number {
+  const effectiveQuorums = sentinels.flatMap(({ up, quorum }) => (up ? (quorum ?? []) : []));
+  // The Sentinel with the lowest quorum starts the failover.
+  return Math.max(
+    getSentinelMajority(topology),
+    effectiveQuorums.length === 0 ? topology.sentinel.quorum : Math.min(...effectiveQuorums),
+  );
+}
+
+/**
+ * Returns true if the Sentinels can promote a managed replica in case this master stays down.
+ *
+ * The restart of a failed master may be delayed only in that case. If the Sentinels cannot fail over, the
+ * cluster would wait for the very node that is held back. If they might promote an unmanaged server, the
+ * master should return before they do.
+ */
+export function canReplaceMaster(topology: Topology, snapshot: Snapshot, id: NodeId): boolean {
+  const hasOnlyManagedCandidates = snapshot.sentinels.every(
+    (sentinel) => listPromotableForeignReplicas(topology, sentinel).length === 0,
+  );
+  return hasOnlyManagedCandidates && findFailoverBlocker(topology, snapshot, id) === null;
+}
+
+/**
+ * Returns the reason why the Sentinels could not replace this master, or null if they could.
+ *
+ * A Sentinel monitors and votes on only the master in its own table. A failover leader keeps the old master
+ * there until the promoted node has been seen up and the replicas replicate from it
+ * (sentinelFailoverDetectEnd). If the promoted node fails before that, the leader waits indefinitely and
+ * cannot vote on it.
+ */
+export function findFailoverBlocker(
+  topology: Topology,
+  { nodes, sentinels }: Pick<Snapshot, "nodes" | "sentinels">,
+  id: NodeId,
+): string | null {
+  const needed = getRequiredFailoverVotes(topology, sentinels);
+  const voters = sentinels.filter(({ up, tilt, monitoredNode }) => up && !tilt && monitoredNode === id);
+  if (voters.length < needed)
+    return `${voters.length} of ${sentinels.length} Sentinels can vote, and ${needed} must agree`;
+  const hasCandidate = nodes.some(
+    ({ node, state, role, priority }) =>
+      node !== id && state === "up" && role === "replica" && (priority ?? 0) > 0,
+  );
+  return hasCandidate ? null : "no replica that is up may be promoted";
+}
+
+/** Describes how long writes would fail if this master were stopped now. */
+export function describeMasterStopImpact(topology: Topology, snapshot: Snapshot, id: NodeId): string {
+  const { pause, observedAt } = snapshot;
+  const blocker =
+    pause === null ? findFailoverBlocker(topology, snapshot, id) : describePause(pause, observedAt);
+  return blocker === null
+    ? `writes fail for about ${topology.sentinel.downAfterMs / 1000} s until the Sentinels have promoted a replica`
+    : `writes fail until it is started again, for nobody is promoted (${blocker})`;
+}
+
+/**
+ * Returns true if there is no master and enough Sentinels are running, but too few are responsive to fail
+ * over.
+ *
+ * A Sentinel reads all pending client input before it checks its nodes again (aeProcessEvents). When a flood
+ * of requests makes that take 2 s, it enters TILT mode and neither votes nor leads a failover while the load
+ * lasts.
+ *
+ * @param masterlessMs how long the cluster has had no master
+ */
+export function areSentinelsStalled(topology: Topology, snapshot: Snapshot, masterlessMs: number): boolean {
+  const { nodes, sentinels } = snapshot;
+  if (hasMaster(snapshot)) return false;
+  // An unresponsive node may be a master that is only slow, so wait for down-after as the Sentinels do.
+  const hasUnresponsiveNode = nodes.some(({ state }) => state === "unreachable" || state === "loading");
+  if (hasUnresponsiveNode && masterlessMs <= topology.sentinel.downAfterMs) return false;
+  // A node that is waiting in safe start also depends on a reply from the Sentinels.
+  const hasCandidate = nodes.some(
+    ({ state, role, priority }) =>
+      state === "waiting" || (state === "up" && role === "replica" && priority !== 0),
+  );
+  const responsive = sentinels.filter(({ up, tilt }) => up && !tilt).length;
+  const stalled = sentinels.filter(({ up, tilt, pid }) => (up ? tilt : pid !== null)).length;
+  const needed = getRequiredFailoverVotes(topology, sentinels);
+  return hasCandidate && responsive < needed && responsive + stalled >= needed;
+}

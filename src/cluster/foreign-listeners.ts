@@ -1,0 +1,50 @@
+import type { Topology } from "../config/topology.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "./snapshot.ts";
+
+const FOREIGN_LISTENER_HINT =
+  "type the command in that cluster's own directory; to have both, set redis.port and sentinel.port in this one's vedette.yaml to others; a process of no cluster: stop it";
+
+/**
+ * Returns advice for resolving an address conflict with a foreign process.
+ *
+ * @param foreign the runtime's description of the process that listens on a node's address
+ */
+export function getForeignListenerHint(foreign: string | null | undefined): string {
+  // Docker serves published ports through docker-proxy, so this may be the same cluster started directly with
+  // Compose.
+  return foreign?.includes("docker-proxy")
+    ? "a container has them: if it is this very cluster, started with plain Compose, add --runtime docker; else set redis.port and sentinel.port in vedette.yaml to others"
+    : FOREIGN_LISTENER_HINT;
+}
+
+/**
+ * Returns true if another OS user's process on a node's address may have received the cluster's passwords.
+ *
+ * Without TLS, Sentinels and replicas cannot verify a server's identity and authenticate to any process that
+ * listens there.
+ */
+export function canHaveLeakedPasswords(
+  { security }: Topology,
+  displaced: readonly (RedisStatus | SentinelStatus)[],
+): boolean {
+  const isOwnedByAnotherUser = ({ foreignListener }: RedisStatus | SentinelStatus) =>
+    foreignListener?.includes("another user") === true;
+  return security.auth !== "off" && security.tls === null && displaced.some(isOwnedByAnotherUser);
+}
+
+/** Returns the data nodes and Sentinels whose address is in use by a foreign process. */
+export function listDisplacedNodes({ nodes, sentinels }: Snapshot): (RedisStatus | SentinelStatus)[] {
+  return [...nodes, ...sentinels].filter(({ foreignListener }) => foreignListener !== null);
+}
+
+/**
+ * Describes which process has taken the nodes' addresses, for example `127.0.0.1:6379 and 6 more addresses
+ * are answered by redis-server (pid 812) of the cluster mymaster in /srv/one`.
+ */
+export function describeForeignListeners(displaced: readonly (RedisStatus | SentinelStatus)[]): string {
+  const [first] = displaced;
+  if (first === undefined) return "";
+  const more = displaced.length - 1;
+  const others = more === 0 ? " is" : ` and ${more} more address${more === 1 ? "" : "es"} are`;
+  return `${first.host}:${first.port}${others} answered by ${first.foreignListener}`;
+}

@@ -1,0 +1,90 @@
+import type { Snapshot } from "./snapshot.ts";
+import type { KeyCountBaseline } from "./maintenance-status.ts";
+
+/**
+ * The minimum expected key count for a drop to be significant. Fewer keys, such as those of a queue,
+ * disappear in normal use.
+ */
+export const KEY_DROP_MIN_KEYS = 10;
+
+/** A large drop in the key count. Both counts are summed over the affected databases. */
+export interface KeyCountDrop {
+  expected: number;
+  actual: number;
+}
+
+/**
+ * Detects a loss of keys that TTLs do not explain: more than half of the keys in one database, or all keys.
+ * Returns null if there is no such drop.
+ *
+ * @param keys the current key count per database, from `INFO keyspace`
+ * @param now wall clock time in ms
+ */
+export function detectKeyCountDrop(
+  baseline: KeyCountBaseline,
+  keys: Record<string, number>,
+  now: number,
+): KeyCountDrop | null {
+  const counts = Object.keys(baseline.keys).map((db) => ({
+    expected: estimateRemainingKeys(baseline, db, now),
+    actual: keys[db] ?? 0,
+  }));
+  const dropped = counts.filter(
+    (count) => count.expected >= KEY_DROP_MIN_KEYS && count.actual < count.expected / 2,
+  );
+  if (dropped.length > 0) return sumCounts(dropped);
+  const total = sumCounts(counts);
+  const isEmpty = Object.values(keys).every((count) => count === 0);
+  return isEmpty && total.expected > 0 ? total : null;
+}
+
+/**
+ * Estimates how many of a database's keys should still exist. Keys with a TTL are assumed to survive at the
+ * same rate as the sampled ones, or not at all if there is no sample.
+ */
+function estimateRemainingKeys(
+  { keys, expires, sampledExpiryTimes }: KeyCountBaseline,
+  db: string,
+  now: number,
+): number {
+  const keysWithTtl = expires[db] ?? 0;
+  const survivalRate =
+    sampledExpiryTimes.length === 0
+      ? 0
+      : sampledExpiryTimes.filter((expiresAt) => expiresAt > now).length / sampledExpiryTimes.length;
+  return Math.floor((keys[db] ?? 0) - keysWithTtl + keysWithTtl * survivalRate);
+}
+
+function sumCounts(counts: readonly KeyCountDrop[]): KeyCountDrop {
+  return counts.reduce(
+    (total, count) => ({ expected: total.expected + count.expected, actual: total.actual + count.actual }),
+    {
+      expected: 0,
+      actual: 0,
+    },
+  );
+}
+
+/**
+ * Returns the drop in the master's key count since the baseline backup. Returns null if there is none, it is
+ * too small to report, or the master is not up.
+ */
+export function detectMasterKeyCountDrop({
+  keyBaseline,
+  master,
+  nodes,
+  observedAt,
+}: Snapshot): KeyCountDrop | null {
+  const status = nodes.find(({ node }) => node === master?.node);
+  if (!keyBaseline || status?.state !== "up" || status.keys === null) return null;
+  const drop = detectKeyCountDrop(keyBaseline, status.keys, observedAt);
+  return drop !== null && drop.expected >= KEY_DROP_MIN_KEYS ? drop : null;
+}
+
+/**
+ * Creates an empty baseline for a cluster that the user emptied on purpose, so that no drop is reported
+ * before the next backup.
+ */
+export function createEmptyKeyBaseline(time: number): KeyCountBaseline {
+  return { id: null, location: "", time, keys: {}, expires: {}, sampledExpiryTimes: [], drop: null };
+}

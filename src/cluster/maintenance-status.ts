@@ -1,0 +1,212 @@
+import type { NodeId } from "../config/topology.ts";
+import type { TlsSettings } from "../config/settings/security-settings.ts";
+
+/** The state of a scheduled task and the outcome of its last run. Times are wall clock ms. */
+export interface ScheduledTaskStatus {
+  /** The most recent due time that has been handled. */
+  lastDueAt: number;
+  /** When the last run started. */
+  at: number;
+  /** True if the last run has started and no result has been recorded yet. */
+  running: boolean;
+  /** The number of attempts for the most recent due time. */
+  attempts: number;
+  /** The error of the last run, or null if it did not fail. */
+  error: string | null;
+}
+
+/** The state of AOF archiving for point-in-time recovery. Times are wall clock ms. */
+export interface AofArchiveStatus {
+  node: NodeId | null;
+  /** When the archiver last checked for new data. */
+  at: number;
+  /** The latest point in time that can be restored, or null if there is none yet. */
+  restorableUntil: number | null;
+  /** The error of the last archiving attempt, or null if it succeeded. */
+  error: string | null;
+}
+
+/** The key counts at the time of a backup, used as the baseline for detecting a key-count drop. */
+export interface KeyCountBaseline {
+  /** The backup ID. Null if the user emptied or replaced all data on purpose; no keys are expected then. */
+  id: string | null;
+  /** The backup store that holds the backup. */
+  location: string;
+  /** When the baseline was taken (wall clock ms). */
+  time: number;
+  /**
+   * Counts per database, keyed by name such as `db0`: all keys in `keys`, and those with a TTL in `expires`.
+   */
+  keys: Record<string, number>;
+  expires: Record<string, number>;
+  /** The expiry times of a sample of the keys with a TTL (wall clock ms). */
+  sampledExpiryTimes: number[];
+  /**
+   * When a key-count drop was detected (wall clock ms) and how many keys were left, or null if there was no
+   * drop.
+   */
+  drop: { time: number; keys: number } | null;
+}
+
+/** A restore that has not been committed yet. The cluster's previous data is kept for a rollback. */
+export interface RestoreStatus {
+  /** The backup ID or file path that is being restored. */
+  source: string;
+  /** False while nodes may still hold old, new or partial data. */
+  isComplete: boolean;
+}
+
+/** Writes that were lost in a failover and have been neither replayed nor discarded. */
+export interface LostWritesStatus {
+  id: string;
+  /** `node` is the old master, which had the only copy of the writes; `to` is the new master. */
+  node: NodeId;
+  to: NodeId;
+  /** The number of lost commands, or null if it cannot be determined. */
+  commands: number | null;
+  /** A lower bound for the number of lost commands that can no longer be recovered. */
+  unrecoverable: number;
+  bytes: number;
+  cause: string;
+  advice: string;
+}
+
+/** A lost-writes record that is corrupt or unreadable, with the reason. */
+export type UnreadableLostWrites = Pick<LostWritesStatus, "id" | "node"> & { reason: string };
+
+/** Records that the application is blocked from running scripts because too many of them had to be killed. */
+export interface ScriptBlockStatus {
+  /** When the block started (wall clock ms). */
+  since: number;
+  /** The number of scripts that had to be killed within a few minutes. */
+  killedScripts: number;
+}
+
+/** The most recent time that the supervisor detected one kind of overload and did not restrict the application. */
+export interface OverloadEvent {
+  cause: "endless-scripts" | "blocked-nodes" | "sentinel-memory";
+  /** Null if the overload concerns several nodes. */
+  node: NodeId | null;
+  /** When the overload was detected (wall clock ms). */
+  at: number;
+}
+
+/** A password rotation in progress, during which both the old and the new passwords are valid. */
+export interface PasswordRotationStatus {
+  users: string[];
+  /** When Vedette switched to the new passwords (wall clock ms), or null if it has not switched yet. */
+  since: number | null;
+}
+
+/** The alert receivers for which the most recent delivery attempt failed. */
+export interface AlertDeliveryFailures {
+  /**
+   * `id` is the receiver ID from `listAlertChannels`. The reason is null if Alertmanager's log does not give
+   * one.
+   */
+  receivers: { id: string; reason: string | null }[];
+}
+
+/** Records who dismissed an informational finding, when and why. */
+export interface FindingDismissal {
+  reason: string;
+  by: string;
+  /** When the finding was dismissed (wall clock ms). */
+  at: number;
+}
+
+/**
+ * The external server adopted with `vedette adopt`. The nodes replicate from it until the switchover;
+ * afterwards it replicates from the new master.
+ */
+export interface ExternalMasterStatus {
+  host: string;
+  port: number;
+  /** True once all nodes have completed their initial sync from the external server. */
+  isSynced: boolean;
+  /** True once `adopt --back` has started to restore the server's original state. */
+  isRollingBack?: boolean | undefined;
+  /**
+   * The Sentinels that monitored the server before the adoption. They are expected to be present as long as
+   * the server is.
+   */
+  sentinels?: { host: string; port: number }[];
+}
+
+/** A node's previous address, from which the supervisor forwards connections to the node. */
+export interface LegacyEndpoint {
+  node: NodeId;
+  host: string;
+  port: number;
+  /** True if clients of this address use plaintext although the nodes use TLS. */
+  isPlaintext: boolean;
+  /** The TLS settings for clients of this address, if they use TLS although the nodes use plaintext. */
+  tls?: TlsSettings | undefined;
+}
+
+/**
+ * The legacy access that still works after the addresses, users or TLS settings of a running cluster were
+ * changed.
+ */
+export interface LegacyAccessStatus {
+  /** When the access migration started (wall clock ms). */
+  since: number;
+  endpoints: LegacyEndpoint[];
+  /** Previous users or passwords are still valid. */
+  hasUsers: boolean;
+  /** True if one of the previous users needs no password. */
+  hasAnonymousUser: boolean;
+  /** `vedette up` has started to disable the legacy access, and some nodes may still allow it. */
+  isClosing: boolean;
+  /** The clients that currently use legacy access, each as `HOST at NODE`. */
+  clients: string[];
+  /** When a client last used legacy access, or when the migration started if none has (wall clock ms). */
+  lastUsedAt: number;
+}
+
+/** The recorded state of maintenance work on the cluster, such as backups, restores and migrations. */
+export interface MaintenanceStatus {
+  /**
+   * Describes how the addresses of the running nodes differ from the configured ones. Null or absent if they
+   * match.
+   */
+  addressMismatch?: string | null;
+  /**
+   * Describes configuration changes that are not applied yet. Set instead of
+   * `MaintenanceStatus.addressMismatch` when the cluster was observed with its running settings, so the rest
+   * of the snapshot is valid.
+   */
+  unappliedChanges?: string | null;
+  /** Null or absent if clients can connect only with the configured access settings. */
+  legacyAccess?: LegacyAccessStatus | null;
+  /** Null or absent if there is no uncommitted restore. */
+  restore?: RestoreStatus | null;
+  /** Null or absent if no password rotation is in progress. */
+  rotation?: PasswordRotationStatus | null;
+  /** Null or absent unless the application is blocked from running scripts. */
+  scriptBlock?: ScriptBlockStatus | null;
+  /** The last overload of each kind, however old. Null or absent if none was ever recorded. */
+  overloads?: OverloadEvent[] | null;
+  /** Null or absent if no adoption is in progress. */
+  externalMaster?: ExternalMasterStatus | null;
+  /** Absent if there are no unresolved lost writes. */
+  lostWrites?: LostWritesStatus[];
+  unreadableLostWrites?: UnreadableLostWrites[];
+  /** The state of scheduled backups. Null or absent before the first one. */
+  backup?: ScheduledTaskStatus | null;
+  /** The state of backup pruning, which runs after each successful backup. */
+  prune?: ScheduledTaskStatus | null;
+  /** The state of scheduled restore drills. */
+  drill?: ScheduledTaskStatus | null;
+  /** Null or absent before AOF archiving has run for the first time. */
+  archive?: AofArchiveStatus | null;
+  /** Null or absent if no alert delivery is known to have failed. */
+  alertDeliveryFailures?: AlertDeliveryFailures | null;
+  /**
+   * The key counts of the newest backup or, after a key-count drop, of the last backup before it. Null or
+   * absent before the first backup.
+   */
+  keyBaseline?: KeyCountBaseline | null;
+  /** Dismissed informational findings, keyed by finding code. Null or absent if there are none. */
+  dismissed?: Record<string, FindingDismissal> | null;
+}

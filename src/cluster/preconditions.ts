@@ -1,0 +1,271 @@
+import { isEligibleForSentinel } from "./failover-candidates.ts";
+import { getForeignListenerHint, listDisplacedNodes, describeForeignListeners } from "./foreign-listeners.ts";
+import { isExternalMaster } from "./external-master.ts";
+import { describePause } from "./failover-pause.ts";
+import {
+  checkAddressMismatch,
+  getPreventPromotionHint,
+  checkForeignReplicas,
+} from "./checks/foreign-server-checks.ts";
+import { checkUnfinishedRestore } from "./checks/unfinished-operation-checks.ts";
+import { formatList, type OperationRefusal, type ClusterView } from "./cluster-view.ts";
+import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
+import { listPromotableForeignReplicas } from "./sentinel-entries.ts";
+import { isAtMaxClients } from "./failure-cause.ts";
+
+/**
+ * A requirement that must hold before an operation starts. Returns null if it holds, or the reason for
+ * refusing.
+ */
+export type Precondition = (view: ClusterView) => OperationRefusal | null;
+
+/** The suggested next step when nodes are down. */
+export const START_NODES_HINT = "vedette up, then vedette health";
+
+/**
+ * Refuses if the configured addresses differ from those of the running nodes, because a node name could then
+ * refer to the wrong server.
+ */
+export function checkAddressesUnchanged(view: ClusterView): OperationRefusal | null {
+  const finding = checkAddressMismatch(view);
+  return finding === null ? null : { reason: finding.message, next: finding.action };
+}
+
+/**
+ * Refuses if the configured addresses are served by another cluster, such as one started from a different
+ * directory.
+ *
+ * Passes while this cluster's master is up and no Sentinel address is taken: a foreign process on a dead
+ * replica's address does not block operations.
+ */
+export function checkClusterIsManaged(view: ClusterView): OperationRefusal | null {
+  const isRunning =
+    checkReportedMasterUp(view) === null &&
+    view.snapshot.sentinels.every(({ foreignListener }) => foreignListener === null);
+  return isRunning ? null : checkNoForeignListeners(view);
+}
+
+/**
+ * Refuses if a foreign process listens on any node's address. Required by operations that make a Sentinel
+ * select a replica, because it could select that process.
+ */
+export function checkNoForeignListeners({ topology, snapshot }: ClusterView): OperationRefusal | null {
+  const displaced = listDisplacedNodes(snapshot);
+  if (displaced.length === 0) return null;
+  return {
+    reason: `${describeForeignListeners(displaced)}, not by ${topology.name} as it is kept in ${topology.stateDir}`,
+    next: getForeignListenerHint(displaced[0]?.foreignListener),
+  };
+}
+
+/** Refuses while another operation holds the lease, except for a repair by the supervisor. */
+export function checkNoOtherOperation({ snapshot: { operation } }: ClusterView): OperationRefusal | null {
+  // A supervisor repair finishes on its own. Acquiring the lease waits for it, and the new holder observes
+  // the cluster again.
+  if (operation === null || operation.kind === "repair") return null;
+  return {
+    reason: `${operation.name} is under way (process ${operation.pid})`,
+    next: "wait until it has ended: vedette status --watch",
+  };
+}
+
+/**
+ * Refuses while a restore is unfinished or uncommitted. Required by operations that delete old data, which a
+ * rollback may need.
+ */
+export function checkNoPendingRestore(view: ClusterView): OperationRefusal | null {
+  const finding = checkUnfinishedRestore(view);
+  return finding === null ? null : { reason: finding.message, next: finding.action };
+}
+
+/** Refuses while automatic failover is paused. Required by operations that depend on a failover. */
+export function checkNotPaused({ snapshot: { pause, observedAt } }: ClusterView): OperationRefusal | null {
+  if (pause === null) return null;
+  return { reason: describePause(pause, observedAt), next: "vedette resume" };
+}
+
+/**
+ * Refuses a pause if no Sentinel is running, or if one is running but does not reply. An unresponsive
+ * Sentinel would miss the pause and use its short `down-after-milliseconds` as soon as it recovers.
+ */
+export function checkSentinelsResponsive({ snapshot }: ClusterView): OperationRefusal | null {
+  const unresponsive = snapshot.sentinels.filter((sentinel) => !sentinel.up && sentinel.pid !== null);
+  const [first] = unresponsive;
+  if (first === undefined) {
+    const isAnyUp = snapshot.sentinels.some((sentinel) => sentinel.up);
+    return isAnyUp ? null : { reason: "no Sentinel runs: there is nothing to pause", next: START_NODES_HINT };
+  }
+  return {
+    reason: `${formatList(unresponsive.map((sentinel) => sentinel.node))} cannot be told: ${first.reason ?? "no answer"}`,
+    next: `vedette restart ${first.node}, then pause again`,
+  };
+}
+
+/**
+ * Requires the master to be up when a pause starts, because earlier downtime would count against the length
+ * of the pause. An active pause can be extended regardless.
+ */
+export function checkMasterUpUnlessPaused(view: ClusterView): OperationRefusal | null {
+  return view.snapshot.pause === null ? checkReportedMasterUp(view) : null;
+}
+
+/**
+ * Refuses a Sentinel reset unless all replicas and Sentinels are healthy. A node that is down during the
+ * reset may never be rediscovered, so an old master could return as a second master.
+ */
+export function checkAllNodesPresent({ snapshot, master }: ClusterView): OperationRefusal | null {
+  const unhealthy = [
+    ...snapshot.nodes.filter((node) => node !== master && (node.state !== "up" || node.link !== "up")),
+    ...snapshot.sentinels.filter((sentinel) => !sentinel.up || sentinel.tilt),
+  ].map((each) => each.node);
+  if (unhealthy.length === 0) return null;
+  return {
+    reason: `${formatList(unhealthy)} ${unhealthy.length > 1 ? "are" : "is"} not well and would be forgotten: a node that the Sentinels do not know is neither redirected nor demoted when it returns, and a forgotten Sentinel makes the majority smaller`,
+    next: "vedette up, or take out of vedette.yaml what is gone for good",
+  };
+}
+
+/**
+ * Refuses unless enough Sentinels are reachable to authorize a failover and none reports a failed
+ * `SENTINEL CKQUORUM`.
+ */
+export function checkQuorumAvailable({ snapshot }: ClusterView): OperationRefusal | null {
+  const { ok, needed, reachable } = snapshot.quorum;
+  if (ok) return null;
+  const refusing = snapshot.sentinels.find((sentinel) => sentinel.quorumOk === false);
+  const reason =
+    reachable < needed || refusing === undefined
+      ? `${reachable} of ${snapshot.sentinels.length} Sentinels answer and ${needed} must agree on a failover`
+      : `${refusing.node} cannot reach a quorum: ${refusing.quorumMessage ?? "no reason given"}`;
+  return { reason, next: "vedette up, then vedette health" };
+}
+
+/**
+ * Checks the quorum, but ignores a failure that is caused by stale Sentinel entries.
+ *
+ * Removed Sentinels count as voters until `SENTINEL RESET`. With as many stale entries as live Sentinels
+ * there is no majority, and only a reset repairs that.
+ */
+export function checkQuorumIgnoringStalePeers(view: ClusterView): OperationRefusal | null {
+  const { quorum: configuredQuorum, sentinels } = view.snapshot;
+  const isOkOrHasStalePeers = ({ quorumOk, otherSentinels }: SentinelStatus) =>
+    quorumOk !== false || (otherSentinels ?? 0) >= sentinels.length;
+  return configuredQuorum.reachable >= configuredQuorum.needed && sentinels.every(isOkOrHasStalePeers)
+    ? null
+    : checkQuorumAvailable(view);
+}
+
+/**
+ * Refuses unless a majority of Sentinels reports a master that is a managed node, is up, and has the master
+ * role.
+ */
+export function checkReportedMasterUp({ snapshot, master }: ClusterView): OperationRefusal | null {
+  if (snapshot.master === null) {
+    return { reason: "no majority of the Sentinels names a master", next: "vedette sentinel-status" };
+  }
+  if (master === null) {
+    const { host, port } = snapshot.master;
+    return {
+      reason: `the named master ${host}:${port} is no node of this cluster`,
+      next: "vedette sentinel-status",
+    };
+  }
+  if (isAtMaxClients(master))
+    return { reason: `the master ${master.node} turns new clients away, us too`, next: "vedette status" };
+  if (master.state !== "up") {
+    return { reason: `the master ${master.node} is ${master.state}`, next: "vedette status --watch" };
+  }
+  if (master.role === "master") return null;
+  return { reason: `${master.node} is named as master but is a replica`, next: "vedette status" };
+}
+
+/** Refuses if more than one unfenced node has the master role. */
+export function checkSingleMaster({ snapshot }: ClusterView): OperationRefusal | null {
+  const masters = snapshot.nodes.filter((node) => node.role === "master" && !node.fenced);
+  if (masters.length < 2) return null;
+  return {
+    reason: `${formatList(masters.map((node) => node.node))} are both masters`,
+    next: "vedette status",
+  };
+}
+
+/** Refuses while the master is fenced and therefore rejects writes. */
+export function checkMasterWritable({ master }: ClusterView): OperationRefusal | null {
+  if (master?.fenced !== true) return null;
+  return {
+    reason: `${master.node} refuses writes until the Sentinels have confirmed it`,
+    next: "vedette status --watch",
+  };
+}
+
+/** Refuses while any Sentinel reports a failover in progress. */
+export function checkNoFailoverInProgress({ isFailingOver }: ClusterView): OperationRefusal | null {
+  if (!isFailingOver) return null;
+  return { reason: "a failover is under way", next: "vedette status --watch" };
+}
+
+/**
+ * Refuses if the Sentinels could promote an unmanaged server, because clients would then be directed to it.
+ */
+export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | null {
+  const finding = checkForeignReplicas(view).find(({ severity }) => severity !== "info");
+  if (finding !== undefined) return { reason: finding.message, next: finding.action };
+  const [foreignReplica] = view.reachableSentinels.flatMap((sentinel) =>
+    listPromotableForeignReplicas(view.topology, sentinel),
+  );
+  if (foreignReplica === undefined) return null;
+  // Sentinel assumes the default priority for a demoted master until it has polled it as a replica
+  // (sentinelRefreshInstanceInfo).
+  if (isExternalMaster(view.snapshot, foreignReplica))
+    return {
+      reason: `the Sentinels may promote ${foreignReplica.host}:${foreignReplica.port}, the adopted server`,
+      next: `after a switchover that ends within seconds: try again; else log in to it with redis-cli and type CONFIG SET replica-priority 0`,
+    };
+  const reason = `${foreignReplica.host}:${foreignReplica.port} is not yours, and the Sentinels may promote it`;
+  return {
+    reason,
+    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; vedette reset has the Sentinels forget one that has gone`,
+  };
+}
+
+/**
+ * Refuses unless some replica is eligible for promotion on every reachable Sentinel, because any of them may
+ * lead the failover.
+ */
+export function checkFailoverCandidateExists(view: ClusterView): OperationRefusal | null {
+  const linked = listLinkedReplicas(view);
+  if (linked.length === 0)
+    return { reason: "no replica could take over: none has a link to the master", next: START_NODES_HINT };
+  const promotable = linked.filter((node) => (node.priority ?? 0) > 0);
+  if (promotable.length === 0) {
+    return { reason: "no replica may be promoted: all have replica-priority 0", next: START_NODES_HINT };
+  }
+  const eligible = promotable.filter((node) =>
+    view.reachableSentinels.every((sentinel) => isEligibleForSentinel(view, sentinel, node)),
+  );
+  if (eligible.length > 0) return null;
+  return {
+    reason: `no replica is known as good to every Sentinel yet: they ask every ${view.topology.sentinel.periods.info / 1000} s`,
+    next: "wait a little: vedette sentinel-status",
+  };
+}
+
+/** Refuses unless at least one replica has a working replication link. */
+export function checkLinkedReplicaExists(view: ClusterView): OperationRefusal | null {
+  if (listLinkedReplicas(view).length > 0) return null;
+  return { reason: "no replica has a link to the master", next: START_NODES_HINT };
+}
+
+/** Returns the replicas that are up and whose replication link is up. */
+export function listLinkedReplicas({ snapshot }: ClusterView): RedisStatus[] {
+  return snapshot.nodes.filter(
+    (node) => node.state === "up" && node.role === "replica" && node.link === "up",
+  );
+}
+
+/**
+ * Refuses unless a node can supply current data: a replica with a working replication link, or the master.
+ */
+export function checkBackupSourceExists(view: ClusterView): OperationRefusal | null {
+  return listLinkedReplicas(view).length > 0 ? null : checkReportedMasterUp(view);
+}

@@ -1,0 +1,240 @@
+import {
+  getClientsInfo,
+  getKeyspaceInfo,
+  getMemoryInfo,
+  parseInfo,
+  getPersistenceInfo,
+  getReplicationInfo,
+  getServerInfo,
+  getStatsInfo,
+  type ParsedInfo,
+  type PersistenceInfo,
+  type ReplicationInfo,
+  type ServerInfo,
+} from "../redis/info.ts";
+import { isPasswordlessDefaultUser } from "../redis/access.ts";
+import { parseSlowlog } from "../redis/diagnostic-replies.ts";
+import type { RedisError } from "../redis/redis-error.ts";
+import { START_FENCE_MIN_REPLICAS } from "../config/settings/durability.ts";
+import type { RedisNode } from "../config/topology.ts";
+import type { NodeReply } from "./batch-query.ts";
+import { NOT_LISTENING_YET_REASON } from "./failure-cause.ts";
+import type { NodeProcess, NodeState, Progress, RedisStatus } from "./snapshot.ts";
+
+/** The state and reason of a node that is still loading its data set. */
+export const LOADING_STATE = { state: "loading", reason: "reads its data set" } as const;
+
+/**
+ * Builds a data node's status from its replies and the runtime's information about its process. `lagBytes` is
+ * left null and filled in later.
+ */
+export function buildRedisStatus(node: RedisNode, process: NodeProcess, reply: NodeReply): RedisStatus {
+  if ("error" in reply) return buildUnavailableStatus(node, process, reply.error);
+  const [text, priority, minReplicas, slowLog, defaultUser] = reply.replies;
+  const info = parseInfo(typeof text === "string" ? text : "");
+  const toWrite = parseConfigNumber(minReplicas);
+  const replication = getReplicationInfo(info);
+  const memory = getMemoryInfo(info);
+  const stats = getStatsInfo(info);
+  const clients = getClientsInfo(info);
+  const isMaster = replication.role === "master";
+  const loading = getPersistenceInfo(info).loading === true;
+  return {
+    node: node.id,
+    host: node.host,
+    port: node.port,
+    ...(loading ? LOADING_STATE : { state: "up", reason: null }),
+    logErrors: {},
+    authError: false,
+    allowsAnonymous: isPasswordlessDefaultUser(defaultUser),
+    foreignListener: null,
+    role: replication.role,
+    link: getLinkState(replication),
+    replicaOf: getReplicationSource(replication),
+    offset: isMaster ? replication.masterOffset : replication.replicaOffset,
+    replId: replication.replId,
+    replId2: replication.replId2,
+    lagBytes: null,
+    lagSeconds: replication.lastIoSeconds ?? replication.linkDownSeconds,
+    priority: parseConfigNumber(priority) ?? replication.priority,
+    fenced: isMaster && toWrite !== null && toWrite >= START_FENCE_MIN_REPLICAS,
+    connectedReplicas: isMaster ? countOnlineReplicas(replication) : null,
+    minReplicas: getMinReplicasStatus(replication, toWrite),
+    memoryBytes: memory.usedBytes,
+    maxMemoryBytes: memory.maxBytes,
+    scriptBytes: memory.scriptBytes,
+    evictionPolicy: memory.policy,
+    clients: clients.connected,
+    maxClients: clients.max,
+    lastSlowLogId: parseSlowlog(slowLog)[0]?.id ?? null,
+    opsPerSecond: stats.opsPerSecond,
+    evictedKeys: stats.evictedKeys,
+    trackedKeys: stats.trackedKeys,
+    keys: getKeyspaceInfo(info),
+    progress: getProgress(getPersistenceInfo(info), replication),
+    certificateExpiresAt: reply.certificateUntil ?? null,
+    persistence: getPersistenceStatus(info),
+    ...buildProcessStatus(process, getServerInfo(info)),
+  };
+}
+
+function buildUnavailableStatus(node: RedisNode, process: NodeProcess, error: RedisError): RedisStatus {
+  const state = deriveNodeState(process, error);
+  return {
+    node: node.id,
+    host: node.host,
+    port: node.port,
+    state,
+    reason:
+      state === "waiting" || state === "down" ? process.reason : describeUnreachableReason(process, error),
+    logErrors: {},
+    ...(error.reply === "BUSY" && { isInScript: true }),
+    authError: error.kind === "auth",
+    allowsAnonymous: false,
+    foreignListener: null,
+    role: null,
+    link: null,
+    replicaOf: null,
+    offset: null,
+    replId: null,
+    lagBytes: null,
+    lagSeconds: null,
+    priority: null,
+    fenced: false,
+    connectedReplicas: null,
+    minReplicas: null,
+    memoryBytes: null,
+    maxMemoryBytes: null,
+    evictionPolicy: null,
+    clients: null,
+    maxClients: null,
+    lastSlowLogId: null,
+    opsPerSecond: null,
+    evictedKeys: null,
+    keys: null,
+    progress: null,
+    certificateExpiresAt: null,
+    persistence: null,
+    ...buildProcessStatus(process, null),
+  };
+}
+
+/**
+ * Builds the process-related status fields of a data node or Sentinel. `server` is the parsed `INFO server`
+ * section, or null if the node did not reply.
+ */
+export function buildProcessStatus(
+  { pid, isInBackoff, crashLoop, shouldRun }: NodeProcess,
+  server: ServerInfo | null,
+) {
+  return {
+    runId: server?.runId ?? null,
+    product: server?.product ?? null,
+    version: server?.version ?? null,
+    build: server?.build ?? null,
+    uptimeSeconds: server?.uptimeSeconds ?? null,
+    // Prefer the PID of the server that replies on the node's port, even if the runtime started another
+    // process.
+    pid: server?.pid ?? pid,
+    isInBackoff,
+    ...(crashLoop && { crashLoop }),
+    shouldRun,
+  };
+}
+
+/**
+ * Returns the reason why a node did not reply. A running process that refuses connections is reported as
+ * still starting.
+ */
+export function describeUnreachableReason({ state }: NodeProcess, error: RedisError): string {
+  return state === "running" && error.kind === "refused" ? NOT_LISTENING_YET_REASON : error.message;
+}
+
+/**
+ * Derives a node's state from the error of a failed query.
+ *
+ * A node that rejects the query or hangs is `unreachable`, even if the runtime knows no process for it. It is
+ * `down` only if it neither accepts connections nor has a process.
+ */
+function deriveNodeState(process: NodeProcess, error: RedisError): NodeState {
+  if (error.kind === "auth" || error.kind === "reply" || error.kind === "tls") return "unreachable";
+  if (error.kind === "loading") return "loading";
+  if (process.state === "waiting") return "waiting";
+  if (process.state === "running") return "unreachable";
+  return error.kind === "timeout" ? "unreachable" : "down";
+}
+
+function getMinReplicasStatus(
+  { role, goodReplicas }: ReplicationInfo,
+  toWrite: number | null,
+): RedisStatus["minReplicas"] {
+  return role === "master" && goodReplicas !== null && toWrite !== null
+    ? { toWrite, good: goodReplicas }
+    : null;
+}
+
+function getLinkState({ role, linkUp, syncing }: ReplicationInfo): RedisStatus["link"] {
+  if (role !== "replica") return null;
+  if (syncing === true) return "sync";
+  return linkUp === true ? "up" : "down";
+}
+
+function getReplicationSource({ role, masterHost, masterPort }: ReplicationInfo): RedisStatus["replicaOf"] {
+  if (role !== "replica" || masterHost === null || masterPort === null) return null;
+  return { host: masterHost, port: masterPort };
+}
+
+function getProgress(persistence: PersistenceInfo, { syncing, ...sync }: ReplicationInfo): Progress | null {
+  const { loading, loadedBytes, loadTotalBytes, saveInProgress, savedKeys, saveTotalKeys } = persistence;
+  const createByteProgress = (
+    work: Progress["work"],
+    done: number | null,
+    total: number | null,
+  ): Progress => ({
+    work,
+    done: done ?? 0,
+    total: total || null,
+    unit: "bytes",
+  });
+  if (loading === true)
+    return createByteProgress(syncing === true ? "load-copy" : "load", loadedBytes, loadTotalBytes);
+  if (syncing === true) return createByteProgress("copy", sync.syncReadBytes, sync.syncTotalBytes);
+  if (saveInProgress !== true || savedKeys === null) return null;
+  return { work: "save", done: savedKeys, total: saveTotalKeys || null, unit: "keys" };
+}
+
+/**
+ * Extracts the persistence status from `INFO`. A result that the server does not report counts as successful.
+ */
+function getPersistenceStatus(info: ParsedInfo): RedisStatus["persistence"] {
+  const persistence = getPersistenceInfo(info);
+  if (persistence.aofEnabled === null) return null;
+  const { aofBytes: bytes, aofBaseBytes: rewritten } = persistence;
+  const { changesSinceSave: changes, lastSaveTime: savedAt } = persistence;
+  return {
+    aofEnabled: persistence.aofEnabled,
+    lastSaveOk: persistence.lastSaveOk ?? true,
+    lastAofWriteOk: persistence.lastAofWriteOk ?? true,
+    lastAofRewriteOk: persistence.lastAofRewriteOk ?? true,
+    aofSize: bytes === null || rewritten === null ? null : { bytes, baseBytes: rewritten },
+    sinceLastSave: changes === null || savedAt === null ? null : { changes, savedAt },
+  };
+}
+
+/**
+ * Parses the numeric reply to `CONFIG GET` for one parameter. Returns null if the command was rejected, for
+ * example by an ACL or `rename-command`.
+ */
+function parseConfigNumber(reply: unknown): number | null {
+  if (!Array.isArray(reply) || typeof reply[1] !== "string" || !/^\d+$/.test(reply[1])) return null;
+  return Number(reply[1]);
+}
+
+/**
+ * Counts a master's online replicas by distinct address, because Vedette's backlog reader announces the
+ * address of a data node. Ignores port 0, which indicates a tool such as `redis-cli --rdb`.
+ */
+export function countOnlineReplicas({ replicas }: Pick<ReplicationInfo, "replicas">): number {
+  const online = replicas.filter(({ state, port }) => state === "online" && port > 0);
+  return new Set(online.map(({ host, port }) => `${host}:${port}`)).size;
+}

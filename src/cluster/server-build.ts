@@ -1,0 +1,52 @@
+import { listAllNodes, type NodeId, type Topology } from "../config/topology.ts";
+import { formatRelease, type Release } from "./version-compatibility.ts";
+import type { Snapshot } from "./snapshot.ts";
+
+/** The product, version and build ID that a server reports. */
+export interface ServerBuild extends Release {
+  /**
+   * The build ID. It also differs between two packages of the same version, for example after a distribution
+   * patch.
+   */
+  build: string | null;
+}
+
+/** The build of an installed server binary, which a node would run after a restart. */
+export interface InstalledServer extends ServerBuild {
+  /** The product name that the server reports, such as `Redis` or `Valkey`. */
+  product: string;
+}
+
+/**
+ * Returns the nodes that run a different build than the installed one, in topology order. Compares product
+ * and version if either build ID is unknown.
+ */
+export function findNodesOnOtherBuild(
+  topology: Topology,
+  { nodes, sentinels }: Snapshot,
+  installed: ServerBuild,
+): (ServerBuild & { node: NodeId })[] {
+  const statusByNode = new Map([...nodes, ...sentinels].map((status) => [status.node, status]));
+  return listAllNodes(topology).flatMap(({ id }) => {
+    const { product = null, version = null, build = null } = statusByNode.get(id) ?? {};
+    const [running, desired] =
+      build === null || installed.build === null
+        ? [
+            version && `${product} ${version}`,
+            installed.version && `${installed.product} ${installed.version}`,
+          ]
+        : [build, installed.build];
+    return running === null || desired === null || running === desired
+      ? []
+      : [{ node: id, product, version, build }];
+  });
+}
+
+/**
+ * Formats a build with just enough detail to distinguish it from another: `7.0.15`,
+ * `7.0.15 (build d81b8ff71cfb150e)` if the versions are equal, or `Redis 7.0.15` if the products differ.
+ */
+export function formatBuildName({ product, version, build }: ServerBuild, other: ServerBuild): string {
+  if (product !== other.product) return formatRelease({ product, version });
+  return version === other.version ? `${version} (build ${build})` : `${version}`;
+}

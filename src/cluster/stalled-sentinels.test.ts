@@ -1,0 +1,46 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import type { RedisStatus, SentinelStatus } from "./snapshot.ts";
+import { areSentinelsStalled } from "./failover-readiness.ts";
+
+const BUSY = { up: false };
+const STOPPED = { up: false, pid: null };
+
+function isStalled(
+  master: Partial<RedisStatus>,
+  sentinels: Partial<SentinelStatus>[],
+  masterlessMs = 0,
+): boolean {
+  const { topology, snapshot } = buildDefaultCluster();
+  Object.assign(snapshot.nodes[0]!, master);
+  sentinels.forEach((overrides, index) => Object.assign(snapshot.sentinels[index]!, overrides));
+  return areSentinelsStalled(topology, snapshot, masterlessMs);
+}
+
+const exited: Partial<RedisStatus> = { state: "down", role: null, pid: null };
+const unreachable: Partial<RedisStatus> = { state: "unreachable", role: null };
+
+it("reports stalled Sentinels when they run but cannot act and there is no master", () => {
+  expect(isStalled(exited, [BUSY, BUSY])).toBe(true);
+  expect(isStalled(exited, [BUSY, { tilt: true }])).toBe(true);
+  expect(isStalled({}, [BUSY, BUSY, BUSY])).toBe(false);
+});
+
+it("reports no stall when enough Sentinels can act or too few are running", () => {
+  expect(isStalled(exited, [BUSY])).toBe(false);
+  expect(isStalled(exited, [BUSY, STOPPED, STOPPED])).toBe(false);
+});
+
+it("reports a stall only if a node can become master, including one waiting in safe start", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  for (const node of snapshot.nodes) Object.assign(node, exited);
+  for (const sentinel of snapshot.sentinels) Object.assign(sentinel, BUSY);
+  expect(areSentinelsStalled(topology, snapshot, 0)).toBe(false);
+  Object.assign(snapshot.nodes[1]!, { state: "waiting" });
+  expect(areSentinelsStalled(topology, snapshot, 0)).toBe(true);
+});
+
+it("waits for down-after before reporting a stall when the master is only unreachable", () => {
+  expect(isStalled(unreachable, [BUSY, BUSY], 4_000)).toBe(false);
+  expect(isStalled(unreachable, [BUSY, BUSY], 6_000)).toBe(true);
+});

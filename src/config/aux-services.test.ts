@@ -1,0 +1,84 @@
+import { describe, expect, it } from "vitest";
+import { renderAlertmanagerConfig } from "../render/monitoring/alertmanager-config.ts";
+import { parseTopology } from "./load-topology.ts";
+import { listAuxServices, hasNodeOrAuxService } from "./aux-services.ts";
+
+const load = (text: string) => parseTopology(text, "/srv/app/vedette.yaml", "vedette.yaml").topology;
+
+describe("auxiliary services", () => {
+  it("uses the default names and ports, with Sentinel exporters after data node exporters", () => {
+    const services = listAuxServices(load(""));
+    expect(services.map(({ id, port }) => `${id} ${port}`)).toEqual([
+      "redis-console 6500",
+      "redis-exporter-master 9121",
+      "redis-exporter-slave-1 9122",
+      "redis-exporter-slave-2 9123",
+      "redis-exporter-slave-3 9124",
+      "redis-exporter-sentinel-1 9125",
+      "redis-exporter-sentinel-2 9126",
+      "redis-exporter-sentinel-3 9127",
+      "redis-prometheus 9092",
+      "redis-grafana 3001",
+    ]);
+    expect(hasNodeOrAuxService(load(""), "redis-prometheus")).toBe(true);
+  });
+
+  it("omits the services that are disabled", () => {
+    expect(listAuxServices(load("monitoring: off\nconsole: off"))).toEqual([]);
+    const kinds = listAuxServices(load("monitoring: { prometheus: off, grafana: off }\nconsole: off")).map(
+      ({ kind }) => kind,
+    );
+    expect(new Set(kinds)).toEqual(new Set(["exporter"]));
+  });
+
+  it.each([
+    ["monitoring: { exporters: { port: 6379 } }", "have the same port"],
+    ["monitoring: { exporters: { port: 65533 } }", "leaves no port"],
+    ["monitoring: { steward: { port: 9092 } }", "have the same port"],
+    ["console: { port: 6381 }", "redis-console and redis-slave-2 have the same port"],
+    ["console: { bind: 10.0.0.5 }", "would have passwords read on their way"],
+    ["monitoring: { prometheus: { scrapeInterval: 5m } }", "must be from 250ms to 1m"],
+    ["monitoring: { prometheus: { scrapeInterval: 5ms } }", "must be from 250ms to 1m"],
+    ["monitoring: { prometheus: { scrapeInterval: 15 } }", "monitoring.prometheus.scrapeInterval: must be a"],
+    ["monitoring: { prometheus: { retention: 400000d } }", "must be at most 3650d"],
+    ['monitoring: { prometheus: { port: "9092" } }', "monitoring.prometheus.port: must be a whole number"],
+    ["monitoring: { prometeus: on }", "monitoring.prometeus: is not a key of monitoring; did you mean"],
+    [
+      "monitoring: { alerts: { RedisMemoryHigh: { for: 10 } } }",
+      "monitoring.alerts.RedisMemoryHigh.for: must",
+    ],
+    ["monitoring: { alerts: { RedisMemoryHigh: { threshold: 80 } } }", "a share from 0 to 1 (found 80)"],
+    [
+      "monitoring: { alertmanager: { email: { to: a@b } } }",
+      "monitoring.alertmanager.email: needs from: an e-mail",
+    ],
+    ["monitoring: { alertmanager: { webhook: 'http://[::bad' } }", "must be a link"],
+    [
+      "monitoring: { alertmanager: { email: { to: a@b, from: a@b, smarthost: 'm:99999' } } }",
+      "a port up to 65535",
+    ],
+    ["monitoring: { alertmanager: on }", "has nobody to tell"],
+    ["monitoring: { prometheus: off, grafana: on }", "needs Prometheus"],
+    ["monitoring: { alerts: { RedisNoMaster: { threshold: 3 } } }", "has no meaning"],
+    ["monitoring: { alerts: { RedisNoMastr: off } }", "RedisNoMaster"],
+    ["monitoring: { pace: 0 }", "from 0.01 to 10"],
+    ["monitoring: 5", "must be on, off or a mapping"],
+  ])("rejects %s", (text, problem) => {
+    expect(() => load(text)).toThrow(problem);
+  });
+
+  it("configures the Slack and email receivers and references their secrets by file path", () => {
+    const text = `monitoring: { alertmanager: { slack: { channel: '#r', urlFile: url }, email: { to: a@b, from: c@d, smarthost: 'm:25', passwordFile: pw } } }`;
+    const settings = load(text).monitoring?.alertmanager;
+    if (settings == null) throw new Error("it has an Alertmanager");
+    const yaml = renderAlertmanagerConfig(settings, 1, {
+      resolveSecretPath: (file) => file,
+      resolveSecretUrl: (file) => ({ url_file: file }),
+      resolveHttpProxy: (to) => ("file" in to ? { http_config: { proxy_url: `http://to.${to.file}` } } : {}),
+    });
+    expect(yaml).toContain("proxy_url: http://to./srv/app/url");
+    expect(yaml).toContain("api_url_file: /srv/app/url");
+    expect(yaml).toContain("auth_password_file: /srv/app/pw");
+    expect(yaml).not.toContain("require_tls");
+  });
+});

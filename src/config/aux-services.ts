@@ -1,0 +1,175 @@
+import { UsageError } from "../base/errors.ts";
+import { CONSOLE_ID, getConsoleUrl } from "./settings/console-settings.ts";
+import type { MonitoringSettings } from "./settings/monitoring-settings.ts";
+import { getLocalConnectHost } from "./names-and-addresses.ts";
+import { PROXY_ID, getProxyHost, listProxyPorts } from "./settings/proxy-settings.ts";
+import { findNode, type ClusterNode, type NodeId, type Topology } from "./topology.ts";
+
+export const AUX_SERVICE_KINDS = [
+  "proxy",
+  "console",
+  "exporter",
+  "prometheus",
+  "alertmanager",
+  "grafana",
+] as const;
+export type AuxServiceKind = (typeof AUX_SERVICE_KINDS)[number];
+
+/**
+ * An auxiliary service: the proxy, the web console or a monitoring process. It takes no part in replication
+ * or failover, and the cluster works without it.
+ */
+export interface AuxService {
+  id: NodeId;
+  kind: AuxServiceKind;
+  port: number;
+  /** The node that an exporter scrapes; null for all other services. */
+  target: ClusterNode | null;
+}
+
+/**
+ * An exporter, Prometheus, Alertmanager or Grafana. These services exist only when `monitoring` is enabled.
+ */
+export interface MonitoringService extends AuxService {
+  kind: Exclude<AuxServiceKind, "proxy" | "console">;
+}
+
+/**
+ * An auxiliary service that runs in a container when the nodes do. This excludes the console, which is part
+ * of Vedette and has no image.
+ */
+export interface ContainerAuxService extends AuxService {
+  kind: Exclude<AuxServiceKind, "console">;
+}
+
+/**
+ * The address on which all monitoring services listen. It is loopback because only Grafana requires
+ * authentication.
+ */
+export const MONITORING_HOST = "127.0.0.1";
+
+/**
+ * Returns the configured auxiliary services in start order. The proxy comes first because clients are waiting
+ * for it.
+ */
+export function listAuxServices(topology: Topology): AuxService[] {
+  const { console: consoleSettings, runtime } = topology;
+  const consoleServices: AuxService[] =
+    consoleSettings === null || runtime !== "local"
+      ? []
+      : [{ id: CONSOLE_ID, kind: "console", port: consoleSettings.port, target: null }];
+  return [...listProxyServices(topology), ...consoleServices, ...listMonitoringServices(topology)];
+}
+
+/** Returns the auxiliary services that get a container with `runtime: docker`. */
+export function listContainerAuxServices(topology: Topology): ContainerAuxService[] {
+  return [...listProxyServices(topology), ...listMonitoringServices(topology)];
+}
+
+function listProxyServices({ proxy }: Topology): ContainerAuxService[] {
+  return proxy === null ? [] : [{ id: PROXY_ID, kind: "proxy", port: proxy.writePort, target: null }];
+}
+
+/**
+ * Returns the exporters, followed by Alertmanager, Prometheus and Grafana if they are enabled. Empty when
+ * monitoring is off.
+ */
+export function listMonitoringServices({ monitoring, redis, sentinel }: Topology): MonitoringService[] {
+  if (monitoring === null) return [];
+  const { prometheus, alertmanager, grafana, exporterPort } = monitoring;
+  const nodes: ClusterNode[] = [...redis.nodes, ...sentinel.nodes];
+  const listIfEnabled = (
+    kind: MonitoringService["kind"],
+    settings: { port: number } | null,
+  ): MonitoringService[] =>
+    settings === null ? [] : [{ id: `redis-${kind}`, kind, port: settings.port, target: null }];
+  return [
+    ...nodes.map((node, i): MonitoringService => ({
+      id: getExporterId(node.id),
+      kind: "exporter",
+      port: exporterPort + i,
+      target: node,
+    })),
+    ...listIfEnabled("alertmanager", alertmanager),
+    ...listIfEnabled("prometheus", prometheus),
+    ...listIfEnabled("grafana", grafana),
+  ];
+}
+
+/** Returns whether an auxiliary service is an exporter, Prometheus, Alertmanager or Grafana. */
+export function isMonitoringService(service: AuxService): service is MonitoringService {
+  return service.kind !== "proxy" && service.kind !== "console";
+}
+
+/** Returns the monitoring settings. Throws if monitoring is off. */
+export function requireMonitoring({ monitoring }: Topology): MonitoringSettings {
+  if (monitoring === null) throw new Error("what watches is there with `monitoring` alone");
+  return monitoring;
+}
+
+/** Returns the ID of a node's exporter: `redis-slave-1` → `redis-exporter-slave-1`. */
+export function getExporterId(node: NodeId): NodeId {
+  return node.replace(/^redis-/, "redis-exporter-");
+}
+
+/**
+ * Returns the auxiliary service with this ID.
+ *
+ * @throws UsageError if the cluster has no such service
+ */
+export function requireAuxService(topology: Topology, id: NodeId): AuxService {
+  return requireServiceIn(listAuxServices(topology), topology, id);
+}
+
+/**
+ * Returns the containerized auxiliary service with this ID.
+ *
+ * @throws UsageError if the cluster has no such service
+ */
+export function requireContainerAuxService(topology: Topology, id: NodeId): ContainerAuxService {
+  return requireServiceIn(listContainerAuxServices(topology), topology, id);
+}
+
+function requireServiceIn<Of extends AuxService>(
+  services: readonly Of[],
+  topology: Topology,
+  id: NodeId,
+): Of {
+  const service = services.find((entry) => entry.id === id);
+  if (service !== undefined) return service;
+  throw new UsageError(`looking for ${id}: cluster ${topology.name} has nothing of that name`, {
+    next: "vedette ps lists what it has",
+  });
+}
+
+/** Returns whether the ID belongs to one of the cluster's nodes or auxiliary services. */
+export function hasNodeOrAuxService(topology: Topology, id: NodeId): boolean {
+  return findNode(topology, id) !== null || listAuxServices(topology).some((entry) => entry.id === id);
+}
+
+/** Returns the address of every port on which an auxiliary service listens, as reached from this host. */
+export function listAuxServiceAddresses(
+  topology: Topology,
+  { kind, port }: AuxService,
+): { host: string; port: number }[] {
+  if (kind === "console" && topology.console !== null)
+    return [{ host: getLocalConnectHost(topology.console.bind), port }];
+  if (kind !== "proxy") return [{ host: MONITORING_HOST, port }];
+  return listProxyPorts(topology).map((entry) => ({ host: getProxyHost(entry), port: entry.port }));
+}
+
+/** Returns the URL at which an auxiliary service is reached from this host. */
+export function getAuxServiceUrl(
+  { proxy, console: consoleSettings, security }: Topology,
+  service: AuxService,
+): string {
+  if (service.kind === "console" && consoleSettings !== null) return getConsoleUrl(consoleSettings);
+  if (service.kind !== "proxy" || proxy === null) return getMonitoringUrl(service);
+  const host = getProxyHost(proxy);
+  return `redis${security.tls === null ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${service.port}`;
+}
+
+/** Returns the HTTP URL of a monitoring service, on loopback unless another host is given. */
+export function getMonitoringUrl({ port }: { port: number }, host: string = MONITORING_HOST): string {
+  return `http://${host}:${port}`;
+}

@@ -1,0 +1,112 @@
+import { normalizeDirectiveName, getDirectiveShape, type ConfFileKind } from "./directives.ts";
+import { mergeDirectiveLayers, type DirectiveEntry, type DirectiveLayer } from "./directive-layers.ts";
+import {
+  isSensitiveDirective,
+  validateDirectiveName,
+  validateDirectiveValue,
+  type DirectiveRejection,
+} from "./reserved-directives.ts";
+import type { ProblemCollector } from "./config-problems.ts";
+import { splitArguments } from "./conf-parser.ts";
+import { readIncludedLayer, type IncludeContext } from "./included-files.ts";
+
+type RawScalar = string | number | boolean;
+type RawValue = RawScalar | RawScalar[];
+
+/** The dependencies needed to read a `config` mapping: the problem collector and access to included files. */
+export type ConfigReadContext = Pick<IncludeContext, "problems" | "baseDir" | "read">;
+
+/**
+ * Converts the `config` mapping at `key` (such as `redis.config`) and its included files to a directive
+ * layer. Reports every invalid entry to `problems`.
+ */
+export function readConfigLayer(
+  file: ConfFileKind,
+  key: string,
+  config: Record<string, RawValue> | null | undefined,
+  { problems, ...files }: ConfigReadContext,
+): DirectiveLayer {
+  const layer: DirectiveLayer = new Map();
+  for (const [rawName, value] of Object.entries(config ?? {})) {
+    const name = normalizeDirectiveName(rawName);
+    const path = `${key}.${rawName}`;
+    if (layer.has(name)) {
+      problems.error(path, `sets ${name} a second time`, { atKey: true, hint: "keep one of them" });
+      continue;
+    }
+    const entry = readDirective(file, { name, path }, value, problems);
+    if (entry !== null) layer.set(name, entry);
+  }
+  const include = layer.get("include");
+  layer.delete("include");
+  if (include?.origin.from !== "file") return layer;
+  const includeContext = { file, origin: include.origin, problems, ...files };
+  return mergeOverIncluded(layer, readIncludedLayer(include.lines.flat(), includeContext));
+}
+
+/**
+ * Merges directives from `vedette.yaml` over those from included files. Repeatable directives are appended
+ * instead of replaced.
+ */
+function mergeOverIncluded(inline: DirectiveLayer, included: DirectiveLayer): DirectiveLayer {
+  const layer = mergeDirectiveLayers([included, inline]);
+  for (const [name, { lines, origin }] of inline) {
+    const includedLines =
+      getDirectiveShape("redis", name) === "lines" ? (included.get(name)?.lines ?? []) : [];
+    layer.set(name, { lines: [...includedLines, ...lines], origin });
+  }
+  return layer;
+}
+
+function readDirective(
+  file: ConfFileKind,
+  { name, path }: { name: string; path: string },
+  value: RawValue,
+  problems: ProblemCollector,
+): DirectiveEntry | null {
+  const refusal = validateDirectiveName(file, name);
+  if (refusal !== null) {
+    problems.error(path, refusal.message, { atKey: true, hint: refusal.hint });
+    return null;
+  }
+  const parsed = parseDirectiveValue(file, name, value);
+  if (!("lines" in parsed)) {
+    const found = isSensitiveDirective(name) ? {} : { found: value };
+    problems.error(path, parsed.message, { ...found, hint: parsed.hint });
+    return null;
+  }
+  const position = problems.positions.keys.get(path) ?? { line: 1, column: 1 };
+  return { lines: parsed.lines, origin: { from: "file", key: path, ...position } };
+}
+
+/**
+ * Parses a directive's value into lines, each a list of unquoted arguments. Returns the reason instead if the
+ * value is invalid.
+ */
+export function parseDirectiveValue(
+  file: ConfFileKind,
+  name: string,
+  value: RawValue,
+): { lines: string[][] } | DirectiveRejection {
+  const reject = (message: string) => ({ message, hint: null });
+  const items = [value].flat().map(formatScalar);
+  if (items.some((item) => item.includes("\0")))
+    return reject("must not contain a NUL character: Redis would read only what stands before it");
+  const shape = getDirectiveShape(file, name);
+  if (shape === "word" && Array.isArray(value)) return reject("takes one value, not a list");
+  const lines =
+    shape === "line" || shape === "lines" ? splitItems(items, shape) : items.map((item) => [item]);
+  if (lines === null) return reject("has quotes that do not balance");
+  return validateDirectiveValue(name, lines) ?? { lines };
+}
+
+function formatScalar(value: RawScalar): string {
+  return typeof value === "boolean" ? (value ? "yes" : "no") : String(value);
+}
+
+function splitItems(items: readonly string[], shape: "line" | "lines"): string[][] | null {
+  const lines = items.map((item) => (item.trim() === "" ? [""] : splitArguments(item)));
+  if (lines.includes(null)) return null;
+  const split = lines.filter((line) => line !== null);
+  return shape === "lines" ? split : [split.flat()];
+}

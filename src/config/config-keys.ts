@@ -1,0 +1,220 @@
+import type * as z from "zod";
+import { splitBindEntries } from "./names-and-addresses.ts";
+import * as shapes from "./value-schemas.ts";
+import { formatDuration, formatSize, parseDuration, parseSize } from "../base/units.ts";
+import type { ValueResolver } from "./value-resolver.ts";
+
+/**
+ * The single definition of a configuration key: its schema, how its value is resolved, and how
+ * `vedette config show` prints it.
+ *
+ * `Value` is the resolved type, such as a duration in ms or an absolute path.
+ */
+export interface ConfigKey<Value> {
+  /**
+   * The key's name in the file, if it differs from the field name. For example, `jitter` is stored as
+   * `jitterMs`.
+   */
+  name?: string;
+  /**
+   * Builds the key's schema. This is lazy because it takes milliseconds that a command without a
+   * configuration file should not spend.
+   */
+  createSchema(): z.ZodType;
+  /**
+   * Resolves the key's value.
+   *
+   * @param raw the validated value from the file; undefined (or null, for a section) if the file does not set
+   *   it
+   */
+  read(raw: unknown, path: string, values: ValueResolver): Value;
+  toRows(value: Value, path: string): SettingRow[];
+}
+
+/** A dotted key path, such as `redis.port`, and its formatted value. */
+export type SettingRow = [key: string, value: string];
+
+/**
+ * Defines a configuration key that has a single value.
+ *
+ * @param description the description in the JSON Schema
+ * @param format formats the value for `vedette config show`
+ */
+export function defineKey<Written, Value>(
+  createSchema: () => z.ZodType<Written>,
+  description: string | undefined,
+  read: (raw: Written | undefined, path: string, values: ValueResolver) => Value,
+  format: (value: Value) => string = String,
+): ConfigKey<Value> {
+  return {
+    createSchema: () => shapes.withDescription(createSchema(), description).optional(),
+    read: (raw, path, values) => read(raw as Written | undefined, path, values),
+    toRows: (value, path) => [[path, format(value)]],
+  };
+}
+
+/** Defines a key whose value is used without conversion. The default is not appended to its description. */
+export function plainKey<Value>(
+  createSchema: () => z.ZodType<Value>,
+  fallback: Value,
+  description?: string,
+  format?: (value: Value) => string,
+): ConfigKey<Value> {
+  return defineKey(
+    createSchema,
+    description,
+    (raw, path, values) => values.resolve(path, raw, fallback),
+    format,
+  );
+}
+
+/** Defines a key that resolves to null if the file does not set it. */
+export function nullableKey<Value>(
+  createSchema: () => z.ZodType<Value>,
+  description?: string,
+  format?: (value: Value | null) => string,
+): ConfigKey<Value | null> {
+  return plainKey<Value | null>(createSchema, null, description, format);
+}
+
+/**
+ * Defines a key that resolves to null if unset. A text that describes the unset behavior is appended to the
+ * description and displayed instead of null.
+ */
+export function optionalKey<Value>(
+  createSchema: () => z.ZodType<Value>,
+  whenUnset: string,
+  description: string,
+): ConfigKey<Value | null> {
+  return nullableKey(createSchema, `${description}; ${whenUnset}`, (value) => String(value ?? whenUnset));
+}
+
+/** Defines a string key that is mandatory within its section. */
+export function requiredKey(
+  createSchema: () => z.ZodType<string>,
+  description: string,
+  read = (raw: string | undefined, path: string, values: ValueResolver) => values.resolve(path, raw, ""),
+): ConfigKey<string> {
+  return {
+    ...defineKey(createSchema, description, read),
+    createSchema: () => createSchema().describe(description),
+  };
+}
+
+/** Defines a key with a default value, which is appended to its description. */
+export function keyWithDefault<Value>(
+  createSchema: () => z.ZodType<Value>,
+  fallback: Value,
+  description?: string,
+): ConfigKey<Value> {
+  return plainKey(createSchema, fallback, appendDefault(fallback, description));
+}
+
+/** Defines a key whose value is one of a fixed set of strings. */
+export function enumKey<const Options extends readonly string[]>(
+  options: Options,
+  fallback: Options[number],
+  description?: string,
+): ConfigKey<Options[number]> {
+  return keyWithDefault<Options[number]>(() => shapes.enumSchema(options), fallback, description);
+}
+
+/** Defines a key whose value is true or false. */
+export function booleanKey(fallback: boolean, description?: string): ConfigKey<boolean> {
+  return keyWithDefault(shapes.booleanSchema, fallback, description);
+}
+
+/** Defines a key whose value is an integer from `min` to `max`. */
+export function integerKey(
+  min: number,
+  max: number,
+  fallback: number,
+  description?: string,
+): ConfigKey<number> {
+  return keyWithDefault(() => shapes.integerSchema(min, max), fallback, description);
+}
+
+/** Defines a key whose value is a TCP port. */
+export function portKey(fallback: number, description?: string): ConfigKey<number> {
+  return keyWithDefault(shapes.portSchema, fallback, description);
+}
+
+/** Defines a key whose value is a TCP port or `off`, which resolves to null. */
+export function portOrOffKey(fallback: number | "off", description?: string): ConfigKey<number | null> {
+  const toNullablePort = (port: number | "off") => (port === "off" ? null : port);
+  return defineKey(
+    shapes.portOrOffSchema,
+    appendDefault(fallback, description),
+    (raw, path, values) => toNullablePort(values.resolve(path, raw, fallback)),
+    (port) => String(port ?? "off"),
+  );
+}
+
+/**
+ * Defines a key whose value is a duration, resolved to ms. `name` is the key in the file, which has no unit
+ * suffix.
+ */
+export function durationKey(name: string, fallback: string, description?: string): ConfigKey<number> {
+  const read = (raw: string | undefined, path: string, values: ValueResolver) =>
+    values.resolveDuration(path, raw, Number(parseDuration(fallback)));
+  return {
+    ...defineKey(shapes.durationSchema, appendDefault(fallback, description), read, formatDuration),
+    name,
+  };
+}
+
+/**
+ * Defines a key whose value is a size, resolved to bytes. `name` is the key in the file, which has no unit
+ * suffix.
+ */
+export function sizeKey(name: string, fallback: string, description?: string): ConfigKey<number> {
+  const read = (raw: string | number | undefined, path: string, values: ValueResolver) =>
+    values.resolveSize(path, raw, Number(parseSize(fallback)));
+  return { ...defineKey(shapes.sizeSchema, appendDefault(fallback, description), read, formatSize), name };
+}
+
+/** Defines a key whose value is one or more bind addresses, resolved to a list. */
+export function addressListKey(fallback: string, description?: string): ConfigKey<string[]> {
+  return defineKey(
+    shapes.bindAddressesSchema,
+    appendDefault(fallback, description),
+    (raw, path, values) => [values.resolve(path, raw, fallback)].flat().flatMap(splitBindEntries),
+    (hosts) => hosts.join(" "),
+  );
+}
+
+/** Defines a key whose value is `on` or `off`, resolved to a boolean. */
+export function onOffKey(fallback: "on" | "off", description?: string): ConfigKey<boolean> {
+  return defineKey(
+    shapes.onOffSchema,
+    appendDefault(fallback, description),
+    (raw, path, values) => values.resolve<"on" | "off">(path, raw, fallback) === "on",
+    (on) => (on ? "on" : "off"),
+  );
+}
+
+/** Defines a key whose value is a directory, resolved to an absolute path. */
+export function directoryKey(fallback: string, description?: string): ConfigKey<string> {
+  return defineKey(
+    () => shapes.pathSchema("a directory"),
+    appendDefault(fallback, description),
+    (raw, path, values) => values.resolvePath(path, raw, fallback),
+  );
+}
+
+/**
+ * Defines a key whose value is a file, resolved to an absolute path or to null if unset. The second argument
+ * is the text displayed for null.
+ */
+export function fileKey(description: string, whenUnset = "none"): ConfigKey<string | null> {
+  return defineKey(
+    () => shapes.pathSchema("a file"),
+    description,
+    (raw, path, values) => values.resolveOptionalPath(path, raw),
+    (path) => path ?? whenUnset,
+  );
+}
+
+function appendDefault(fallback: unknown, description?: string): string {
+  return description === undefined ? String(fallback) : `${description}; ${String(fallback)}`;
+}

@@ -1,0 +1,44 @@
+import { expect, it, describe } from "vitest";
+import { withConfigKey, addMissingConfigKeys, setConfigKeys } from "./edit-config.ts";
+import { parseTopology } from "./load-topology.ts";
+
+const FILE = `# ours
+name: shop # short
+docker: { images: { redis: redis:7.4.2 } } # pinned
+`;
+
+it("changes one value and preserves the rest of the file", () => {
+  const edited = withConfigKey(FILE, ["docker", "images", "redis"], "valkey/valkey:8.0.2");
+  expect(edited).toBe(FILE.replace("redis:7.4.2", "valkey/valkey:8.0.2"));
+});
+
+it("adds a missing key and removes it again", () => {
+  const extended = withConfigKey(FILE, ["programs"], "/opt/my redis/bin");
+  expect(extended).toBe(`${FILE}programs: /opt/my redis/bin\n`);
+  expect(withConfigKey(extended, ["programs"], null)).toBe(FILE);
+  expect(withConfigKey("", ["docker", "images", "redis"], "redis:8.0.1")).toBe(
+    "docker:\n  images:\n    redis: redis:8.0.1\n",
+  );
+});
+
+function loadYaml(text: string) {
+  return parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology;
+}
+
+describe("setting several keys", () => {
+  it.each(["", "# nothing\n", "redis:\nsentinel:\n", "name: x\n"])("adds missing keys to %j", (text) => {
+    const filled = loadYaml(
+      addMissingConfigKeys(text, { "redis.port": 20_000, "redis.replicas": 1, "sentinel.port": 20_100 }),
+    );
+    expect(filled.redis.nodes.map((node) => node.port)).toEqual([20_000, 20_001]);
+    expect(filled.sentinel.nodes[0].port).toBe(20_100);
+  });
+
+  it("keeps existing values unless the caller overwrites them", () => {
+    const text = "redis: { port: 7000, replicas: 0 } # mine\n";
+    expect(addMissingConfigKeys(text, { "redis.port": 20_000 })).toContain("port: 7000");
+    const overwritten = setConfigKeys(text, { "redis.replicas": 2, "redis.port": undefined });
+    expect(loadYaml(overwritten).redis.nodes.map((node) => node.port)).toEqual([7000, 7001, 7002]);
+    expect(overwritten).toContain("# mine");
+  });
+});

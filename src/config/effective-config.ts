@@ -1,0 +1,159 @@
+import { REDIS_SECTION, SENTINEL_SECTION } from "./settings/node-settings.ts";
+import { isSensitiveDirective } from "./reserved-directives.ts";
+import type { ClusterNode, Directive, ResolvedTopology, Topology } from "./topology.ts";
+import type { SettingRow } from "./config-keys.ts";
+import { ROOT_SECTION } from "./settings/cluster-settings.ts";
+import type { SettingOrigin } from "./value-resolver.ts";
+
+/** One line of `vedette config show`. */
+export interface ConfigRow {
+  /** The dotted path of the key in the configuration file, such as `redis.config.maxmemory`. */
+  key: string;
+  value: string;
+  /** A human-readable description of where the value came from. */
+  origin: string;
+}
+
+/**
+ * Returns every effective setting with its origin. Passwords are never included: the topology holds only the
+ * paths of password files.
+ */
+export function listEffectiveSettings(resolved: ResolvedTopology): ConfigRow[] {
+  const { topology } = resolved;
+  return [
+    ...listSettingRows(topology).map(([key, value]) => {
+      return {
+        key,
+        value,
+        origin: describeOrigin(resolved.origins.get(key) ?? { from: "default" }, topology),
+      };
+    }),
+    ...listDirectiveRows(topology, topology.redis.nodes, "redis"),
+    ...listNodeRows(resolved, topology.redis.nodes),
+    ...listDirectiveRows(topology, topology.sentinel.nodes, "sentinel"),
+    ...listNodeRows(resolved, topology.sentinel.nodes),
+  ];
+}
+
+/** Formats the origin of a value, for example `default`, `profile store` or `vedette.yaml:12:3`. */
+export function describeOrigin(origin: SettingOrigin, topology: Topology): string {
+  switch (origin.from) {
+    case "default":
+      return "default";
+    case "size":
+    case "profile":
+    case "failover":
+    case "durability":
+      return `${origin.from} ${origin.name}`;
+    case "derived":
+      return `derived: ${origin.reason}`;
+    case "file":
+      break;
+  }
+  return origin.included ?? `${getConfigFileName(topology)}:${origin.line}:${origin.column}`;
+}
+
+function getConfigFileName(topology: Topology): string {
+  return topology.file?.split("/").at(-1) ?? "vedette.yaml";
+}
+
+function listSettingRows({
+  docker,
+  kubernetes,
+  failover,
+  redis,
+  sentinel,
+  ...topology
+}: Topology): SettingRow[] {
+  const { nodes, ...timing } = sentinel;
+  return [
+    ...ROOT_SECTION.toRows(
+      {
+        ...topology,
+        ...(topology.runtime !== "local" && { docker }),
+        ...(topology.runtime === "kubernetes" && { kubernetes }),
+        failover: failover.profile,
+        fastFailover: failover.fast,
+        spreadDecision: failover.propagate,
+      },
+      "",
+    ),
+    ...REDIS_SECTION.toRows({ replicas: redis.nodes.length - 1 }, "redis"),
+    ...SENTINEL_SECTION.toRows({ ...timing, count: nodes.length }, "sentinel"),
+  ];
+}
+
+/** Returns one row for a directive that has the same value on all nodes, and otherwise one row per node. */
+function listDirectiveRows(
+  topology: Topology,
+  nodes: readonly ClusterNode[],
+  kind: "redis" | "sentinel",
+): ConfigRow[] {
+  const perNode = nodes.map((node) => ({ node, grouped: groupDirectives(node.directives, topology.name) }));
+  const names = new Set(perNode.flatMap(({ grouped }) => [...grouped.keys()]));
+  return [...names].flatMap((name) => {
+    const values = perNode.map(({ node, grouped }) => ({ node, group: grouped.get(name) ?? null }));
+    const [first] = values;
+    const isUniform =
+      first?.group != null && values.every(({ group }) => group?.value === first.group?.value);
+    if (isUniform && first.group !== null)
+      return [createRow(`${kind}.config.${name}`, first.group, topology)];
+    return values.flatMap(({ node, group }) =>
+      group === null ? [] : [createRow(`${kind}.nodes.${node.id}.config.${name}`, group, topology)],
+    );
+  });
+}
+
+interface DirectiveGroup {
+  value: string;
+  origin: SettingOrigin;
+}
+
+function createRow(key: string, group: DirectiveGroup, topology: Topology): ConfigRow {
+  return { key, value: group.value, origin: describeOrigin(group.origin, topology) };
+}
+
+function groupDirectives(directives: readonly Directive[], master: string): Map<string, DirectiveGroup> {
+  const groups = new Map<string, DirectiveGroup>();
+  for (const directive of directives) {
+    const { name, args } = toConfigKey(directive, master);
+    const value = isSensitiveDirective(name)
+      ? "(hidden)"
+      : args.map((arg) => (arg === "" ? '""' : arg)).join(" ");
+    const previous = groups.get(name);
+    groups.set(name, {
+      value: previous === undefined ? value : `${previous.value}, ${value}`,
+      origin: directive.origin,
+    });
+  }
+  return groups;
+}
+
+/**
+ * Converts a directive to its form in `vedette.yaml`: `sentinel notification-script mymaster /path` becomes
+ * `notification-script: /path`.
+ */
+function toConfigKey({ name, args }: Directive, master: string): { name: string; args: string[] } {
+  const [key, ...rest] = args;
+  if (name !== "sentinel" || key === undefined) return { name, args };
+  return { name: key, args: rest[0] === master ? rest.slice(1) : rest };
+}
+
+function listNodeRows(resolved: ResolvedTopology, nodes: readonly ClusterNode[]): ConfigRow[] {
+  const { topology, origins } = resolved;
+  return nodes.flatMap((node) => {
+    const key = `${node.kind}.nodes.${node.id}`;
+    const values: [string, string][] = [
+      ["bind", node.bind.join(" ")],
+      ["port", String(node.port)],
+      ...(node.announceOrigin ? [["announce", node.host] satisfies [string, string]] : []),
+      ...(node.kind === "redis" ? [["dataDir", node.dataDir] satisfies [string, string]] : []),
+    ];
+    return values.map(([setting, value]) => {
+      const derived: SettingOrigin = { from: "derived", reason: "nodes are on different addresses" };
+      const fallback: SettingOrigin = setting === "announce" ? derived : { from: "default" };
+      const origin = origins.get(`${key}.${setting}`) ?? fallback;
+      return { key: `${key}.${setting}`, value, origin: describeOrigin(origin, topology) };
+    });
+  });
+}

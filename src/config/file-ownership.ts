@@ -1,0 +1,77 @@
+import { dirname } from "node:path";
+import { UsageError } from "../base/errors.ts";
+import type { Topology } from "./topology.ts";
+
+const ROOT_UID = 0;
+
+/** A file or directory whose owner controls which commands Vedette executes. */
+export interface OwnedPath {
+  path: string;
+  uid: number;
+  /**
+   * `topology` is the configuration file or its directory, and `state` is the state directory. `other` is an
+   * included file or the parent of the state directory; it must be trusted too, but never selects the user
+   * that root switches to.
+   */
+  role: "topology" | "state" | "other";
+}
+
+/**
+ * Returns the directories whose owners must be trusted. These include `baseDir`, because relative paths are
+ * resolved against it.
+ */
+export function listCheckedDirectories({ baseDir, stateDir }: Topology): Omit<OwnedPath, "uid">[] {
+  return [
+    { path: baseDir, role: "topology" },
+    { path: stateDir, role: "state" },
+    { path: dirname(stateDir), role: "other" },
+  ];
+}
+
+/**
+ * Thrown when root opens another user's cluster. The CLI switches to `uid` and reruns the command; all other
+ * callers treat it as a failure.
+ */
+export class OwnerSwitchRequiredError extends UsageError {
+  constructor(
+    readonly uid: number,
+    path: string,
+  ) {
+    super(`opening the cluster as root: ${path} belongs to uid ${uid}, who could run commands as root`, {
+      next: `run this program as that user: sudo -u '#${uid}' COMMAND`,
+    });
+  }
+}
+
+/**
+ * Checks that the current user can safely execute the commands that a cluster's files specify: every path
+ * must belong to that user or to root.
+ *
+ * @throws `OwnerSwitchRequiredError` if the current user is root and the cluster belongs to exactly one other
+ *   user
+ * @throws {UsageError} in all other cases where a path belongs to another user
+ */
+export function assertTrustedOwners(currentUid: number, paths: readonly OwnedPath[]): void {
+  const foreign = paths.filter(({ uid }) => uid !== ROOT_UID && uid !== currentUid);
+  const [first] = foreign;
+  if (first === undefined) return;
+  const owner = foreign.find(({ role }) => role !== "other");
+  if (currentUid !== ROOT_UID || owner === undefined)
+    throw new UsageError(
+      `opening the cluster: ${first.path} belongs to uid ${first.uid}, who could run commands as you (uid ${currentUid})`,
+      {
+        next: `run the command as that user (sudo -u '#${first.uid}' vedette ...), or review the contents and run: sudo chown -h ${currentUid} ${first.path}`,
+      },
+    );
+  // A state directory that belongs to root is also a conflict, because the cluster's owner could not use it.
+  const conflict =
+    foreign.find(({ uid }) => uid !== owner.uid) ??
+    paths.find(({ role, uid }) => role === "state" && uid === ROOT_UID);
+  if (conflict === undefined) throw new OwnerSwitchRequiredError(owner.uid, owner.path);
+  throw new UsageError(
+    `opening the cluster: ${owner.path} belongs to uid ${owner.uid} and ${conflict.path} to uid ${conflict.uid}, so one user could run commands as the other`,
+    {
+      next: `review the contents and give both the same owner, for example: chown -h ${conflict.uid} ${owner.path}`,
+    },
+  );
+}

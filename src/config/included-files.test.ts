@@ -1,0 +1,95 @@
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { describeOrigin } from "./effective-config.ts";
+import { parseTopology } from "./load-topology.ts";
+import type { Directive } from "./topology.ts";
+import { formatConfigProblem, TopologyError } from "./config-problems.ts";
+
+const dir = mkdtempSync(join(tmpdir(), "vedette-included-"));
+const writeConf = (name: string, text: string) => writeFileSync(join(dir, name), text);
+
+function load(yaml: string) {
+  return parseTopology(yaml, join(dir, "vedette.yaml"), "vedette.yaml");
+}
+
+function listProblems(yaml: string): string[] {
+  try {
+    load(yaml);
+  } catch (error) {
+    if (error instanceof TopologyError)
+      return error.problems.map((problem) => formatConfigProblem(problem).replaceAll(dir, "DIR"));
+    throw error;
+  }
+  return [];
+}
+
+const getLines = (directives: readonly Directive[], name: string) =>
+  directives.filter((directive) => directive.name === name).map(({ args }) => args.join(" "));
+
+it("applies included directives over the defaults and under the directives in vedette.yaml", () => {
+  writeConf("deeper.conf", "user deep on nopass\nHZ 20\n");
+  writeConf(
+    "base.conf",
+    "# ours\nappendonly no\nsave 60 1\nsave 10 9\nmaxmemory 5mb\nmaxmemory 6mb\ninclude deeper.conf\n",
+  );
+  const { topology } = load(
+    "redis: { config: { include: base.conf, maxmemory: 1gb, user: app on nopass }, nodes: { redis-master: { config: { hz: 30 } } } }",
+  );
+  const [master, replica] = topology.redis.nodes;
+  expect(master.appendOnly).toBe(false);
+  expect(getLines(master.directives, "save")).toEqual(["60 1", "10 9"]);
+  expect(getLines(master.directives, "maxmemory")).toEqual(["1gb"]);
+  expect(getLines(master.directives, "user")).toEqual(["deep on nopass", "app on nopass"]);
+  expect(getLines(master.directives, "hz")).toEqual(["30"]);
+  expect(getLines(replica?.directives ?? [], "hz")).toEqual(["20"]);
+  expect(getLines(master.directives, "include")).toEqual([]);
+  const hz = replica?.directives.find(({ name }) => name === "hz")?.origin;
+  expect(hz && describeOrigin(hz, topology)).toBe(join(dir, "deeper.conf:2"));
+});
+
+it("reads included Sentinel directives and substitutes the cluster's master name", () => {
+  writeConf(
+    "sentinel.conf",
+    "sentinel notification-script other /x.sh\nsentinel resolve-hostnames yes\nloglevel debug\n",
+  );
+  const { directives } = load("sentinel: { config: { include: sentinel.conf } }").topology.sentinel.nodes[0];
+  expect(getLines(directives, "sentinel")).toContain("notification-script mymaster /x.sh");
+  expect(getLines(directives, "sentinel")).toContain("resolve-hostnames yes");
+  expect(getLines(directives, "loglevel")).toEqual(["debug"]);
+});
+
+it("ignores included address directives, and rejects other managed or invalid directives", () => {
+  writeConf("whole.conf", "port 6379\nbind 0.0.0.0\nmaxclients 500\n");
+  const { advice } = load("redis: { config: { include: whole.conf } }");
+  expect(advice.map(({ message }) => message.replaceAll(dir, "DIR"))).toEqual([
+    "has settings that count for nothing: port (DIR/whole.conf:1), bind (DIR/whole.conf:2)",
+  ]);
+  writeConf(
+    "relied.conf",
+    "requirepass hunter2\nreplicaof 10.0.0.1 6379\nuser default off\nreplica-priority high\n",
+  );
+  const problems = listProblems("redis: { config: { include: relied.conf } }");
+  expect(problems).toEqual([
+    expect.stringMatching(
+      /^vedette\.yaml:1:\d+ redis\.config\.include: DIR\/relied\.conf:1 requirepass is written by/,
+    ),
+    expect.stringContaining("DIR/relied.conf:2 replicaof is written by Vedette itself; Sentinel decides"),
+    expect.stringContaining("DIR/relied.conf:3 user changes the user default"),
+    expect.stringContaining("DIR/relied.conf:4 replica-priority must be a whole number"),
+  ]);
+  expect(problems.join("")).not.toContain("hunter2");
+});
+
+it("leaves unreadable files for the server to include, and rejects circular includes", () => {
+  writeConf("quotes.conf", 'dbfilename "a\n');
+  for (const name of ["quotes.conf", "none.conf", "*.conf"]) {
+    const { directives } = load(`redis: { config: { include: "${name}" } }`).topology.redis.nodes[0];
+    expect(getLines(directives, "include")).toEqual([join(dir, name)]);
+  }
+  writeConf("circle.conf", "include circle.conf\n");
+  expect(listProblems("redis: { config: { include: circle.conf } }")).toEqual([
+    expect.stringContaining("includes itself"),
+  ]);
+});

@@ -1,0 +1,129 @@
+import path from "node:path";
+import { parseRedisConf, type ConfLine } from "./conf-parser.ts";
+import {
+  normalizeDirectiveName,
+  getDirectiveShape,
+  getSentinelDirectiveForm,
+  type ConfFileKind,
+} from "./directives.ts";
+import type { DirectiveEntry, DirectiveLayer } from "./directive-layers.ts";
+import {
+  canIgnoreIncludedDirective,
+  validateDirectiveName,
+  validateDirectiveValue,
+} from "./reserved-directives.ts";
+import type { ProblemCollector } from "./config-problems.ts";
+import type { SettingOrigin } from "./value-resolver.ts";
+
+/**
+ * Reads the files named by `include` directives into the topology.
+ *
+ * Redis must not include them itself. It would copy their directives into its own configuration file, where
+ * they would override later edits to the included file. A `user` line that is in both files also prevents
+ * Redis from starting.
+ */
+
+/** Returns the text of the file at an absolute path. Throws the same errors as `node:fs`. */
+export type ReadFile = (path: string) => string;
+
+/** The context for reading the files of one `include` directive. */
+export interface IncludeContext {
+  file: ConfFileKind;
+  /** The key, such as `redis.config.include`, and its position in the configuration file. */
+  origin: Extract<SettingOrigin, { from: "file" }>;
+  /** The directory against which relative paths are resolved. */
+  baseDir: string;
+  read: ReadFile;
+  problems: ProblemCollector;
+}
+
+interface IncludedLine extends ConfLine {
+  /** The file and line number, such as `/srv/redis/users.conf:3`. */
+  location: string;
+}
+
+/**
+ * Reads the included files into a directive layer, in which later files override earlier ones. Every reported
+ * problem names the file and line.
+ */
+export function readIncludedLayer(paths: readonly string[], context: IncludeContext): DirectiveLayer {
+  const layer: DirectiveLayer = new Map();
+  const ignored: string[] = [];
+  for (const line of paths.flatMap((includePath) => readIncludedLines(includePath, context, []))) {
+    const { name, args } = stripSentinelPrefix(line);
+    if (canIgnoreIncludedDirective(context.file, name)) {
+      ignored.push(`${name} (${line.location})`);
+      continue;
+    }
+    const rejection = validateDirectiveName(context.file, name) ?? validateDirectiveValue(name, [args]);
+    if (rejection === null) layer.set(name, addLine(layer.get(name), name, args, line.location, context));
+    else
+      context.problems.error(context.origin.key, `${line.location} ${name} ${rejection.message}`, {
+        hint: rejection.hint,
+      });
+  }
+  if (ignored.length > 0) {
+    const hint = "Vedette writes that itself: see `vedette config show`";
+    context.problems.info(context.origin.key, `has settings that count for nothing: ${ignored.join(", ")}`, {
+      hint,
+    });
+  }
+  return layer;
+}
+
+function readIncludedLines(
+  includePath: string,
+  context: IncludeContext,
+  ancestors: readonly string[],
+): IncludedLine[] {
+  const { problems, origin, baseDir, read } = context;
+  const file = path.resolve(baseDir, includePath);
+  if (ancestors.includes(file)) {
+    problems.error(origin.key, `${file} includes itself`);
+    return [];
+  }
+  let lines;
+  try {
+    lines = parseRedisConf(read(file));
+  } catch {
+    // Leave the `include` to the server, which reports the error at startup or finds the file in its image.
+    // No other operation needs the file.
+    return [{ name: "include", args: [file], location: ancestors.at(-1) ?? file }];
+  }
+  return lines.flatMap(({ name, args, line }) =>
+    name === "include"
+      ? args.flatMap((nestedPath) =>
+          readIncludedLines(path.resolve(path.dirname(file), nestedPath), context, [...ancestors, file]),
+        )
+      : [{ name: normalizeDirectiveName(name), args, location: `${file}:${line}` }],
+  );
+}
+
+/**
+ * Converts a line to its form in `vedette.yaml`: `sentinel notification-script mymaster /x` →
+ * `notification-script /x`.
+ */
+function stripSentinelPrefix(line: IncludedLine): ConfLine {
+  const [key = "", ...args] = line.args;
+  if (line.name !== "sentinel") return line;
+  return {
+    name: key.toLowerCase(),
+    args: getSentinelDirectiveForm(key.toLowerCase()) === "named" ? args.slice(1) : args,
+  };
+}
+
+/** Adds a line to a directive's entry. If the directive is not repeatable, the last line wins. */
+function addLine(
+  previous: DirectiveEntry | undefined,
+  name: string,
+  args: string[],
+  location: string,
+  context: IncludeContext,
+): DirectiveEntry {
+  const { file, origin } = context;
+  const isSingleLine = ["word", "line"].includes(getDirectiveShape(file, name) ?? "");
+  return {
+    lines: isSingleLine ? [args] : [...(previous?.lines ?? []), args],
+    origin: { ...origin, included: location },
+  };
+}

@@ -1,0 +1,304 @@
+import path from "node:path";
+import { SENTINEL_DEFAULTS } from "./settings/tuning-profiles.ts";
+import { getNodeSubnetAddress } from "./docker-subnet.ts";
+import { getFastFailoverTiming, getStartDownAfterMs } from "./settings/failover-profiles.ts";
+import { readConfigLayer, type ConfigReadContext } from "./config-file-layer.ts";
+import {
+  mergeDirectiveLayers,
+  createBuiltInLayer,
+  toDirectives,
+  toSentinelDirectives,
+  hasReplicaAnnouncedOff,
+  preventHiddenPromotion,
+  limitBacklog,
+  limitReplySize,
+  listBuiltInRedisLayers,
+  type DirectiveLayer,
+} from "./directive-layers.ts";
+import {
+  getMajority,
+  type RedisNode,
+  type ResolvedTopology,
+  type RuntimeKind,
+  type SentinelNode,
+  type Topology,
+} from "./topology.ts";
+import {
+  REDIS_SECTION,
+  SENTINEL_SECTION,
+  type NodeSettings,
+  type RedisSettings,
+  type SentinelSettings,
+} from "./settings/node-settings.ts";
+import { toPodSecuritySettings } from "./container-view.ts";
+import { applyKubernetesDefaults, getServiceHost } from "./settings/kubernetes-settings.ts";
+import {
+  parseBindEntry,
+  splitBindEntries,
+  normalizeHost,
+  isWildcardAddress,
+  listPodNodeIds,
+  listRedisNodeIds,
+  listSentinelIds,
+} from "./names-and-addresses.ts";
+import { ValueResolver } from "./value-resolver.ts";
+import { enableAnnounceIfNeeded, checkNodeNames, enableSentinelHostnames } from "./settings/peer-settings.ts";
+import type { ConfigProblem } from "./config-problems.ts";
+import { checkTopologyRules } from "./validation-rules.ts";
+import type { RawConfig } from "./config-schema.ts";
+import { resolveSecretPaths } from "./settings/security-settings.ts";
+import { ROOT_SECTION, type ClusterSettings } from "./settings/cluster-settings.ts";
+
+/**
+ * Resolves the contents of a configuration file into a topology by applying defaults, sizes, profiles, units
+ * and derived values, then checks the cross-field rules.
+ *
+ * @param raw the file's contents, already validated against the schema
+ * @param file absolute path of the file, or null for the built-in defaults
+ * @param runtime the runtime from the command line, which overrides the file's
+ * @param env the environment, which supplies the nodes' addresses in a Kubernetes pod
+ * @returns a best-effort topology that is valid only if `errors` is empty; `errors` includes problems that
+ *   were collected earlier
+ */
+export function resolveTopology(
+  raw: RawConfig,
+  file: string | null,
+  sources: ConfigReadContext,
+  runtime?: RuntimeKind,
+  env: Environment = {},
+): CheckedTopology & { resolved: ResolvedTopology } {
+  const { problems } = sources;
+  const resolved = new TopologyResolver(raw, file, sources, runtime, env).resolve();
+  checkTopologyRules(resolved, problems);
+  return { resolved: { ...resolved, advice: problems.advice }, errors: problems.errors };
+}
+
+/** A topology with all its errors in file order. `resolved` is null if the file could not be parsed. */
+export interface CheckedTopology {
+  resolved: ResolvedTopology | null;
+  errors: readonly ConfigProblem[];
+}
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+class TopologyResolver {
+  readonly #file: string | null;
+  readonly #sources: ConfigReadContext;
+  readonly #values: ValueResolver;
+  readonly #settings: ClusterSettings;
+  readonly #redis: RedisSettings;
+  readonly #sentinel: SentinelSettings;
+  /** The absolute path of the cluster's state directory. */
+  readonly #stateDir: string;
+
+  constructor(
+    raw: RawConfig,
+    file: string | null,
+    sources: ConfigReadContext,
+    runtime: RuntimeKind | undefined,
+    private readonly env: Environment,
+  ) {
+    this.#sources = sources;
+    this.#file = file;
+    this.#values = new ValueResolver(sources.baseDir, sources.problems);
+    if ((runtime ?? raw.runtime) === "kubernetes")
+      applyKubernetesDefaults(raw.security != null, this.#values);
+    this.#settings = ROOT_SECTION.read(raw, "", this.#values);
+    if (runtime !== undefined && runtime !== this.#settings.runtime) {
+      this.#settings.runtime = runtime;
+      const reason = "asked for, or as the cluster was started";
+      this.#values.origins.set("runtime", { from: "derived", reason });
+    }
+    this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
+    this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
+    if (this.#settings.failover === "fast")
+      this.#values.addPresets(getFastFailoverTiming(this.#redis.replicas), {
+        from: "failover",
+        name: "fast",
+      });
+    this.#sentinel = SENTINEL_SECTION.read(raw.sentinel, "sentinel", this.#values);
+  }
+
+  resolve(): ResolvedTopology {
+    const { failover, fastFailover, spreadDecision, security, ...settings } = this.#settings;
+    // Support bundles show the fields in this order.
+    const topology: Topology = {
+      name: settings.name,
+      runtime: settings.runtime,
+      programs: settings.programs,
+      docker: settings.docker,
+      kubernetes: settings.kubernetes,
+      production: settings.production,
+      durability: settings.durability,
+      failover: { profile: failover, fast: fastFailover, propagate: spreadDecision },
+      file: this.#file,
+      baseDir: this.#sources.baseDir,
+      stateDir: this.#stateDir,
+      backupDir: settings.backupDir,
+      backup: settings.backup,
+      proxy: settings.proxy,
+      console: settings.console,
+      monitoring: settings.monitoring,
+      redis: { nodes: this.#resolveRedisNodes() },
+      sentinel: this.#resolveSentinels(),
+      security: this.#isKubernetes()
+        ? toPodSecuritySettings(security, this.#stateDir, settings)
+        : resolveSecretPaths(security, this.#stateDir),
+      supervise: settings.supervise,
+      logs: settings.logs,
+      lostWrites: settings.lostWrites,
+      slo: settings.slo,
+    };
+    enableAnnounceIfNeeded(topology);
+    enableSentinelHostnames(topology);
+    return { topology, origins: this.#values.origins, advice: [] };
+  }
+
+  #resolveRedisNodes(): [RedisNode, ...RedisNode[]] {
+    const { replicas, nodes: overrides } = this.#redis;
+    const common = [
+      ...listBuiltInRedisLayers(this.#settings, replicas, this.#sources.problems),
+      readConfigLayer("redis", "redis.config", this.#redis.config, this.#sources),
+    ];
+    const ids = this.#isKubernetes()
+      ? listPodNodeIds("redis", replicas + 1)
+      : listRedisNodeIds(replicas, this.#settings.naming);
+    checkNodeNames("redis", ids, overrides ?? {}, this.#sources.problems);
+    const nodes = ids.map((id, index): RedisNode => {
+      const key = `redis.nodes.${id}`;
+      const node = overrides?.[id] ?? {};
+      const layer = mergeDirectiveLayers([
+        ...common,
+        readConfigLayer("redis", `${key}.config`, node.config, this.#sources),
+      ]);
+      limitBacklog(layer);
+      limitReplySize(layer);
+      const hidden = hasReplicaAnnouncedOff(layer);
+      if (hidden) preventHiddenPromotion(layer, this.#sources.problems);
+      return {
+        kind: "redis",
+        id,
+        ...this.#resolveAddress("redis", id, index, node),
+        dataDir: this.#resolveDataDir(key, id, node.dataDir),
+        priority: readNumber(layer, "replica-priority"),
+        minReplicas: {
+          toWrite: readNumber(layer, "min-replicas-to-write"),
+          maxLag: readNumber(layer, "min-replicas-max-lag"),
+        },
+        hidden,
+        appendOnly: layer.get("appendonly")?.lines[0]?.[0]?.toLowerCase() === "yes",
+        directives: toDirectives(layer),
+      };
+    });
+    return requireNonEmpty(nodes);
+  }
+
+  #resolveSentinels(): Topology["sentinel"] {
+    const { count, port: _port, quorum, config, nodes: overrides, ...timing } = this.#sentinel;
+    const common = [
+      createBuiltInLayer(SENTINEL_DEFAULTS, { from: "default" }),
+      readConfigLayer("sentinel", "sentinel.config", config, this.#sources),
+    ];
+    const ids = this.#isKubernetes() ? listPodNodeIds("sentinel", count) : listSentinelIds(count);
+    checkNodeNames("sentinel", ids, overrides ?? {}, this.#sources.problems);
+    const nodes = ids.map((id, index): SentinelNode => {
+      const key = `sentinel.nodes.${id}`;
+      const node = overrides?.[id] ?? {};
+      const layer = mergeDirectiveLayers([
+        ...common,
+        readConfigLayer("sentinel", `${key}.config`, node.config, this.#sources),
+      ]);
+      return {
+        kind: "sentinel",
+        id,
+        ...this.#resolveAddress("sentinel", id, index, node),
+        directives: toSentinelDirectives(layer, this.#settings.name),
+      };
+    });
+    if (quorum === null)
+      this.#values.origins.set("sentinel.quorum", { from: "derived", reason: `a majority of ${count}` });
+    return {
+      nodes: requireNonEmpty(nodes),
+      quorum: quorum ?? getMajority(count),
+      startDownAfterMs: getStartDownAfterMs(timing.downAfterMs),
+      ...timing,
+    };
+  }
+
+  #isKubernetes(): boolean {
+    return this.#settings.runtime === "kubernetes";
+  }
+
+  /** Returns a node's address in the Docker or Kubernetes network. */
+  #getContainerHost(id: string, kind: "redis" | "sentinel", index: number): string {
+    const { name, docker } = this.#settings;
+    return this.#isKubernetes()
+      ? getServiceHost(name, id, this.env)
+      : getNodeSubnetAddress(docker.subnet, kind, index);
+  }
+
+  /** Resolves the addresses on which a node listens and at which it is reached. */
+  #resolveAddress(kind: "redis" | "sentinel", id: string, index: number, node: NodeSettings) {
+    const key = `${kind}.nodes.${id}`;
+    const portKey = `${kind}.port`;
+    const firstPort = (kind === "redis" ? this.#redis : this.#sentinel).port;
+    const defaultPort = this.#isKubernetes() ? firstPort : firstPort + index;
+    const bind = this.#resolveBind(key, node.bind);
+    const announce = node.announce ?? this.#settings.announce;
+    const bridged = this.#settings.runtime === "docker" && this.#settings.docker.network === "bridge";
+    const announceOrigin =
+      announce === null
+        ? null
+        : this.#values.getFileOrigin(node.announce === undefined ? "announce" : `${key}.announce`);
+    if (announceOrigin !== null) this.#values.origins.set(`${key}.announce`, announceOrigin);
+    if (node.port === undefined) {
+      this.#values.origins.set(
+        `${key}.port`,
+        this.#values.getInheritedOrigin(portKey, `counted from ${portKey}`),
+      );
+    }
+    const port =
+      node.port === undefined ? defaultPort : this.#values.resolve(`${key}.port`, node.port, defaultPort);
+    const firstBind = parseBindEntry(bind[0] ?? "");
+    const containerHost = this.#getContainerHost(id, kind, index);
+    const host = normalizeHost(announce ?? (bridged || this.#isKubernetes() ? containerHost : firstBind));
+    return {
+      bind,
+      host,
+      port,
+      connectAddress: {
+        host: bridged ? (isWildcardAddress(firstBind) ? "127.0.0.1" : firstBind) : host,
+        port,
+      },
+      announceOrigin,
+    };
+  }
+
+  #resolveBind(key: string, override: string | string[] | undefined): string[] {
+    if (override !== undefined)
+      return [this.#values.resolve(`${key}.bind`, override, "")].flat().flatMap(splitBindEntries);
+    this.#values.origins.set(
+      `${key}.bind`,
+      this.#values.getInheritedOrigin("bind", "the same for all nodes"),
+    );
+    return this.#settings.bind;
+  }
+
+  #resolveDataDir(key: string, id: string, override: string | undefined): string {
+    if (override !== undefined) return this.#values.resolvePath(`${key}.dataDir`, override, "");
+    const common = this.#redis.dataDir;
+    const reason = common === null ? "within stateDir" : "redis.dataDir and the node's name";
+    this.#values.origins.set(`${key}.dataDir`, { from: "derived", reason });
+    return common === null ? path.join(this.#stateDir, "redis", id, "data") : path.join(common, id);
+  }
+}
+
+function readNumber(layer: DirectiveLayer, name: string): number {
+  return Number(layer.get(name)?.lines[0]?.[0] ?? 0);
+}
+
+function requireNonEmpty<T>(items: T[]): [T, ...T[]] {
+  const [first, ...rest] = items;
+  if (first === undefined) throw new Error("a cluster has at least one node of each kind");
+  return [first, ...rest];
+}

@@ -1,0 +1,157 @@
+import {
+  listAllNodes,
+  usesBridgeNetwork,
+  type ClusterNode,
+  type RedisNode,
+  type Topology,
+} from "../topology.ts";
+import { parseBindEntry, isIpAddress, isLoopback, isWildcardAddress } from "../names-and-addresses.ts";
+import { isInSubnet } from "../docker-subnet.ts";
+import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
+
+/** Reports an error if consecutive port numbering gives a node a port above 65535. */
+
+export function checkPortRange(topology: Topology, { problems, getSourceKey }: RuleContext): void {
+  for (const nodes of [topology.redis.nodes, topology.sentinel.nodes]) {
+    const outOfRange = nodes.find((node) => node.port > 65_535);
+    if (outOfRange === undefined) continue;
+    problems.error(
+      getSourceKey(getNodeSettingKey(outOfRange, "port")),
+      `leaves no port for ${outOfRange.id}: ports end at 65535`,
+      {
+        found: outOfRange.port,
+      },
+    );
+  }
+}
+
+/** Reports an error if two nodes use the same port on overlapping addresses. */
+export function checkPortConflicts(topology: Topology, { problems, getSourceKey }: RuleContext): void {
+  if (topology.runtime === "kubernetes") return; // Each pod has its own ports.
+  const nodes = listAllNodes(topology);
+  nodes.forEach((node, i) => {
+    const other = nodes.slice(0, i).find((earlier) => hasPortConflict(earlier, node));
+    if (other === undefined) return;
+    // Report the error at the likely mistake: a port that the file sets for one node, or else the base port
+    // that the file sets.
+    const configured = [node, other].filter((candidate) =>
+      problems.positions.keys.has(getSourceKey(getNodeSettingKey(candidate, "port"))),
+    );
+    const culprit =
+      configured.find(
+        (candidate) =>
+          getSourceKey(getNodeSettingKey(candidate, "port")) === getNodeSettingKey(candidate, "port"),
+      ) ??
+      configured[0] ??
+      node;
+    const conflicting = culprit === node ? other : node;
+    problems.error(
+      getSourceKey(getNodeSettingKey(culprit, "port")),
+      `${culprit.id} and ${conflicting.id} have the same port`,
+      {
+        found: node.port,
+        hint: "give one of them another port",
+      },
+    );
+  });
+}
+
+function hasPortConflict(a: ClusterNode, b: ClusterNode): boolean {
+  if (a.port !== b.port) return false;
+  if (a.host === b.host) return true;
+  const [bindsA, bindsB] = [a.bind.map(parseBindEntry), b.bind.map(parseBindEntry)];
+  if (bindsA.some(isWildcardAddress) || bindsB.some(isWildcardAddress)) return true;
+  return bindsA.some((address) => bindsB.includes(address));
+}
+
+/**
+ * Reports an error if two data nodes have the same `unixsocket` or `tls-port`. This easily happens when the
+ * directive is set for all nodes, and two processes cannot listen on one socket.
+ */
+export function checkSocketConflicts(topology: Topology, { problems }: RuleContext): void {
+  for (const name of ["unixsocket", "tls-port"]) {
+    const nodeByValue = new Map<string, RedisNode>();
+    for (const node of topology.redis.nodes) {
+      const directive = node.directives.find((candidate) => candidate.name === name);
+      const value = directive?.args[0] ?? "";
+      if (directive?.origin.from !== "file" || value === "" || value === "0") continue;
+      const other = nodeByValue.get(value);
+      nodeByValue.set(value, node);
+      if (other === undefined) continue;
+      problems.error(directive.origin.key, `is the same for ${other.id} and ${node.id}`, {
+        found: value,
+        hint: "set it under redis.nodes.NODE.config, differently for each",
+      });
+      break;
+    }
+  }
+}
+
+/**
+ * Reports an error if a node binds a non-loopback address without authentication, which would let any client
+ * take over the cluster.
+ */
+export function checkExposedNodesRequireAuth(
+  topology: Topology,
+  { problems, oncePerKey, getSourceKey }: RuleContext,
+): void {
+  if (topology.security.auth !== "off" || problems.hasError("security")) return;
+  for (const node of listAllNodes(topology)) {
+    const exposed = node.bind.find((address) => !isLoopback(parseBindEntry(address)));
+    const key = getSourceKey(getNodeSettingKey(node, "bind"));
+    if (exposed === undefined) continue;
+    oncePerKey.error(key, "can be reached from other machines without a password", {
+      found: exposed,
+      hint: "set security: on, or bind 127.0.0.1",
+    });
+  }
+}
+
+function hasContainerAddress(topology: Topology, { host }: ClusterNode): boolean {
+  return (
+    topology.runtime === "kubernetes" ||
+    (usesBridgeNetwork(topology) && isInSubnet(topology.docker.subnet, host))
+  );
+}
+
+/**
+ * Reports an error if a node's advertised address is a wildcard, to which peers and clients cannot connect.
+ */
+export function checkWildcardAddresses(
+  topology: Topology,
+  { problems, oncePerKey, getSourceKey }: RuleContext,
+): void {
+  if (problems.hasError("announce")) return;
+  for (const node of listAllNodes(topology)) {
+    if (!isWildcardAddress(node.host) || problems.hasError(getNodeSettingKey(node, "announce"))) continue;
+    const key = getSourceKey(getNodeSettingKey(node, node.announceOrigin ? "announce" : "bind"));
+    oncePerKey.error(key, "does not tell which address peers and clients should use", {
+      found: node.host,
+      hint: "set announce to an address of this machine",
+    });
+  }
+}
+
+/**
+ * Reports an error if a node announces a non-loopback IP address but binds only loopback. Gives advice if it
+ * announces loopback while other nodes do not.
+ */
+export function checkAnnouncedAddresses(topology: Topology, { oncePerKey, getSourceKey }: RuleContext): void {
+  // Skip nodes in a container network: they listen on an assigned address that does not appear in `bind`.
+  const nodes = listAllNodes(topology).filter((node) => !hasContainerAddress(topology, node));
+  const hasNonLoopbackNode = nodes.some((node) => !isLoopback(node.host));
+  for (const node of nodes) {
+    if (!node.announceOrigin || !isIpAddress(node.host) || isWildcardAddress(node.host)) continue;
+    const key = getSourceKey(getNodeSettingKey(node, "announce"));
+    const onlyLoopback = node.bind.every((address) => isLoopback(parseBindEntry(address)));
+    if (onlyLoopback && !isLoopback(node.host)) {
+      oncePerKey.error(key, `${node.id} announces an address on which it does not listen`, {
+        found: node.host,
+        hint: "add it to bind",
+      });
+    } else if (isLoopback(node.host) && hasNonLoopbackNode) {
+      const text = `${node.id} is known by ${node.host}, which other machines take for themselves`;
+      oncePerKey.info(key, text, { hint: "announce an address that every client can reach" });
+    }
+  }
+}

@@ -1,0 +1,100 @@
+import { getDefaultMemoryLimit } from "../settings/docker-settings.ts";
+import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "../topology.ts";
+import { formatSize } from "../../base/units.ts";
+import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from "./validation-rule.ts";
+
+/** Validation rules for clusters that run in Docker containers. */
+
+/**
+ * Reports an error if the container memory limit is too close to `maxmemory`. Redis must reach its own limit
+ * first, because the kernel kills it at the container's limit.
+ */
+export function checkContainerMemoryLimit(topology: Topology, { problems }: RuleContext): void {
+  const { memoryBytes } = topology.docker;
+  if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("docker.memory")) return;
+  const constrained = topology.redis.nodes.find((node) => {
+    const maxMemory = getMaxMemory(node);
+    return maxMemory === 0 || memoryBytes < maxMemory * MIN_MEMORY_LIMIT_RATIO;
+  });
+  if (constrained === undefined) return;
+  const maxMemory = getMaxMemory(constrained);
+  const description = maxMemory === 0 ? "no maxmemory" : `maxmemory ${formatSize(maxMemory)}`;
+  const recommended = getDefaultMemoryLimit(maxMemory);
+  problems.error("docker.memory", `leaves too little room for ${constrained.id}, which has ${description}`, {
+    found: formatSize(memoryBytes),
+    hint:
+      recommended === null
+        ? "set redis.config.maxmemory"
+        : `${formatSize(recommended)} is safe while it saves`,
+  });
+}
+
+/**
+ * The minimum ratio of the container memory limit to `maxmemory`. Buffers, the backlog and copy-on-write
+ * pages need memory in addition to the data.
+ */
+const MIN_MEMORY_LIMIT_RATIO = 1.25;
+
+/**
+ * Reports an error if the cluster name does not start with a letter or digit, which Docker requires of the
+ * container, volume and network names derived from it.
+ */
+export function checkDockerClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
+  if (runtime !== "docker" || /^[a-zA-Z0-9]/.test(name)) return;
+  problems.error("name", "must begin with a letter or digit where nodes run in containers", {
+    found: name,
+    hint: "containers are called after it",
+  });
+}
+
+/**
+ * Reports an error if a data directory is configured with `runtime: docker`, which stores data in volumes.
+ */
+export function checkNoDataDirInDocker(topology: Topology, { problems }: RuleContext): void {
+  if (topology.runtime !== "docker") return;
+  const keys = ["redis.dataDir", ...topology.redis.nodes.map((node) => getNodeSettingKey(node, "dataDir"))];
+  for (const key of keys.filter((each) => problems.positions.keys.has(each))) {
+    problems.error(key, "has no meaning in containers: their data is in Docker's volumes", {
+      hint: "leave it out, or choose runtime: local",
+    });
+  }
+}
+
+/**
+ * Reports an error if the file enables protected mode on a bridge network without authentication. Redis would
+ * then accept connections only from its own container.
+ */
+export function checkDockerProtectedMode(topology: Topology, { oncePerKey }: RuleContext): void {
+  if (!usesBridgeNetwork(topology) || topology.security.auth !== "off") return;
+  for (const { directives } of listAllNodes(topology)) {
+    const { args, origin } = directives.findLast(({ name }) => name === "protected-mode") ?? {};
+    if (args?.[0] !== "yes" || origin?.from !== "file") continue;
+    oncePerKey.error(origin.key, "keeps the nodes from each other, in containers and without a password", {
+      found: "yes",
+      hint: "leave it out, or set security: on",
+    });
+  }
+}
+
+/** Directives whose value is a file path. */
+const FILE_DIRECTIVES = new Set([
+  "loadmodule",
+  "aclfile",
+  "unixsocket",
+  "notification-script",
+  "client-reconfig-script",
+]);
+
+/**
+ * Gives advice if a directive names a file with `runtime: docker`, because the path refers to the container
+ * and not to the host.
+ */
+export function checkContainerFilePaths(topology: Topology, { oncePerKey }: RuleContext): void {
+  if (topology.runtime !== "docker") return;
+  for (const { name, args, key } of listConfiguredDirectives(topology)) {
+    if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
+    oncePerKey.info(key, "names a file that the container must have, not this machine", {
+      hint: "give an image that has it in docker.images.redis",
+    });
+  }
+}

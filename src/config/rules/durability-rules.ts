@@ -1,0 +1,58 @@
+import { getMinReplicasToWrite } from "../settings/durability.ts";
+import type { Topology } from "../topology.ts";
+import { findDirectiveKey, type RuleContext } from "./validation-rule.ts";
+
+/**
+ * Reports an error if a `min-replicas-*` directive in the file weakens the guarantee of the durability level.
+ */
+
+export function checkMinReplicasForDurability(
+  topology: Topology,
+  { problems, oncePerKey }: RuleContext,
+): void {
+  const needed = getMinReplicasToWrite(topology.durability, topology.redis.nodes.length - 1);
+  if (needed === 0 || problems.hasError("redis.replicas", "durability")) return;
+  for (const node of topology.redis.nodes) {
+    const { toWrite, maxLag } = node.minReplicas;
+    const weakDirective =
+      toWrite < needed ? "min-replicas-to-write" : maxLag === 0 ? "min-replicas-max-lag" : null;
+    const key = weakDirective === null ? null : findDirectiveKey(node, weakDirective);
+    if (key === null) continue;
+    const reason =
+      weakDirective === "min-replicas-max-lag"
+        ? "0 switches min-replicas-to-write off"
+        : `it needs ${needed}`;
+    oncePerKey.error(key, `takes back what durability: ${topology.durability} promises: ${reason}`, {
+      found: weakDirective === "min-replicas-max-lag" ? maxLag : toWrite,
+      hint: "leave it out, or choose another durability",
+    });
+  }
+}
+
+/**
+ * Reports an error if `durability: confirmed` is combined with unequal replica priorities.
+ *
+ * `sentinelSelectSlave` compares priorities before replication offsets, so a preferred replica, or the only
+ * promotable one, could be promoted without writes that a majority has.
+ */
+export function checkConfirmedEqualPriorities(topology: Topology, { problems }: RuleContext): void {
+  if (topology.durability !== "confirmed") return;
+  const [first, ...others] = topology.redis.nodes;
+  const different = others.find((node) => node.priority !== first.priority);
+  if (different === undefined) return;
+  const key = findDirectiveKey(different, "replica-priority") ?? findDirectiveKey(first, "replica-priority");
+  problems.error(key ?? "durability", "durability: confirmed needs the same replica-priority on every node", {
+    hint: "Sentinel looks at priorities before it looks at who has more data",
+  });
+}
+
+/**
+ * Gives advice if `fenced` or `confirmed` durability is used with one replica, because writes then fail while
+ * either node is down.
+ */
+export function checkDurabilityReplicaCount(topology: Topology, { problems }: RuleContext): void {
+  if (topology.durability === "async" || topology.redis.nodes.length !== 2) return;
+  problems.info("durability", "with one replica no write is accepted while any node is down", {
+    hint: "two replicas survive the loss of one node",
+  });
+}

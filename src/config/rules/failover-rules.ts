@@ -1,0 +1,159 @@
+import { getMinDownAfterMs } from "../settings/failover-profiles.ts";
+import { getSentinelMajority, type Topology } from "../topology.ts";
+import { formatDuration, parseSize } from "../../base/units.ts";
+import { listConfiguredDirectives, findDirectiveKey, type RuleContext } from "./validation-rule.ts";
+
+/** Reports an error if the quorum exceeds the number of Sentinels, so that no failover could start. */
+
+export function checkQuorumAttainable(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
+  const { quorum, nodes } = topology.sentinel;
+  if (quorum <= nodes.length) return;
+  problems.error("sentinel.quorum", `is larger than the number of Sentinels (${nodes.length})`, {
+    found: quorum,
+    hint: `no failover could ever start; ${getSentinelMajority(topology)} is a majority`,
+  });
+}
+
+/**
+ * Gives advice if there are fewer than three Sentinels, if their number is even, or if the quorum is not
+ * exactly a majority.
+ */
+export function checkSentinelCountAndQuorum(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.quorum", "sentinel.count")) return;
+  const { quorum, nodes } = topology.sentinel;
+  const count = nodes.length;
+  const needed = getSentinelMajority(topology);
+  if (count < 3) {
+    const text = `with ${count === 1 ? "one Sentinel" : "two Sentinels"} the loss of one ends automatic failover`;
+    problems.info("sentinel.count", text, { hint: "three survive the loss of one" });
+    return;
+  }
+  if (count % 2 === 0) {
+    const text = `${count} Sentinels survive the loss of no more of them than ${count - 1} do`;
+    problems.info("sentinel.count", text, { hint: "an odd number is cheaper" });
+  }
+  if (quorum < needed) {
+    const text = `${quorum} of ${count} Sentinels may call the master down, but a failover needs ${needed} votes`;
+    problems.info("sentinel.quorum", text, { hint: `a partitioned few can then start elections in vain` });
+  }
+  if (quorum > needed) {
+    const text = `fewer than ${quorum} reachable Sentinels never call the master down, though ${needed} could elect`;
+    problems.info("sentinel.quorum", text, { hint: `${needed} is a majority` });
+  }
+}
+
+/**
+ * Reports an error if every replica has priority 0. Gives advice if there are no replicas or if their
+ * priorities differ.
+ */
+export function checkPromotableReplicas(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("redis.replicas")) return;
+  const [, ...replicas] = topology.redis.nodes;
+  const [first] = replicas;
+  if (first === undefined) {
+    problems.info("redis.replicas", "without a replica nothing can take over from the master");
+    return;
+  }
+  if (replicas.every((node) => node.priority === 0)) {
+    const key =
+      findDirectiveKey(first, first.hidden ? "replica-announced" : "replica-priority") ?? "redis.config";
+    const setting = first.hidden ? "replica-announced: no" : "replica-priority 0";
+    problems.error(key, `${setting} on every replica means that none may ever be promoted`, {
+      hint: "leave at least one replica out",
+    });
+    return;
+  }
+  const priorities = new Set(
+    topology.redis.nodes.map((node) => node.priority).filter((priority) => priority > 0),
+  );
+  if (priorities.size > 1) {
+    const text =
+      "replicas have different priorities: Sentinel looks at them before it looks at who has more data";
+    problems.info("redis.nodes", text, { hint: "equal priorities promote the replica that lost least" });
+  }
+}
+
+/**
+ * The connections that Vedette needs on each node in addition to Sentinels and replicas: the supervisor, an
+ * exporter, and commands that query every node.
+ */
+const VEDETTE_CONNECTIONS = 8;
+/** The memory used by an idle connection, in bytes. */
+const IDLE_CLIENT_BYTES = 64 * 1024;
+
+/**
+ * Reports an error if `maxclients` or `maxmemory-clients` is too low for the cluster's own connections. Redis
+ * rejects any client over the limit, including a Sentinel that needs to promote the node.
+ */
+export function checkClientLimits(topology: Topology, { oncePerKey }: RuleContext): void {
+  const minimum = 2 * topology.sentinel.nodes.length + topology.redis.nodes.length + VEDETTE_CONNECTIONS;
+  const limits: [name: string, tooLow: (value: string) => boolean, hint: string][] = [
+    ["maxclients", (value) => Number(value) < minimum, "Redis' own default is 10000"],
+    [
+      "maxmemory-clients",
+      (value) => isBelow(value, minimum * IDLE_CLIENT_BYTES),
+      "a percentage follows maxmemory",
+    ],
+  ];
+  for (const { name, args, key } of listConfiguredDirectives(topology)) {
+    const limit = limits.find(([limited]) => limited === name);
+    if (limit === undefined || !limit[1](args[0] ?? "")) continue;
+    oncePerKey.error(key, `${name} leaves no room for clients: the cluster itself has up to ${minimum}`, {
+      found: args[0],
+      hint: limit[2],
+    });
+  }
+}
+
+function isBelow(size: string, minimum: number): boolean {
+  const bytes = parseSize(size);
+  return bytes !== null && bytes > 0 && bytes < minimum;
+}
+
+/**
+ * Reports an error if down-after is too short for the ping period. Sentinel would then mark a healthy new
+ * master as down and fail over again.
+ */
+export function checkMinDownAfter(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.downAfter", "sentinel.periods.ping")) return;
+  const { downAfterMs, periods } = topology.sentinel;
+  const minimum = getMinDownAfterMs(periods.ping);
+  if (downAfterMs >= minimum) return;
+  problems.error("sentinel.downAfter", `must be at least ${formatDuration(minimum)}`, {
+    found: formatDuration(downAfterMs),
+    hint: "a shorter one fails over a healthy new master again: it must be Sentinel's ping period (sentinel.periods.ping) and 200ms more",
+  });
+}
+
+/**
+ * Reports an error if five ping periods do not cover the INFO period plus a margin.
+ *
+ * `sentinelSelectSlave` rejects replicas whose last INFO is older than five ping periods; while the master is
+ * down, the INFO period is at most 1 s. If all replicas are rejected, the failover aborts with
+ * `no-good-slave` and is retried only after twice the failover timeout.
+ */
+export function checkMinPingPeriod(topology: Topology, { problems }: RuleContext): void {
+  if (problems.hasError("sentinel.periods")) return;
+  const { ping, info } = topology.sentinel.periods;
+  const minimum = Math.min(info, 1000) + 400;
+  if (5 * ping >= minimum) return;
+  problems.error("sentinel.periods.ping", `must be at least ${formatDuration(Math.ceil(minimum / 5))}`, {
+    found: formatDuration(ping),
+    hint: "five ping periods must cover the INFO period (at most 1s) and 400ms, else no replica is good enough to be promoted",
+  });
+}
+
+/**
+ * Gives advice if the failover timeout exceeds one minute, because a failed attempt is retried only after
+ * twice that time.
+ */
+export function checkFailoverTimeoutLength(topology: Topology, { problems }: RuleContext): void {
+  const { failoverTimeoutMs } = topology.sentinel;
+  if (failoverTimeoutMs <= 60_000) return;
+  const retryDelay = formatDuration(2 * failoverTimeoutMs);
+  problems.info("sentinel.failoverTimeout", `after a failed attempt nobody tries again for ${retryDelay}`, {
+    found: formatDuration(failoverTimeoutMs),
+    hint: "10s is the default for that reason",
+  });
+}

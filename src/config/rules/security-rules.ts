@@ -1,0 +1,122 @@
+import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE, ACL_USERS, getAclUserName } from "../acl-users.ts";
+import { listConfiguredDirectives, type ValidationRule } from "./validation-rule.ts";
+
+/**
+ * Reports an error if the file sets a TLS directive that Vedette writes when `security.tls` is on.
+ * Conflicting values could leave a node on plaintext.
+ */
+export const checkManagedTlsDirectives: ValidationRule = (topology, { oncePerKey }) => {
+  if (topology.security.tls === null) return;
+  for (const { name, key } of listConfiguredDirectives(topology)) {
+    if (!MANAGED_TLS_DIRECTIVES.has(name)) continue;
+    oncePerKey.error(key, "is set by security.tls", {
+      hint: "remove it, or set security.tls: off and configure TLS yourself",
+    });
+  }
+};
+
+const MANAGED_TLS_DIRECTIVES = new Set([
+  "tls-port",
+  "tls-replication",
+  "tls-cert-file",
+  "tls-key-file",
+  "tls-client-cert-file",
+  "tls-client-key-file",
+  "tls-ca-cert-file",
+  "tls-ca-cert-dir",
+  "tls-auth-clients",
+]);
+
+/**
+ * Gives advice if the application may publish to `__sentinel__:hello`, where a forged Sentinel hello message
+ * can change the master.
+ */
+export const checkHelloChannelAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
+  if (security.auth !== "acl") return;
+  const matchingPattern = security.application.channels.find((pattern) =>
+    matchesGlob(pattern, "__sentinel__:hello"),
+  );
+  if (matchingPattern === undefined) return;
+  problems.info(getSourceKey("security.application.channels"), "lets the application move the master", {
+    found: matchingPattern,
+    hint: "a message in __sentinel__:hello is believed by every Sentinel: leave that channel out",
+  });
+};
+
+/**
+ * Returns whether a Redis glob pattern (`stringmatchlen`) matches a name. For example, `*:*` also matches
+ * `__sentinel__:hello`.
+ */
+function matchesGlob(pattern: string, name: string): boolean {
+  const regexSource = pattern.replaceAll(/\[[^\]]+\]|\W/g, (part) => {
+    if (part === "*") return ".*";
+    if (part === "?") return ".";
+    return part.length > 1 ? part : `\\${part}`;
+  });
+  try {
+    return new RegExp(`^${regexSource}$`, "s").test(name);
+  } catch {
+    return true; // Assume a match for a reversed range such as `[z-a]`, which Redis accepts.
+  }
+}
+
+/**
+ * Gives advice if the application may run SCRIPT DEBUG, which can block a node indefinitely. The common rules
+ * `+@all -@dangerous` from the Redis examples allow it.
+ */
+export const checkScriptDebugAccess: ValidationRule = ({ security }, { problems, getSourceKey }) => {
+  if (security.auth !== "acl" || !isScriptCommandAllowed(security.application.commands, "script|debug"))
+    return;
+  problems.info(
+    getSourceKey("security.application.commands"),
+    "lets the application stop every node for good",
+    {
+      found: security.application.commands.join(" "),
+      hint: `SCRIPT DEBUG does it: begin with ${DEFAULT_COMMANDS_RULE}, which is all that applications need, or add -script|debug`,
+    },
+  );
+};
+
+/** Returns whether ACL rules allow a SCRIPT subcommand. The last rule that applies to it wins. */
+function isScriptCommandAllowed(rules: readonly string[], command: `script|${string}`): boolean {
+  const relevant = new Set(["@all", "@scripting", "@slow", "script", command]);
+  return rules.findLast((rule) => relevant.has(rule.slice(1).toLowerCase()))?.startsWith("+") === true;
+}
+
+/**
+ * Gives advice if a module is loaded while the application has the default permissions. These do not allow
+ * module commands, because their effects are unknown.
+ */
+export const checkModuleCommandAccess: ValidationRule = ({ security, redis }, { problems }) => {
+  if (
+    security.auth !== "acl" ||
+    security.application.commands.join() !== DEFAULT_APPLICATION_ACL.commands.join()
+  )
+    return;
+  const loaded = redis.nodes
+    .flatMap(({ directives }) => directives)
+    .find(({ name }) => name === "loadmodule");
+  if (loaded?.origin.from !== "file") return;
+  problems.info(loaded.origin.key, "adds commands that the application may not send yet", {
+    found: loaded.args[0],
+    hint: `name those that it needs: security.application.commands: ["${DEFAULT_COMMANDS_RULE}", "+json.set", "+json.get"]`,
+  });
+};
+
+/**
+ * Reports an error if the file sets `aclfile` or defines an ACL user that Vedette manages. Redis refuses to
+ * start when a user is defined twice.
+ */
+export const checkManagedAclUsers: ValidationRule = (topology, { oncePerKey }) => {
+  const { auth, application } = topology.security;
+  if (auth !== "acl") return;
+  const managedUsers = new Set(ACL_USERS.map((user) => getAclUserName(user, application)));
+  for (const { name, args, key } of listConfiguredDirectives(topology)) {
+    const isConflict = name === "aclfile" || (name === "user" && managedUsers.has(args[0] ?? ""));
+    if (!isConflict) continue;
+    oncePerKey.error(key, "is Vedette's own with security.auth: acl", {
+      found: args[0] ?? name,
+      hint: "give the user another name; security.application says what the application may do",
+    });
+  }
+};

@@ -1,0 +1,44 @@
+import { keyWithDefault, portKey } from "../config-keys.ts";
+import { getLocalConnectHost, isLoopback } from "../names-and-addresses.ts";
+import { defineSection, withEnabledRow, switchableSection, type ResolvedValues } from "./config-sections.ts";
+import { hostSchema } from "../value-schemas.ts";
+
+const KEYS = {
+  bind: keyWithDefault(
+    hostSchema,
+    "127.0.0.1",
+    "The address on which it listens; others than loopback need TLS",
+  ),
+  port: portKey(6500, "Its port"),
+};
+
+export type ConsoleSettings = ResolvedValues<typeof KEYS>;
+
+export const CONSOLE_KEY = withEnabledRow(
+  switchableSection(defineSection(KEYS), "on", "A page for the browser that shows how the cluster is; on"),
+);
+
+/** The process name of the web console. */
+export const CONSOLE_ID = "redis-console";
+
+/** Returns whether the console listens on loopback only, in which case it serves plain HTTP. */
+export function isConsoleOnLoopback({ bind }: Pick<ConsoleSettings, "bind">): boolean {
+  return isLoopback(bind);
+}
+
+/**
+ * Returns whether viewing the console requires a login. Anonymous access is allowed only if the same user
+ * could read Redis directly.
+ */
+export function isLoginRequired(
+  settings: Pick<ConsoleSettings, "bind">,
+  security: { auth: string },
+): boolean {
+  return security.auth !== "off" || !isConsoleOnLoopback(settings);
+}
+
+/** Returns the URL at which the console is reached from this host. */
+export function getConsoleUrl({ bind, port }: ConsoleSettings): string {
+  const host = getLocalConnectHost(bind);
+  return `http${isConsoleOnLoopback({ bind }) ? "" : "s"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}

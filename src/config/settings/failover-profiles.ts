@@ -1,0 +1,57 @@
+import type { SentinelSettings } from "./node-settings.ts";
+
+/** Presets of Sentinel timing that determine how quickly an unresponsive master is detected. */
+export const FAILOVER_PROFILES = ["standard", "fast"] as const;
+export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
+
+/**
+ * Sentinel's internal timers, in ms. They are set with `SENTINEL DEBUG` and are not persisted in
+ * sentinel.conf.
+ */
+export type SentinelPeriods = SentinelSettings["periods"];
+
+/**
+ * Returns the settings that `failover: fast` uses instead of the defaults, by configuration key. Durations
+ * are in ms.
+ *
+ * The profile detects hangs and dead hosts in about 1.4 s. With a failover timeout of 4 s, a failed attempt
+ * is retried after 8 s. All replicas are reconfigured in parallel, which Sentinel would do anyway when the
+ * short timeout expires.
+ */
+export function getFastFailoverTiming(replicas: number): Record<string, number> {
+  return {
+    "sentinel.downAfter": 1000,
+    "sentinel.failoverTimeout": 4000,
+    "sentinel.parallelSyncs": Math.max(1, replicas),
+    "sentinel.periods.ping": 250,
+    "sentinel.periods.info": 500,
+    "sentinel.periods.ask": 250,
+    "sentinel.periods.publish": 500,
+    "sentinel.periods.tilt": 5000,
+  };
+}
+
+/**
+ * Returns the shortest safe down-after for a ping period, in ms. A shorter one can mark a healthy new master
+ * as down.
+ *
+ * After switching masters, a Sentinel may wait one ping period before it connects to the new master, because
+ * `sentinelReconnectInstance` checks a timestamp that `sentinelResetMaster` does not reset.
+ */
+export function getMinDownAfterMs(pingMs: number): number {
+  return pingMs + 200;
+}
+
+/**
+ * The lowest down-after that is safe when a Sentinel starts, in ms: the built-in ping period of 1 s plus a
+ * margin (see `getMinDownAfterMs`).
+ */
+const MIN_START_DOWN_AFTER_MS = 1500;
+
+/**
+ * Returns the down-after to store in sentinel.conf, in ms. It must be safe with the built-in ping period,
+ * because `SENTINEL SET` persists across restarts and `SENTINEL DEBUG` does not.
+ */
+export function getStartDownAfterMs(downAfterMs: number): number {
+  return Math.max(MIN_START_DOWN_AFTER_MS, downAfterMs);
+}

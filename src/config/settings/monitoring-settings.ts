@@ -1,0 +1,212 @@
+import * as z from "zod";
+import { ALERT_NAMES, ALERT_DEFAULTS, type AlertDefault, type AlertName } from "./alert-defaults.ts";
+import {
+  nullableKey,
+  keyWithDefault,
+  durationKey,
+  fileKey,
+  defineKey,
+  portKey,
+  requiredKey,
+  sizeKey,
+  type ConfigKey,
+} from "../config-keys.ts";
+import {
+  optionalSection,
+  defineSection,
+  withEnabledRow,
+  switchableSection,
+  type ResolvedValues,
+} from "./config-sections.ts";
+import { mustError, stringSchema } from "../value-schemas.ts";
+import { formatDuration } from "../../base/units.ts";
+
+import * as shapes from "../value-schemas.ts";
+
+/** The default scrape interval in ms. It is also assumed when Vedette does not run Prometheus. */
+export const DEFAULT_SCRAPE_INTERVAL_MS = 15_000;
+
+const prometheusSection = defineSection({
+  port: portKey(9092, "Prometheus' port"),
+  /** The scrape interval, which is also the rule evaluation interval. */
+  scrapeMs: durationKey("scrapeInterval", formatDuration(DEFAULT_SCRAPE_INTERVAL_MS), "Between two scrapes"),
+  retentionMs: durationKey("retention", "15d", "How long figures are kept"),
+  maxBytes: sizeKey("maxSize", "1gb", "How much disk they may take"),
+});
+
+const GRAFANA_KEYS = {
+  port: portKey(3001, "Grafana's port"),
+  passwordFile: fileKey("Holds the administrator's password; one is generated", "generated"),
+};
+export type GrafanaSettings = ResolvedValues<typeof GRAFANA_KEYS>;
+
+const emailSchema = () => stringSchema("an e-mail address", /^\S+@\S+$/);
+const smarthostSchema = () =>
+  stringSchema("a host with its port, host:port", /^[^\s:]\S*:\d+$/).refine(
+    (host) => Number(host.split(":").at(-1)) <= 65_535,
+    mustError("have a port up to 65535"),
+  );
+const httpUrlSchema = () => {
+  const description = "a link that begins with http";
+  return stringSchema(description, /^https?:\/\/\S+$/).refine(
+    (url) => URL.canParse(url),
+    mustError(`be ${description}`),
+  );
+};
+
+const ALERTMANAGER_KEYS = {
+  port: portKey(9093, "Alertmanager's port"),
+  webhook: nullableKey(httpUrlSchema, "Where alerts are posted as JSON"),
+  webhookFile: fileKey("Holds such a link, where it is a secret"),
+  email: optionalSection(
+    defineSection({
+      to: requiredKey(emailSchema, "The recipient of alerts"),
+      from: requiredKey(emailSchema, "The sender of alerts"),
+      smarthost: requiredKey(smarthostSchema, "The mail server, host:port"),
+      username: nullableKey(() => stringSchema("a name", /^.+$/), "For the mail server"),
+      passwordFile: fileKey("Holds the mail server's password"),
+    }),
+  ),
+  slack: optionalSection(
+    defineSection({
+      channel: requiredKey(
+        () => stringSchema("a channel such as #redis", /^[#@]\S+$/),
+        "Where alerts are posted",
+      ),
+      urlFile: requiredKey(
+        () => shapes.pathSchema("a file"),
+        "Holds the link of Slack's incoming webhook",
+        (raw, path, values) => values.resolvePath(path, raw, ""),
+      ),
+    }),
+  ),
+};
+export type AlertmanagerSettings = ResolvedValues<typeof ALERTMANAGER_KEYS>;
+
+const alertmanagerKey: ConfigKey<AlertmanagerSettings | null> = {
+  ...switchableSection(defineSection(ALERTMANAGER_KEYS), "off"),
+  toRows: (value, path) =>
+    value === null
+      ? [[path, "off"]]
+      : [
+          [`${path}.port`, String(value.port)],
+          [`${path}.webhook`, describeWebhook(value)],
+        ],
+};
+
+/**
+ * Describes the webhook for display. Only the URL's origin is shown, because the rest often contains a secret
+ * token.
+ */
+function describeWebhook({ webhook, webhookFile }: AlertmanagerSettings): string {
+  if (webhook === null) return webhookFile === null ? "none" : `in ${webhookFile}`;
+  return URL.canParse(webhook) ? `${new URL(webhook).origin}/... (hidden)` : "(hidden)";
+}
+
+function alertKey({ forMs, threshold }: AlertDefault) {
+  const thresholdKey = defineKey<number, number | null>(
+    () => z.number(mustError("be a number")).positive(mustError("be more than 0")),
+    "The threshold that its value is compared with",
+    (raw, path, values) => (threshold === null ? null : values.resolve(path, raw, threshold)),
+  );
+  const forKey = defineKey<string, number>(
+    shapes.durationSchema,
+    "How long its condition must hold",
+    (raw, path, values) =>
+      raw === "0s" ? values.resolve(path, 0, forMs) : values.resolveDuration(path, raw, forMs),
+    formatDuration,
+  );
+  return switchableSection(
+    defineSection({
+      forMs: { ...forKey, name: "for" },
+      threshold: threshold === null ? { ...thresholdKey, toRows: () => [] } : thresholdKey,
+    }),
+    "on",
+  );
+}
+
+/** Defines a section that contains only `port` and resolves to that number. */
+function portSectionKey(name: string, fallback: number, description: string): ConfigKey<number> {
+  const portSection = defineSection({ port: portKey(fallback, description) });
+  return {
+    name,
+    createSchema: () => portSection.createSchema(),
+    read: (raw, path, values) => portSection.read(raw, path, values).port,
+    toRows: (value, path) => portSection.toRows({ port: value }, path),
+  };
+}
+
+function paceSchema() {
+  const message = mustError("be a number from 0.01 to 10");
+  return z.number(message).min(0.01, message).max(10, message);
+}
+
+const KEYS = {
+  exporterPort: portSectionKey("exporters", 9121, "The first exporter's; the others take the next ones"),
+  prometheus: switchableSection(prometheusSection, "on"),
+  grafana: switchableSection(defineSection(GRAFANA_KEYS), "on"),
+  alertmanager: alertmanagerKey,
+  stewardPort: portSectionKey("steward", 9120, "Where the steward tells its figures"),
+  alerts: defineSection(
+    Object.fromEntries(ALERT_NAMES.map((name) => [name, alertKey(ALERT_DEFAULTS[name])])) as Record<
+      AlertName,
+      ReturnType<typeof alertKey>
+    >,
+    "Settings of single alerts",
+  ),
+  pace: keyWithDefault(
+    paceSchema,
+    1,
+    "Multiplies every span of time in the rules and between scrapes, to try alerts out",
+  ),
+  runbooks: keyWithDefault(
+    () => stringSchema("a link or a path without spaces", /^\S+$/),
+    "docs/runbooks",
+    "Where the pages are that alerts link to, before /AlertName.md",
+  ),
+};
+
+/** The settings of the monitoring stack: exporters, Prometheus, Grafana and Alertmanager. */
+export type MonitoringSettings = ResolvedValues<typeof KEYS>;
+
+export const MONITORING_KEY = withEnabledRow(
+  switchableSection(defineSection(KEYS), "on", "Monitoring of the cluster; on"),
+);
+
+/** Returns the absolute paths of the files that hold Alertmanager's credentials. */
+export function listAlertmanagerSecretFiles({ alertmanager }: MonitoringSettings): string[] {
+  const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
+  return [webhookFile ?? [], email?.passwordFile ?? [], slack?.urlFile ?? []].flat();
+}
+
+/** One channel through which Alertmanager sends notifications. */
+export interface AlertChannel {
+  /** The integration's name in Alertmanager's log: its kind and its index among those of that kind. */
+  id: `${AlertChannelKind}[${number}]`;
+  kind: AlertChannelKind;
+  /** A display name, which never contains a secret. */
+  name: string;
+}
+
+/** The value of the `integration` label in Alertmanager's metrics. */
+export type AlertChannelKind = "webhook" | "email" | "slack";
+
+/** Returns the configured notification channels. Within each kind, the order matches alertmanager.yml. */
+export function listAlertChannels({
+  webhook,
+  webhookFile,
+  email,
+  slack,
+}: AlertmanagerSettings): AlertChannel[] {
+  const webhooks = [
+    ...(webhook === null ? [] : [`the webhook at ${new URL(webhook).host}`]),
+    ...(webhookFile === null ? [] : [`the webhook in ${webhookFile}`]),
+  ];
+  return [
+    ...webhooks.map((name, index): AlertChannel => ({ id: `webhook[${index}]`, kind: "webhook", name })),
+    ...(email === null ? [] : [{ id: "email[0]", kind: "email", name: email.to } as const]),
+    ...(slack === null
+      ? []
+      : [{ id: "slack[0]", kind: "slack", name: `${slack.channel} in Slack` } as const]),
+  ];
+}

@@ -1,0 +1,97 @@
+import * as z from "zod";
+import { nullableKey, durationKey, defineKey, portKey, integerKey } from "../config-keys.ts";
+import { defineSection, type ResolvedValues } from "./config-sections.ts";
+import * as shapes from "../value-schemas.ts";
+import { MAPPING_ERROR, mustError } from "../value-schemas.ts";
+
+/** Returns the schema of a `config` mapping from directive names to values. */
+
+function directivesSchema(id: string, fileName: string) {
+  const message = mustError("be a text, a number, true or false, or a list of them");
+  const scalar = z.union([z.string(), z.number(), z.boolean()], message);
+  const value = z.union(
+    [scalar, z.array(scalar, message).min(1, mustError("not be an empty list"))],
+    message,
+  );
+  return z
+    .record(z.string(), value, mustError("be a mapping of directives to values"))
+    .meta({
+      id,
+      description: `Any ${fileName} directive. A list gives a directive several times where Redis allows it.`,
+    })
+    .nullable();
+}
+
+const redisConfigSchema = directivesSchema("redisConfig", "redis.conf");
+const sentinelConfigSchema = directivesSchema("sentinelConfig", "sentinel.conf");
+
+function createNodeShape(config: typeof redisConfigSchema) {
+  return {
+    port: shapes.portSchema().describe("The port this node listens on").optional(),
+    bind: shapes.bindAddressesSchema().describe("Addresses this node listens on").optional(),
+    announce: shapes
+      .hostSchema()
+      .describe("The address peers, Sentinels and clients use for this node")
+      .optional(),
+    config: config.optional(),
+  };
+}
+
+function redisNodesSchema() {
+  const dataDir = shapes.pathSchema("a directory").describe("Where RDB and AOF live").optional();
+  const node = z.strictObject({ ...createNodeShape(redisConfigSchema), dataDir }, MAPPING_ERROR);
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one node").nullable();
+}
+
+function sentinelNodesSchema() {
+  const node = z.strictObject(createNodeShape(sentinelConfigSchema), MAPPING_ERROR);
+  return z.record(z.string(), node.nullable(), MAPPING_ERROR).describe("Settings of one Sentinel").nullable();
+}
+
+const REDIS_KEYS = {
+  replicas: integerKey(0, 99, 3, "Number of replicas beside the initial master"),
+  port: portKey(6379, "The initial master's port; replicas take the next ones"),
+  dataDir: defineKey(
+    () => shapes.pathSchema("a directory"),
+    "Each node's data is kept in dataDir/NODE",
+    (raw, path, values) => values.resolveOptionalPath(path, raw),
+  ),
+  config: nullableKey(() => redisConfigSchema),
+  nodes: nullableKey(redisNodesSchema),
+};
+
+const SENTINEL_KEYS = {
+  count: integerKey(1, 99, 3, "Number of Sentinels"),
+  port: portKey(26_379, "The first Sentinel's port; the others take the next ones"),
+  quorum: nullableKey(
+    () => shapes.integerSchema(1, 99),
+    "Sentinels that must find the master down; a majority",
+  ),
+  /** The down-after that is effective while the cluster runs, in ms. */
+  downAfterMs: durationKey("downAfter", "5s", "Silence after which a Sentinel takes a node for down"),
+  failoverTimeoutMs: durationKey("failoverTimeout", "10s", "Limit of each failover phase"),
+  parallelSyncs: integerKey(1, 99, 1, "Replicas that follow a new master at the same time"),
+  // The defaults are Sentinel's built-in values (sentinel.c, lines 81-103).
+  periods: defineSection(
+    {
+      ping: durationKey("ping", "1s", "Sentinel's PING period"),
+      info: durationKey("info", "10s", "Sentinel's INFO period"),
+      ask: durationKey("ask", "1s", "Sentinel's question to its peers period"),
+      publish: durationKey("publish", "2s", "Sentinel's hello period"),
+      /** How long a Sentinel takes no action after its clock jumps, in ms. */
+      tilt: durationKey("tilt", "30s", "Sentinel's TILT period"),
+    },
+    "Sentinel's own timers, set through SENTINEL DEBUG",
+  ),
+  config: nullableKey(() => sentinelConfigSchema),
+  nodes: nullableKey(sentinelNodesSchema),
+};
+
+export const REDIS_SECTION = defineSection(REDIS_KEYS);
+export type RedisSettings = ResolvedValues<typeof REDIS_KEYS>;
+
+export const SENTINEL_SECTION = defineSection(SENTINEL_KEYS);
+export type SentinelSettings = ResolvedValues<typeof SENTINEL_KEYS>;
+
+/** The settings that can be overridden for an individual data node or Sentinel. */
+export type NodeSettings = z.infer<z.ZodObject<ReturnType<typeof createNodeShape>>>;

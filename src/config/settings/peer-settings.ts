@@ -1,0 +1,64 @@
+import { listAllNodes, type Topology } from "../topology.ts";
+import { isIpAddress } from "../names-and-addresses.ts";
+import type { ProblemCollector } from "../config-problems.ts";
+import { formatTypoSuggestion } from "../../base/typo-suggestions.ts";
+import type { SettingOrigin } from "../value-resolver.ts";
+
+/** Settings and checks that depend on the whole set of nodes. */
+
+/**
+ * Makes every node announce its address if its peers could otherwise see a different one.
+ *
+ * When nodes use different addresses on one host, the kernel picks the source address of their connections,
+ * and a master lists its replicas by that address.
+ */
+export function enableAnnounceIfNeeded(topology: Topology): void {
+  const nodes = listAllNodes(topology);
+  const hosts = [...new Set(nodes.map((node) => node.host))];
+  // A connection to any 127.x.x.x address has the source address 127.0.0.1.
+  const reason =
+    hosts.length > 1
+      ? "nodes have different addresses"
+      : hosts.some((host) => host.startsWith("127.") && host !== "127.0.0.1")
+        ? "the kernel gives 127.0.0.1 for it"
+        : null;
+  if (reason !== null) for (const node of nodes) node.announceOrigin ??= { from: "derived", reason };
+}
+
+/**
+ * Enables `resolve-hostnames` and `announce-hostnames` on the Sentinels if any node has a host name.
+ * Otherwise a Sentinel refuses to start with a host name in its configuration.
+ */
+export function enableSentinelHostnames(topology: Topology): void {
+  if (listAllNodes(topology).every((node) => isIpAddress(node.host))) return;
+  const origin: SettingOrigin = { from: "derived", reason: "an address is a host name" };
+  for (const sentinel of topology.sentinel.nodes) {
+    for (const name of ["resolve-hostnames", "announce-hostnames"]) {
+      if (sentinel.directives.some(({ args }) => args[0] === name)) continue;
+      sentinel.directives.push({ name: "sentinel", args: [name, "yes"], origin });
+    }
+  }
+}
+
+/** Reports entries under `redis.nodes` or `sentinel.nodes` that name no node of the cluster. */
+export function checkNodeNames(
+  kind: "redis" | "sentinel",
+  ids: string[],
+  nodes: Record<string, unknown>,
+  problems: ProblemCollector,
+): void {
+  if (problems.hasError(kind === "redis" ? "redis.replicas" : "sentinel.count")) return;
+  const otherKindPattern = kind === "redis" ? /^redis-sentinel-/ : /^redis-(?:master$|slave-|\d+$)/;
+  for (const id of Object.keys(nodes)) {
+    if (ids.includes(id)) continue;
+    const otherSectionHint = `set it under ${kind === "redis" ? "sentinel" : "redis"}.nodes`;
+    const hint = otherKindPattern.test(id)
+      ? otherSectionHint
+      : (formatTypoSuggestion(id, ids) ?? `the nodes are ${formatIdList(ids)}`);
+    problems.error(`${kind}.nodes.${id}`, "is not a node of this cluster", { atKey: true, hint });
+  }
+}
+
+function formatIdList(ids: string[]): string {
+  return ids.length <= 2 ? ids.join(" and ") : `${ids.slice(0, 2).join(", ")} … ${ids.at(-1)}`;
+}

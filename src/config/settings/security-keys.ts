@@ -1,0 +1,237 @@
+import { join } from "node:path";
+import * as z from "zod";
+import { nullableKey, keyWithDefault, fileKey, plainKey, type ConfigKey, type SettingRow } from "../config-keys.ts";
+import type { ProblemCollector } from "../config-problems.ts";
+import { optionalSection, defineSection, switchableSection, type ResolvedValues } from "./config-sections.ts";
+import {
+  AUTH_MODES,
+  CLIENT_CERT_MODES,
+  describeSecretSource,
+  type AuthMode,
+  type ClientCertMode,
+  type SecretSource,
+  type SecuritySettings,
+  type TlsSettings,
+} from "./security-settings.ts";
+import { mustError, enumSchema, onOffSchema, stringSchema } from "../value-schemas.ts";
+import { DEFAULT_APPLICATION_ACL, DEFAULT_COMMANDS_RULE } from "../acl-users.ts";
+import type { ValueResolver } from "../value-resolver.ts";
+
+/** The settings that `security: on` and `security: off` expand to. */
+const SHORTHANDS = {
+  on: { auth: "acl", tls: "on" },
+  off: { auth: "off", tls: "off" },
+} as const;
+
+function stringListKey(description: string, pattern: RegExp, fallback: string[]): ConfigKey<string[]> {
+  return plainKey(
+    () => z.array(stringSchema(description, pattern), mustError(`be a list: ${description}`)),
+    fallback,
+    undefined,
+    (items) => items.join(" "),
+  );
+}
+
+function commandSchema() {
+  const message = mustError("be a command");
+  return z.string(message).min(1, message);
+}
+
+const APPLICATION_USER_NAME =
+  /^(?!(?:default|operator|replication|sentinel|exporter|backup)$)[A-Za-z][\w-]{0,63}$/;
+
+const applicationSection = defineSection(
+  {
+    name: keyWithDefault(
+      () => stringSchema("letters, digits, - or _, and no name of Vedette's own", APPLICATION_USER_NAME),
+      DEFAULT_APPLICATION_ACL.name,
+      "The application's user name",
+    ),
+    keys: stringListKey("a pattern of keys without spaces", /^[^\s"'\\]+$/, DEFAULT_APPLICATION_ACL.keys),
+    channels: stringListKey(
+      "a pattern of channels without spaces",
+      /^[^\s"'\\]+$/,
+      DEFAULT_APPLICATION_ACL.channels,
+    ),
+    commands: stringListKey(
+      "a rule such as +@default, +sort or -script|load",
+      /^[+-]@?[a-z][a-z0-9_|.-]*$/i,
+      DEFAULT_APPLICATION_ACL.commands,
+    ),
+  },
+  "The application's permissions with auth: acl",
+);
+
+/**
+ * The keys of the `security` section. An unset key resolves to null, and its effective value is derived from
+ * the other keys.
+ */
+const KEYS = {
+  auth: nullableKey(
+    () => enumSchema(AUTH_MODES),
+    "Whether clients, replicas and Sentinels must say who they are; off",
+  ),
+  passwordFile: fileKey("Holds the password of all nodes and Sentinels, with acl the application's"),
+  passwordEnv: nullableKey(
+    () => stringSchema("the name of an environment variable", /^[A-Za-z_]\w*$/),
+    "The variable that holds it",
+  ),
+  passwordCommand: nullableKey(commandSchema, "Prints it, such as: pass show redis"),
+  application: optionalSection(applicationSection),
+  tls: nullableKey(onOffSchema, "Everything speaks TLS, and nothing else; off"),
+  clientCertificates: nullableKey(
+    () => enumSchema(CLIENT_CERT_MODES),
+    "Whether clients show a certificate, too; optional, and off with your own",
+  ),
+  certificates: optionalSection(
+    defineSection(
+      {
+        ca: fileKey("The authority that all certificates are checked against"),
+        cert: fileKey("The certificate of every node and Sentinel"),
+        key: fileKey("Its key"),
+      },
+      "Your own, in place of those that are made",
+    ),
+  ),
+};
+
+const securitySection = defineSection(KEYS);
+type SecurityInput = ResolvedValues<typeof KEYS>;
+
+const switchableSecurity = switchableSection(
+  securitySection,
+  "off",
+  "Authentication and encryption; on is users and TLS; off; docs/security.md",
+);
+
+/** The `security` key. The paths of generated secrets that it returns are relative to the state directory. */
+export const SECURITY_KEY: ConfigKey<SecuritySettings> = {
+  createSchema: () => switchableSecurity.createSchema(),
+  read: readSecurity,
+  toRows: listSecurityRows,
+};
+
+/**
+ * Resolves the `security` section. Setting a password source enables authentication, and enabling
+ * authentication without a source generates a password.
+ */
+function readSecurity(raw: unknown, _path: string, values: ValueResolver): SecuritySettings {
+  const { problems } = values;
+  const shorthand = raw === "on" || raw === "off" ? SHORTHANDS[raw] : null;
+  const origin = shorthand === null ? undefined : values.getFileOrigin("security");
+  const settings = securitySection.read(shorthand === null ? raw : {}, "security", values);
+  const [first, second] = (["passwordFile", "passwordEnv", "passwordCommand"] as const).filter(
+    (sourceKey) => settings[sourceKey] !== null,
+  );
+  if (first !== undefined && second !== undefined)
+    problems.error(`security.${second}`, `is a second place for the password, beside ${first}`, {
+      hint: "keep one of them",
+    });
+  if (first !== undefined && settings.auth === "off")
+    problems.error("security.auth", `is off, and security.${first} names a password`, {
+      hint: `remove ${first}, or set auth: password`,
+    });
+  const defaultAuth = shorthand?.auth ?? (first === undefined ? "off" : "password");
+  const auth = settings.auth ?? values.resolve<AuthMode>("security.auth", undefined, defaultAuth, origin);
+  const tls =
+    settings.tls ?? values.resolve<"on" | "off">("security.tls", undefined, shorthand?.tls ?? "off", origin);
+  if (settings.application !== null && auth !== "acl")
+    problems.error("security.application", `says what a user may do, and auth is ${auth}`, {
+      hint: "set auth: acl, or remove it",
+    });
+  const rules = settings.application ?? DEFAULT_APPLICATION_ACL;
+  const path = join("secrets", auth === "acl" ? rules.name : "password");
+  const generated: SecretSource | null = auth === "off" ? null : { from: "generated", path };
+  return {
+    auth,
+    password: getPasswordSource(settings) ?? generated,
+    application: {
+      ...rules,
+      commands: rules.commands.flatMap((rule) =>
+        rule.toLowerCase() === DEFAULT_COMMANDS_RULE ? DEFAULT_APPLICATION_ACL.commands : [rule],
+      ),
+    },
+    tls: resolveTlsSettings(settings, tls === "on", problems),
+  };
+}
+
+function getPasswordSource({
+  passwordFile,
+  passwordEnv,
+  passwordCommand,
+}: SecurityInput): SecretSource | null {
+  if (passwordFile !== null) return { from: "file", path: passwordFile };
+  if (passwordEnv !== null) return { from: "environment", name: passwordEnv };
+  return passwordCommand === null ? null : { from: "command", command: passwordCommand };
+}
+
+function resolveTlsSettings(
+  settings: SecurityInput,
+  isEnabled: boolean,
+  problems: ProblemCollector,
+): TlsSettings | null {
+  const providedFiles = resolveProvidedFiles(settings, problems);
+  if (isEnabled)
+    return {
+      clients: resolveClientCertMode(settings.clientCertificates, providedFiles, problems),
+      providedFiles,
+      dir: "tls",
+    };
+  for (const key of ["clientCertificates", "certificates"] as const)
+    if (settings[key] !== null)
+      problems.error(`security.${key}`, "is about TLS, which is off", { hint: "set tls: on, or remove it" });
+  return null;
+}
+
+/**
+ * Returns the effective client certificate mode. With user-provided certificates, `optional` becomes `off`.
+ *
+ * Nodes are clients of each other, and public CAs issue server-only certificates. A node that requests client
+ * certificates would reject those, at the latest after a renewal. The `optional` mode blocks no client, so
+ * nothing is lost.
+ */
+function resolveClientCertMode(
+  configured: ClientCertMode | null,
+  providedFiles: TlsSettings["providedFiles"],
+  problems: ProblemCollector,
+): ClientCertMode {
+  if (providedFiles === null) return configured ?? "optional";
+  if (configured === "optional")
+    problems.info("security.clientCertificates", "is as off with certificates of your own", {
+      hint: "nodes would refuse one another's if they were issued for servers alone; required is possible with others",
+    });
+  return configured === "required" ? configured : "off";
+}
+
+function resolveProvidedFiles(
+  { certificates }: SecurityInput,
+  problems: ProblemCollector,
+): TlsSettings["providedFiles"] {
+  if (certificates === null) return null;
+  const { ca, cert, key } = certificates;
+  if (ca !== null && cert !== null && key !== null) return { ca, cert, key };
+  const missing = (["ca", "cert", "key"] as const).filter((part) => certificates[part] === null);
+  problems.error("security.certificates", `has no ${missing.join(" and no ")}`, {
+    hint: "name ca, cert and key; without certificates they are made",
+  });
+  return null;
+}
+
+/** Returns the `vedette config show` rows for authentication and TLS. */
+function listSecurityRows({ auth, password, application: rules, tls }: SecuritySettings): SettingRow[] {
+  const providedFiles = Object.entries(tls?.providedFiles ?? {});
+  return [
+    ["security.auth", auth],
+    [getPasswordKey(password), describeSecretSource(password)],
+    ...(auth === "acl" ? applicationSection.toRows(rules, "security.application") : []),
+    ["security.tls", tls === null ? "off" : "on"],
+    ...(tls === null ? [] : [["security.clientCertificates", tls.clients] satisfies SettingRow]),
+    ...providedFiles.map(([part, path]): SettingRow => [`security.certificates.${part}`, path]),
+  ];
+}
+
+/** Returns the configuration key that corresponds to a password source. */
+function getPasswordKey(source: SecretSource | null): string {
+  if (source?.from === "environment") return "security.passwordEnv";
+  return source?.from === "command" ? "security.passwordCommand" : "security.passwordFile";
+}

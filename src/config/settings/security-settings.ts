@@ -1,0 +1,101 @@
+import { basename, join } from "node:path";
+import type { ApplicationAcl } from "../acl-users.ts";
+
+export const AUTH_MODES = ["off", "password", "acl"] as const;
+export type AuthMode = (typeof AUTH_MODES)[number];
+
+/** The client certificate modes, which correspond to `tls-auth-clients` no, optional and yes. */
+export const CLIENT_CERT_MODES = ["off", "optional", "required"] as const;
+export type ClientCertMode = (typeof CLIENT_CERT_MODES)[number];
+
+/** The source of a secret. Paths are absolute. */
+export type SecretSource =
+  | { from: "file"; path: string }
+  /** Generated once by `vedette up` and stored in the state directory. */
+  | { from: "generated"; path: string }
+  | { from: "environment"; name: string }
+  /** The first line of the command's output. The command runs in the directory of the configuration file. */
+  | { from: "command"; command: string };
+
+/** The absolute paths of the PEM files for TLS. */
+export interface TlsFiles {
+  ca: string;
+  cert: string;
+  key: string;
+}
+
+export interface TlsSettings {
+  clients: ClientCertMode;
+  /**
+   * The user-provided certificate, shared by all nodes and Vedette's own clients; null if each gets a
+   * generated certificate.
+   */
+  providedFiles: TlsFiles | null;
+  /** The Kubernetes Secret from which pods mount the certificate. Absent with other runtimes. */
+  secret?: { name: string; from: "user" | "vedette up" };
+  /** The absolute path of the directory for generated certificates. */
+  dir: string;
+}
+
+export interface SecuritySettings {
+  auth: AuthMode;
+  /**
+   * The source of the password that all nodes and Sentinels share or, with `acl`, of the application's
+   * password. Null if authentication is off.
+   */
+  password: SecretSource | null;
+  application: ApplicationAcl;
+  /** The TLS settings; null if nodes use plaintext. */
+  tls: TlsSettings | null;
+}
+
+/**
+ * Returns the paths of the TLS files for a node ID, or for `client`, which is Vedette's own client identity.
+ */
+export function getTlsFiles({ providedFiles, dir }: TlsSettings, identity: string): TlsFiles {
+  return (
+    providedFiles ?? {
+      ca: join(dir, "ca.crt"),
+      cert: join(dir, `${identity}.crt`),
+      key: join(dir, `${identity}.key`),
+    }
+  );
+}
+
+/**
+ * Describes where the user must replace a provided TLS file: its path, or its entry in a Kubernetes Secret.
+ */
+export function describeTlsFileLocation({ secret }: TlsSettings, file: string): string {
+  return secret === undefined ? file : `${basename(file)} of the Secret ${secret.name}`;
+}
+
+/**
+ * Returns the path of the file that holds a secret, for mounting it into a container; null if the secret is
+ * not in a file.
+ */
+export function getSecretFilePath(source: SecretSource | null): string | null {
+  return source?.from === "file" || source?.from === "generated" ? source.path : null;
+}
+
+/** Describes a secret's source for display, such as a path, `$REDIS_PASSWORD` or `pass show redis`. */
+export function describeSecretSource(source: SecretSource | null): string {
+  if (source === null) return "none";
+  if (source.from === "environment") return `$${source.name}`;
+  return source.from === "command" ? source.command : source.path;
+}
+
+/**
+ * Returns the security settings with the paths of generated passwords and certificates resolved against the
+ * state directory.
+ */
+export function resolveSecretPaths(
+  { password, tls, ...security }: SecuritySettings,
+  stateDir: string,
+): SecuritySettings {
+  return {
+    ...security,
+    password:
+      password?.from === "generated" ? { ...password, path: join(stateDir, password.path) } : password,
+    tls: tls && { ...tls, dir: join(stateDir, tls.dir) },
+  };
+}

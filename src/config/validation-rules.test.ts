@@ -1,0 +1,500 @@
+import { describe, expect, it } from "vitest";
+import { parseTestTopology, listTopologyProblems } from "../../test/support/topology-text.ts";
+import { ENGINE_IMAGES } from "./settings/default-images.ts";
+
+/** Invalid configurations: a label, the YAML text, and the prefix of each expected problem. */
+const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
+  ["a scalar", "hello", ["vedette.yaml must be a mapping of keys"]],
+  ["a list", "- a", ["vedette.yaml must be a mapping of keys"]],
+  ["broken YAML", "name: [a\n", ["vedette.yaml:2:1 not valid YAML"]],
+  ["tabs", "redis:\n\tport: 1\n", ["vedette.yaml:2:1 not valid YAML"]],
+  ["two documents", "name: a\n---\nname: b\n", ["vedette.yaml:2:1 holds more than one YAML document"]],
+  [
+    "a duplicate key",
+    "name: a\nname: b\n",
+    ["vedette.yaml:2:1 the same key is given twice; keep one of them"],
+  ],
+  ["a mapping as key", "? {a: 1}\n: 2\n", ["vedette.yaml:1:3 a key must be plain text"]],
+  ["an unknown alias", "name: a\nbind: *b\n", ["vedette.yaml:2:7 bind: refers to &b, which is not defined"]],
+  ["an unknown tag", "name: !x a\n", ["vedette.yaml:1:7 not valid YAML"]],
+  ["a prototype key", "__proto__: 1\n", ["vedette.yaml:1:1 __proto__: is not a key of vedette.yaml"]],
+  [
+    "a nested unknown key",
+    "sentinel:\n  downafter: 5s\n",
+    ['vedette.yaml:2:3 sentinel.downafter: is not a key of sentinel; did you mean "downAfter"?'],
+  ],
+  [
+    "an unknown key of a node",
+    "redis:\n  nodes:\n    redis-slave-1: { prot: 7000 }\n",
+    [
+      'vedette.yaml:3:22 redis.nodes.redis-slave-1.prot: is not a key of redis.nodes.redis-slave-1; did you mean "port"?',
+    ],
+  ],
+  [
+    "an unknown runtime",
+    "runtime: podman\n",
+    ['vedette.yaml:1:10 runtime: must be one of local, docker, kubernetes (found "podman")'],
+  ],
+  [
+    "a subnet with host bits set",
+    "runtime: docker\ndocker: { subnet: 10.1.2.0/22 }\n",
+    [
+      'vedette.yaml:2:19 docker.subnet: must begin where the network begins: 10.1.0.0/22 (found "10.1.2.0/22")',
+    ],
+  ],
+  [
+    "invalid Docker settings",
+    "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  images: { redis: redis }\n  cpus: 0\n  engine: keydb\n",
+    [
+      'vedette.yaml:3:11 docker.subnet: must be a private network from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
+      `vedette.yaml:4:20 docker.images.redis: must be the name of an image with its tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
+      "vedette.yaml:5:9 docker.cpus: must be a number of cores such as 0.5 or 2 (found 0)",
+      'vedette.yaml:6:11 docker.engine: must be one of redis, valkey (found "keydb")',
+    ],
+  ],
+  [
+    "a container memory limit that is too low for maxmemory",
+    "runtime: docker\nsize: small\ndocker: { memory: 1gb }\n",
+    [
+      'vedette.yaml:3:19 docker.memory: leaves too little room for redis-master, which has maxmemory 1gb (found "1gb"); 2176mb is safe while it saves',
+    ],
+  ],
+  [
+    "a data directory for containers",
+    "runtime: docker\nredis: { dataDir: /srv }\n",
+    ["vedette.yaml:2:19 redis.dataDir: has no meaning in containers: their data is in Docker's volumes"],
+  ],
+  [
+    "a duration without unit",
+    "sentinel:\n  downAfter: 5000\n",
+    ["vedette.yaml:2:14 sentinel.downAfter: must be a duration"],
+  ],
+  [
+    "an unknown unit",
+    "supervise:\n  window: 5 minutes\n",
+    ["vedette.yaml:2:11 supervise.window: must be a duration"],
+  ],
+  [
+    "a zero duration",
+    "sentinel: { failoverTimeout: 0s }\n",
+    ["vedette.yaml:1:30 sentinel.failoverTimeout: must be at least 1ms"],
+  ],
+  [
+    "a fraction of a millisecond",
+    "supervise: { window: 1.5ms }\n",
+    ["vedette.yaml:1:22 supervise.window: must be at least 1ms, in whole"],
+  ],
+  [
+    "a size with a fraction",
+    "logs: { maxSize: 1.5mb }\n",
+    ["vedette.yaml:1:18 logs.maxSize: must be a size"],
+  ],
+  [
+    "a zero size",
+    "logs: { maxSize: 0 }\n",
+    ["vedette.yaml:1:18 logs.maxSize: must be at least 1kb (found 0)"],
+  ],
+  [
+    "a port as text",
+    'redis: { port: "6379" }\n',
+    ['vedette.yaml:1:16 redis.port: must be a whole number from 1 to 65535 (found "6379")'],
+  ],
+  [
+    "no value",
+    "redis:\n  port:\n",
+    ["vedette.yaml:2:3 redis.port: must be a whole number from 1 to 65535 (found nothing)"],
+  ],
+  [
+    "too many replicas",
+    "redis: { replicas: 1e9 }\n",
+    ["vedette.yaml:1:20 redis.replicas: must be a whole number from 0 to 99"],
+  ],
+  [
+    "a non-boolean value",
+    "production: maybe\n",
+    ['vedette.yaml:1:13 production: must be true or false (found "maybe")'],
+  ],
+  [
+    "an unknown profile",
+    "profile: [cache, quick]\n",
+    ['vedette.yaml:1:18 profile[1]: must be one of cache, store, read-heavy, write-heavy (found "quick")'],
+  ],
+  ["an unknown size", "size: huge\n", ["vedette.yaml:1:7 size: must be one of dev, small, medium, large"]],
+  [
+    "conflicting profiles",
+    "profile: [store, cache]\n",
+    [
+      "vedette.yaml:1:10 profile: names profiles that contradict each other: store sets maxmemory-policy noeviction and cache",
+    ],
+  ],
+  [
+    "a path as name",
+    "name: ../../etc\n",
+    [
+      'vedette.yaml:1:7 name: must be letters, digits, dot, dash or underscore (at most 63), not starting with dot or dash (found "../../etc")',
+    ],
+  ],
+  ["a name with a slash", "name: a/b\n", ["vedette.yaml:1:7 name: must be"]],
+  ["a name with a newline", 'name: "a\\nb"\n', ["vedette.yaml:1:7 name: must be"]],
+  ["a name with a leading dot", "name: .a\n", ["vedette.yaml:1:7 name: must be"]],
+  [
+    "a name that is invalid in Docker",
+    "runtime: docker\nname: _shop\n",
+    [
+      'vedette.yaml:2:7 name: must begin with a letter or digit where nodes run in containers (found "_shop")',
+    ],
+  ],
+  ["a name with a leading dash", "name: -rf\n", ["vedette.yaml:1:7 name: must be"]],
+  ["a long name", `name: ${"x".repeat(64)}\n`, ["vedette.yaml:1:7 name: must be"]],
+  [
+    "a control character in a path",
+    'stateDir: "a\\nb"\n',
+    ["vedette.yaml:1:11 stateDir: must be the path of a directory"],
+  ],
+  [
+    "a bad address",
+    "announce: 10.0.0.256\n",
+    ['vedette.yaml:1:11 announce: must be an IP address or a host name (found "10.0.0.256")'],
+  ],
+  ["an empty bind", 'bind: " "\n', ["vedette.yaml:1:7 bind: must be an address or a list of addresses"]],
+  [
+    "an invalid bind address",
+    "bind: [127.0.0.1, 10.0.0.300]\n",
+    [
+      'vedette.yaml:1:19 bind[1]: must be an address or a list of addresses to listen on (found "10.0.0.300")',
+    ],
+  ],
+  [
+    "an unknown node",
+    "redis:\n  nodes:\n    redis-slave-4: {}\n",
+    [
+      'vedette.yaml:3:5 redis.nodes.redis-slave-4: is not a node of this cluster; did you mean "redis-slave-1"?',
+    ],
+  ],
+  [
+    "a Sentinel among the Redis nodes",
+    "redis: { nodes: { redis-sentinel-1: {} } }\n",
+    [
+      "vedette.yaml:1:19 redis.nodes.redis-sentinel-1: is not a node of this cluster; set it under sentinel.nodes",
+    ],
+  ],
+  [
+    "the same node twice",
+    "redis:\n  nodes:\n    redis-slave-1: {}\n    redis-slave-1: {}\n",
+    ["vedette.yaml:4:5 the same key is given twice"],
+  ],
+  [
+    "a duplicate port",
+    "redis:\n  nodes:\n    redis-slave-2: { port: 6380 }\n",
+    [
+      "vedette.yaml:3:28 redis.nodes.redis-slave-2.port: redis-slave-2 and redis-slave-1 have the same port (found 6380)",
+    ],
+  ],
+  [
+    "a port that conflicts with a Sentinel",
+    "redis: { port: 26381 }\n",
+    ["vedette.yaml:1:16 redis.port: redis-master and redis-sentinel-3 have the same port (found 26381)"],
+  ],
+  [
+    "ports above 65535",
+    "redis: { port: 65533 }\n",
+    ["vedette.yaml:1:16 redis.port: leaves no port for redis-slave-3: ports end at 65535 (found 65536)"],
+  ],
+  [
+    "a quorum larger than the number of Sentinels",
+    "sentinel: { count: 3, quorum: 4 }\n",
+    ["vedette.yaml:1:31 sentinel.quorum: is larger than the number of Sentinels (3) (found 4)"],
+  ],
+  [
+    "a quorum of zero",
+    "sentinel: { quorum: 0 }\n",
+    ["vedette.yaml:1:21 sentinel.quorum: must be a whole number from 1 to 99 (found 0)"],
+  ],
+  [
+    "writes that need more replicas than there are",
+    "redis: { replicas: 1, config: { min-replicas-to-write: 2 } }\n",
+    [
+      "vedette.yaml:1:56 redis.config.min-replicas-to-write: asks for 2 connected replicas before a write, and there are 1",
+    ],
+  ],
+  [
+    "the store profile without replicas",
+    "profile: store\nredis: { replicas: 0 }\n",
+    ["vedette.yaml:1:10 profile: asks for 1 connected replicas before a write, and there are 0"],
+  ],
+  [
+    "an unknown durability",
+    "durability: strong\n",
+    ['vedette.yaml:1:13 durability: must be one of async, fenced, confirmed (found "strong")'],
+  ],
+  [
+    "fenced durability without replicas",
+    "durability: fenced\nredis: { replicas: 0 }\n",
+    ["vedette.yaml:1:13 durability: asks for 1 connected replicas before a write, and there are 0"],
+  ],
+  [
+    "a directive that weakens the durability level",
+    "durability: confirmed\nredis: { config: { min-replicas-to-write: 1 } }\n",
+    [
+      "vedette.yaml:2:43 redis.config.min-replicas-to-write: takes back what durability: confirmed promises: it needs 2 (found 1)",
+    ],
+  ],
+  [
+    "per-node directives that disable fenced durability",
+    "durability: fenced\nredis:\n  nodes:\n    redis-master: { config: { min-slaves-to-write: 0 } }\n    redis-slave-1: { config: { min-replicas-max-lag: 0 } }\n",
+    [
+      "vedette.yaml:4:52 redis.nodes.redis-master.config.min-slaves-to-write: takes back what durability: fenced promises: it needs 1 (found 0)",
+      "vedette.yaml:5:54 redis.nodes.redis-slave-1.config.min-replicas-max-lag: takes back what durability: fenced promises: 0 switches min-replicas-to-write off (found 0)",
+    ],
+  ],
+  [
+    "confirmed writes under unequal priorities",
+    "durability: confirmed\nredis: { nodes: { redis-slave-2: { config: { replica-priority: 50 } } } }\n",
+    [
+      "vedette.yaml:2:64 redis.nodes.redis-slave-2.config.replica-priority: durability: confirmed needs the same replica-priority on every node; Sentinel",
+    ],
+  ],
+  [
+    "no promotable replica",
+    "redis: { config: { slave-priority: 0 } }\n",
+    ["vedette.yaml:1:36 redis.config.slave-priority: replica-priority 0 on every replica"],
+  ],
+  [
+    "only hidden replicas",
+    "redis: { config: { replica-announced: no } }\n",
+    ["vedette.yaml:1:39 redis.config.replica-announced: replica-announced: no on every replica means"],
+  ],
+  [
+    "a hidden node that may be promoted",
+    "redis: { nodes: { redis-slave-1: { config: { replica-announced: no, replica-priority: 5 } } } }\n",
+    ["vedette.yaml:1:87 redis.nodes.redis-slave-1.config.replica-priority: would have a node promoted that"],
+  ],
+  [
+    "maxclients too low for the cluster's own connections",
+    "redis: { config: { maxclients: 17 } }\n",
+    [
+      "vedette.yaml:1:32 redis.config.maxclients: maxclients leaves no room for clients: the cluster itself has up to 18",
+    ],
+  ],
+  [
+    "maxmemory-clients too low for the cluster's own connections",
+    "redis: { config: { maxmemory-clients: 100kb } }\n",
+    ["vedette.yaml:1:39 redis.config.maxmemory-clients: maxmemory-clients leaves no room for clients"],
+  ],
+  [
+    "a command renamed on only some nodes",
+    "redis: { nodes: { redis-slave-1: { config: { rename-command: HSET x } } } }\n",
+    [
+      "vedette.yaml:1:62 redis.nodes.redis-slave-1.config.rename-command: renames commands on redis-slave-1 alone",
+    ],
+  ],
+  [
+    "a down-after too short for the default ping period",
+    "sentinel: { downAfter: 1199ms }\n",
+    ['vedette.yaml:1:24 sentinel.downAfter: must be at least 1200ms (found "1199ms")'],
+  ],
+  [
+    "a down-after too short for a short ping period",
+    "sentinel: { downAfter: 499ms, periods: { ping: 300ms } }\n",
+    ['vedette.yaml:1:24 sentinel.downAfter: must be at least 500ms (found "499ms")'],
+  ],
+  [
+    "the fast profile's down-after with a long ping period",
+    "failover: fast\nsentinel: { periods: { ping: 900ms } }\n",
+    ['vedette.yaml:2:1 sentinel.downAfter: must be at least 1100ms (found "1s")'],
+  ],
+  [
+    "a ping period too short for the fast profile's INFO period",
+    "failover: fast\nsentinel: { periods: { ping: 100ms } }\n",
+    ['vedette.yaml:2:30 sentinel.periods.ping: must be at least 180ms (found "100ms")'],
+  ],
+  ["an unknown failover profile", "failover: faster\n", ["vedette.yaml:1:11 failover: must be one of"]],
+  [
+    "a down-after too short for a long ping period",
+    "sentinel: { downAfter: 2s, periods: { ping: 2s } }\n",
+    ['vedette.yaml:1:24 sentinel.downAfter: must be at least 2200ms (found "2s")'],
+  ],
+  [
+    "a ping period too short for the default INFO period",
+    "sentinel: { periods: { ping: 279ms } }\n",
+    ['vedette.yaml:1:30 sentinel.periods.ping: must be at least 280ms (found "279ms")'],
+  ],
+  [
+    "a ping period too short for a short INFO period",
+    "sentinel: { periods: { ping: 179ms, info: 500ms } }\n",
+    ['vedette.yaml:1:30 sentinel.periods.ping: must be at least 180ms (found "179ms")'],
+  ],
+  ...["0.0.0.0", '"::"', '"*"', "10.0.0.1", "db.example.org", '"-::*"', '"127.0.0.1 10.0.0.1"'].map(
+    (bind): [string, string, string[]] => [
+      `an open bind of ${bind}`,
+      `announce: 10.0.0.1\nbind: ${bind}\n`,
+      ["vedette.yaml:2:7 bind: can be reached from other machines without a password"],
+    ],
+  ),
+  [
+    "one node exposed without a password",
+    "sentinel:\n  nodes:\n    redis-sentinel-2:\n      bind: 10.0.0.1\n",
+    [
+      "vedette.yaml:4:13 sentinel.nodes.redis-sentinel-2.bind: can be reached from other machines without a password",
+    ],
+  ],
+  [
+    "a wildcard bind without an announce address",
+    "bind: 0.0.0.0\nsecurity: { passwordFile: p }\n",
+    ["vedette.yaml:1:7 bind: does not tell which address peers and clients should use"],
+  ],
+  [
+    "a wildcard announce address",
+    "announce: 0.0.0.0\n",
+    ["vedette.yaml:1:11 announce: does not tell which address peers and clients should use"],
+  ],
+  [
+    "an announce address that the node does not listen on",
+    "announce: 10.0.0.1\n",
+    ["vedette.yaml:1:11 announce: redis-master announces an address on which it does not listen"],
+  ],
+  [
+    "a backup directory inside the state directory",
+    "backupDir: .vedette/mymaster/backups\n",
+    ["vedette.yaml:1:12 backupDir: lies inside the cluster's state directory"],
+  ],
+  [
+    "a shared data directory",
+    "redis:\n  nodes:\n    redis-slave-1: { dataDir: d }\n    redis-slave-2: { dataDir: ./d }\n",
+    [
+      "vedette.yaml:4:31 redis.nodes.redis-slave-2.dataDir: is the directory of both redis-slave-1 and redis-slave-2",
+    ],
+  ],
+  [
+    "a data directory that contains the project",
+    "redis: { nodes: { redis-master: { dataDir: .. } } }\n",
+    ["vedette.yaml:1:44 redis.nodes.redis-master.dataDir: holds more than the node's data"],
+  ],
+  [
+    "protected mode in containers",
+    "runtime: docker\nredis: { config: { protected-mode: yes } }\n",
+    ["vedette.yaml:2:36 redis.config.protected-mode: keeps the nodes from each other"],
+  ],
+  [
+    "one Unix socket for all nodes",
+    "redis: { config: { unixsocket: /tmp/r.sock } }\n",
+    ["vedette.yaml:1:32 redis.config.unixsocket: is the same for redis-master and redis-slave-1"],
+  ],
+];
+
+describe("invalid configuration", () => {
+  it.each(INVALID_CONFIGS)("rejects %s", (_, text, expected) => {
+    const problems = listTopologyProblems(text);
+    expect(problems.map((problem, i) => problem.slice(0, expected[i]?.length ?? 80))).toEqual(expected);
+  });
+
+  it("reports all problems in file order and still checks the valid keys", () => {
+    const text = [
+      "nmae: x",
+      "bind: 0.0.0.0",
+      "sentinel:",
+      "  quorum: 5",
+      "  downAfter: 250ms",
+      "  periods: { ping: 100ms }",
+      "redis:",
+      "  port: many",
+      "  config:",
+      "    appendonly: often",
+      "    replicaof: no one",
+      "    dir: /tmp",
+      "  nodes:",
+      "    redis-slave-9: {}",
+    ].join("\n");
+    const keys = listTopologyProblems(text).map((line) => line.split(/[ :]+/).slice(1, 4).join(" "));
+    expect(keys).toEqual([
+      "1 1 nmae",
+      "2 7 bind",
+      "2 7 bind",
+      "4 11 sentinel.quorum",
+      "5 14 sentinel.downAfter",
+      "6 20 sentinel.periods.ping",
+      "8 9 redis.port",
+      "10 17 redis.config.appendonly",
+      "11 5 redis.config.replicaof",
+      "12 5 redis.config.dir",
+      "14 5 redis.nodes.redis-slave-9",
+    ]);
+  });
+
+  it("reports no follow-up errors from rules that depend on an invalid key", () => {
+    expect(listTopologyProblems("sentinel: { count: five, quorum: 5 }\n")).toHaveLength(1);
+    expect(listTopologyProblems("redis: { replicas: ten, nodes: { redis-slave-9: {} } }\n")).toHaveLength(1);
+  });
+});
+
+describe("advice", () => {
+  const listAdvice = (text: string) =>
+    parseTestTopology(text).advice.map((item) => `${item.level} ${item.key}: ${item.message}`);
+
+  it("gives no advice for the defaults", () => {
+    expect(listAdvice("")).toEqual([]);
+  });
+
+  it.each([
+    [
+      "redis: { config: { dual-channel-replication-enabled: yes } }",
+      "info redis.config.dual-channel-replication-enabled: makes every full sync fail on Valkey 9.1 while any hash field has a TTL",
+    ],
+    [
+      'security: { auth: acl, application: { commands: ["+@all", "-@admin", "-@dangerous", "+info"] } }',
+      "info security.application.commands: lets the application stop every node for good",
+    ],
+    [
+      'security: { auth: acl, application: { channels: ["orders:*", "*:*"] } }',
+      "info security.application.channels: lets the application move the master",
+    ],
+    [
+      "security: { auth: acl }\nredis: { config: { loadmodule: /a.so } }",
+      "info redis.config.loadmodule: adds commands that the application may not send yet",
+    ],
+    ["sentinel: { count: 1 }", "info sentinel.count: with one Sentinel the loss of one"],
+    ["sentinel: { count: 2 }", "info sentinel.count: with two Sentinels the loss of one"],
+    ["sentinel: { count: 4 }", "info sentinel.count: 4 Sentinels survive the loss of no more"],
+    [
+      "sentinel: { count: 5, quorum: 2 }",
+      "info sentinel.quorum: 2 of 5 Sentinels may call the master down, but a failover needs 3 votes",
+    ],
+    [
+      "sentinel: { quorum: 3 }",
+      "info sentinel.quorum: fewer than 3 reachable Sentinels never call the master down",
+    ],
+    [
+      "sentinel: { failoverTimeout: 3m }",
+      "info sentinel.failoverTimeout: after a failed attempt nobody tries again for 6m",
+    ],
+    ["redis: { replicas: 0 }", "info redis.replicas: without a replica nothing can take over"],
+    [
+      "redis: { nodes: { redis-slave-1: { config: { replica-priority: 10 } } } }",
+      "info redis.nodes: replicas have different priorities",
+    ],
+    [
+      'redis: { config: { appendonly: no, save: "" } }',
+      "info redis.config: with neither an append-only file nor snapshots every node",
+    ],
+    [
+      "durability: fenced\nredis: { replicas: 1 }",
+      "info durability: with one replica no write is accepted while any node is down",
+    ],
+    [
+      "durability: confirmed\nredis: { replicas: 1 }",
+      "info durability: with one replica no write is accepted while any node is down",
+    ],
+    ["production: true", "info production: at maxmemory allkeys-lru evicts keys"],
+    [
+      "security: { passwordFile: p }\nbind: 10.0.0.1\nredis: { nodes: { redis-slave-1: { bind: [127.0.0.1, 10.0.0.1], announce: 127.0.0.1 } } }",
+      "info redis.nodes.redis-slave-1.announce: redis-slave-1 is known by 127.0.0.1",
+    ],
+  ])("gives advice for %s", (text, expected) => {
+    expect(listAdvice(text).map((item) => item.slice(0, expected.length))).toEqual([expected]);
+  });
+
+  it("gives no advice for a production cluster with an explicit eviction policy", () => {
+    expect(listAdvice("production: true\nprofile: cache")).toEqual([]);
+    expect(listAdvice("production: true\nredis: { config: { maxmemory-policy: allkeys-lfu } }")).toEqual([]);
+  });
+});

@@ -1,0 +1,83 @@
+import type { ResolvedTopology } from "./topology.ts";
+import type { ProblemCollector } from "./config-problems.ts";
+import * as addresses from "./rules/address-rules.ts";
+import * as companions from "./rules/aux-service-rules.ts";
+import * as data from "./rules/data-rules.ts";
+import * as docker from "./rules/docker-rules.ts";
+import * as durability from "./rules/durability-rules.ts";
+import * as failover from "./rules/failover-rules.ts";
+import * as kubernetes from "./rules/kubernetes-rules.ts";
+import type { RuleContext, ValidationRule } from "./rules/validation-rule.ts";
+import * as security from "./rules/security-rules.ts";
+
+const RULES: ValidationRule[] = [
+  addresses.checkPortRange,
+  addresses.checkPortConflicts,
+  addresses.checkSocketConflicts,
+  addresses.checkExposedNodesRequireAuth,
+  addresses.checkWildcardAddresses,
+  addresses.checkAnnouncedAddresses,
+  failover.checkQuorumAttainable,
+  failover.checkSentinelCountAndQuorum,
+  failover.checkPromotableReplicas,
+  failover.checkClientLimits,
+  failover.checkMinDownAfter,
+  failover.checkMinPingPeriod,
+  failover.checkFailoverTimeoutLength,
+  data.checkMinReplicasAttainable,
+  durability.checkMinReplicasForDurability,
+  durability.checkConfirmedEqualPriorities,
+  durability.checkDurabilityReplicaCount,
+  data.checkRenamedCommandsMatch,
+  data.checkDualChannelReplication,
+  data.checkDirectoryOverlap,
+  data.checkPersistenceEnabled,
+  data.checkProductionEvictionPolicy,
+  data.checkPointInTimePrerequisites,
+  docker.checkDockerClusterName,
+  docker.checkContainerMemoryLimit,
+  docker.checkNoDataDirInDocker,
+  docker.checkContainerFilePaths,
+  docker.checkDockerProtectedMode,
+  kubernetes.checkKubernetesClusterName,
+  kubernetes.checkHostOnlyKeys,
+  kubernetes.checkKubernetesFeatureSupport,
+  kubernetes.checkKubernetesDownAfter,
+  security.checkManagedAclUsers,
+  security.checkManagedTlsDirectives,
+  security.checkHelloChannelAccess,
+  security.checkScriptDebugAccess,
+  security.checkModuleCommandAccess,
+  companions.checkExposedProxyRequiresAuth,
+  companions.checkProxyCheckInterval,
+  companions.checkExposedConsoleRequiresTls,
+  companions.checkAuxServicePorts,
+  companions.checkPrometheusDurations,
+  companions.checkAlertmanagerHasReceiver,
+  companions.checkPrometheusDependents,
+  companions.checkAlertThresholds,
+];
+
+/**
+ * Runs the cross-field validation rules on a resolved topology and adds their errors and advice to
+ * `problems`.
+ */
+export function checkTopologyRules(resolved: ResolvedTopology, problems: ProblemCollector): void {
+  const getSourceKey = (key: string) => {
+    const origin = resolved.origins.get(key);
+    return origin?.from === "file" ? origin.key : key;
+  };
+  for (const rule of RULES)
+    rule(resolved.topology, { problems, oncePerKey: createOncePerKeyReporter(problems), getSourceKey });
+}
+
+function createOncePerKeyReporter(problems: ProblemCollector): RuleContext["oncePerKey"] {
+  const reported = new Set<string | null>();
+  const reportOnce =
+    (level: "error" | "info"): ProblemCollector["error"] =>
+    (key, message, details) => {
+      if (!reported.has(key)) problems[level](key, message, details);
+      reported.add(key);
+    };
+  return { error: reportOnce("error"), info: reportOnce("info") };
+}

@@ -1,0 +1,87 @@
+import path from "node:path";
+import type { ProblemCollector } from "./config-problems.ts";
+import { parseDuration, parseSize } from "../base/units.ts";
+
+/** The origin of a setting's effective value, shown by `vedette config show`. */
+export type SettingOrigin =
+  | { from: "default" }
+  | { from: "size" | "profile" | "failover" | "durability"; name: string }
+  | { from: "derived"; reason: string }
+  /**
+   * If the value comes from an included file, `key` is the `include` key and `included` is the file and line.
+   */
+  | { from: "file"; key: string; line: number; column: number; included?: string };
+
+/** Resolves each setting from the configuration file, a preset or its default, and records the origin. */
+export class ValueResolver {
+  readonly origins = new Map<string, SettingOrigin>();
+  readonly #presets = new Map<string, { value: unknown; origin: SettingOrigin }>();
+
+  constructor(
+    private readonly baseDir: string,
+    readonly problems: ProblemCollector,
+  ) {}
+
+  /**
+   * Registers presets, by dotted key, that replace the defaults. Values from the file still take precedence.
+   */
+  addPresets(presets: Record<string, unknown>, origin: SettingOrigin): void {
+    for (const [key, value] of Object.entries(presets)) this.#presets.set(key, { value, origin });
+  }
+
+  resolve<T>(
+    key: string,
+    value: T | undefined,
+    fallback: T,
+    fallbackOrigin: SettingOrigin = { from: "default" },
+  ): T {
+    const preset = this.#presets.get(key);
+    if (value === undefined && preset !== undefined) {
+      this.origins.set(key, preset.origin);
+      return preset.value as T;
+    }
+    this.origins.set(key, value === undefined ? fallbackOrigin : this.getFileOrigin(key));
+    return value ?? fallback;
+  }
+
+  /** Resolves a duration to ms. Reports an error unless it is a positive integer number of ms. */
+  resolveDuration(key: string, value: string | undefined, fallback: number): number {
+    const ms = value === undefined ? undefined : (parseDuration(value) ?? undefined);
+    if (value !== undefined && (ms === undefined || ms < 1)) {
+      this.problems.error(key, "must be at least 1ms, in whole milliseconds", { found: value });
+    }
+    return this.resolve(key, ms === 0 ? undefined : ms, fallback);
+  }
+
+  /** Resolves a size to bytes. Reports an error if it is less than 1kb. */
+  resolveSize(key: string, value: string | number | undefined, fallback: number): number {
+    const bytes = value === undefined ? undefined : (parseSize(String(value)) ?? undefined);
+    if (value !== undefined && (bytes === undefined || bytes < 1024)) {
+      this.problems.error(key, "must be at least 1kb", { found: value });
+    }
+    return this.resolve(key, bytes, fallback);
+  }
+
+  /** Resolves a path to an absolute one, relative to the configuration file's directory. */
+  resolvePath(key: string, value: string | undefined, fallback: string): string {
+    return path.resolve(this.baseDir, this.resolve(key, value, fallback));
+  }
+
+  resolveOptionalPath(key: string, value: string | undefined): string | null {
+    return value === undefined ? null : this.resolvePath(key, value, "");
+  }
+
+  getFileOrigin(key: string): SettingOrigin {
+    const position = this.problems.positions.keys.get(key) ?? { line: 1, column: 1 };
+    return { from: "file", key, ...position };
+  }
+
+  /**
+   * Returns the origin of a value that is inherited from another key: that key's position if the file sets
+   * it, otherwise a derived origin.
+   */
+  getInheritedOrigin(key: string, reason: string): SettingOrigin {
+    const origin = this.origins.get(key);
+    return origin?.from === "file" ? origin : { from: "derived", reason };
+  }
+}

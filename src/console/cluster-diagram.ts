@@ -1,0 +1,119 @@
+import prettyBytes from "pretty-bytes";
+import { html } from "hono/html";
+import { predictNextMaster } from "../cluster/failover-forecast.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { formatNodeOrAddress } from "../cluster/cluster-view.ts";
+import { usesBridgeNetwork, type NodeId, type Topology } from "../config/topology.ts";
+import { describeUnresponsiveNode, type UnresponsiveNode } from "./cluster-poller.ts";
+import type { Html } from "../html/html.ts";
+
+/** The maximum number of boxes in one row. With more, the node names would be too small to read. */
+const MAX_BOXES_PER_ROW = 5;
+
+/** The content of a node's box in the cluster diagram. */
+interface NodeBox {
+  node: string;
+  tone: "good" | "poor" | "bad" | "sentinel";
+  statusText: string;
+  /** The node's host. Null unless the cluster spans several hosts. */
+  hostLabel: string | null;
+}
+
+/**
+ * Renders the replication tree with each replica's lag, next to the Sentinels and the master that each one
+ * reports.
+ *
+ * The stylesheet draws the links: as a row below the master if there is enough space, otherwise as a tree.
+ */
+export function renderClusterDiagram(
+  topology: Topology,
+  snapshot: Snapshot,
+  unresponsive: readonly UnresponsiveNode[],
+): Html {
+  const { nodes, sentinels, master, quorum } = snapshot;
+  const masterNode = nodes.find(({ node }) => node === master?.node) ?? null;
+  const others = nodes.filter((each) => each !== masterNode);
+  const hasManyNodes = Math.max(others.length, sentinels.length) > MAX_BOXES_PER_ROW;
+  const hosts = new Set([...nodes, ...sentinels].map(({ host }) => host));
+  const isMultiHost = hosts.size > 1 && !usesBridgeNetwork(topology);
+  const getHostLabel = ({ host }: { host: string }) => (isMultiHost ? host : null);
+  const failoverCandidate = predictNextMaster(topology, snapshot);
+  const toNodeBox = (status: RedisStatus): NodeBox => ({
+    node: status.node,
+    tone: getNodeTone(status),
+    statusText: describeNodeState(status, status === masterNode, failoverCandidate),
+    hostLabel: getHostLabel(status),
+  });
+  const masterBox: NodeBox =
+    masterNode === null
+      ? {
+          node: master === null ? "no master" : formatNodeOrAddress(topology, master),
+          tone: master === null ? "bad" : "sentinel",
+          statusText: master === null ? "the Sentinels name none" : "master, and no node of this cluster",
+          hostLabel: master === null ? null : getHostLabel(master),
+        }
+      : toNodeBox(masterNode);
+  return html`<div class="${hasManyNodes ? "cluster many" : "cluster"}">
+    <div class="copies">
+      ${renderNodeBox(masterBox, unresponsive)}
+      <ul>
+        ${others.map(
+          (replica) =>
+            html`<li class="${isLinked(replica) ? "" : "broken"}">
+              <small>${formatLag(replica)}</small>
+              ${renderNodeBox(toNodeBox(replica), unresponsive)}
+            </li>`,
+        )}
+      </ul>
+    </div>
+    <div class="votes">
+      <p>${quorum.reachable} of ${sentinels.length} Sentinels answer, ${quorum.needed} needed</p>
+      <ul>
+        ${sentinels.map((sentinel) => {
+          const reportedMaster =
+            sentinel.master === null ? "nobody" : formatNodeOrAddress(topology, sentinel.master);
+          const statusText = sentinel.up ? `names ${reportedMaster}` : "does not answer";
+          return html`<li>
+            ${renderNodeBox({ node: sentinel.node, tone: sentinel.up ? "sentinel" : "bad", statusText, hostLabel: getHostLabel(sentinel) }, unresponsive)}
+          </li>`;
+        })}
+      </ul>
+    </div>
+  </div>`;
+}
+
+function getNodeTone({ state, fenced, link }: RedisStatus): NodeBox["tone"] {
+  if (state !== "up" || fenced) return "bad";
+  return link === null || link === "up" ? "good" : "poor";
+}
+
+function describeNodeState(
+  { node, state, fenced, link, role }: RedisStatus,
+  isMaster: boolean,
+  failoverCandidate: NodeId | null,
+): string {
+  if (state !== "up") return state;
+  if (isMaster) return fenced ? "master, refuses writes" : "master";
+  if (role !== "replica") return "master, and not the named one";
+  if (link !== "up") return link === "sync" ? "replica, copies all data" : "replica without a link";
+  return node === failoverCandidate ? "replica, next in line" : "replica";
+}
+
+const isLinked = ({ state, link }: RedisStatus): boolean => state === "up" && link === "up";
+
+function formatLag(status: RedisStatus): string {
+  if (!isLinked(status)) return "no copy";
+  return status.lagBytes === null ? "copies" : `${prettyBytes(status.lagBytes)} behind`;
+}
+
+function renderNodeBox(
+  { node, tone, statusText, hostLabel }: NodeBox,
+  unresponsive: readonly UnresponsiveNode[],
+): Html {
+  const pendingReply = unresponsive.find((each) => each.node === node);
+  return html`<div class="box ${pendingReply === undefined ? tone : "poor"}">
+    <b>${node}</b>
+    <span>${pendingReply === undefined ? statusText : describeUnresponsiveNode(pendingReply)}</span>
+    ${hostLabel === null ? null : html`<span>${hostLabel}</span>`}
+  </div>`;
+}

@@ -1,0 +1,351 @@
+import { beforeEach, expect, it } from "vitest";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import type { Clock } from "../base/clock.ts";
+import { evaluateFindings } from "../cluster/evaluate-findings.ts";
+import { createConsoleApp } from "./console-app.ts";
+import { EventFeed } from "./event-feed.ts";
+import { CONSOLE_LIMITS } from "./console-limits.ts";
+import { statusResponseSchema } from "./openapi.ts";
+import type { JobRequest } from "./jobs.ts";
+import type { ClusterWatcher } from "./cluster-watcher.ts";
+import { MAX_SESSIONS } from "./sessions.ts";
+
+const { topology, snapshot } = buildDefaultCluster();
+const ORIGIN = "http://localhost:6500";
+
+let now: number;
+let sleepsMs: number[];
+let password: string;
+let startedJobs: { job: JobRequest; by: string; isConfirmed: boolean }[];
+
+beforeEach(() => {
+  [now, sleepsMs, password, startedJobs] = [FIXTURE_NOW, [], "secret-1", []];
+});
+
+const clock: Clock = {
+  now: () => now,
+  monotonic: () => now,
+  sleep: async (ms) => void sleepsMs.push(ms),
+};
+
+function createApp(bind = "127.0.0.1", auth: "off" | "acl" = "off", overrides: Partial<ClusterWatcher> = {}) {
+  const view = {
+    snapshot,
+    findings: evaluateFindings(topology, snapshot),
+    writes: { ok: true, reason: null, since: null, latencyMs: 1 },
+    history: [],
+    failovers: null,
+    clients: null,
+    backups: null,
+    getMetrics: () => null,
+    loadCount: 0,
+    unresponsive: [],
+    writeLatencyMs: 1,
+  };
+  const deps = {
+    settings: { bind, port: 6500 },
+    tls: null,
+    password: () => password,
+    linkToken: () => `link-${password}`,
+    jobRunner: {
+      preview: async () => ({
+        output: "would move it",
+        question: { text: "Move it?", answer: "name" } as const,
+      }),
+      start: (job: JobRequest, by: string, isConfirmed: boolean) => {
+        startedJobs.push({ job, by, isConfirmed });
+        return "1-switchover";
+      },
+      find: () => null,
+      listRecent: () => [],
+    },
+    runCli: async () => "",
+    readFindingsDoc: () => "",
+  };
+  const watcher = {
+    getView: async () => view,
+    follow: async function* () {},
+    renderCached: async () => "",
+    events: async function* () {},
+    getKeyPrefixes: async () => ({ node: "redis-slave-1", sampled: 0, prefixes: [] }),
+    getMonthReport: async () => null,
+  };
+  return createConsoleApp(
+    { topology: { ...topology, security: { ...topology.security, auth } }, clock },
+    deps,
+    {
+      ...watcher,
+      ...overrides,
+    },
+  );
+}
+
+type App = ReturnType<typeof createApp>;
+
+function post(app: App, path: string, form: Record<string, string>, headers: Record<string, string> = {}) {
+  const body = new URLSearchParams(form);
+  return app.request(`${ORIGIN}${path}`, { method: "POST", body, headers: { origin: ORIGIN, ...headers } });
+}
+
+const getCookie = (response: Response) => response.headers.get("set-cookie")?.split(";")[0] ?? "";
+const getFormField = (page: string, name: string) =>
+  new RegExp(`name="${name}" value="([^"]*)"`).exec(page)?.[1] ?? "";
+
+async function logIn(app: App): Promise<string> {
+  const response = await post(app, "/login", { name: "Anna", password, to: "/order/switchover" });
+  expect([response.status, response.headers.get("location")]).toEqual([303, "/order/switchover"]);
+  expect(response.headers.get("set-cookie")).toMatch(/HttpOnly; SameSite=Strict$/);
+  return getCookie(response);
+}
+
+it("allows anonymous reads on loopback, and otherwise requires a login except for health checks", async () => {
+  expect((await createApp().request(`${ORIGIN}/`)).status).toBe(200);
+  const exposed = createApp("0.0.0.0");
+  const codes = await Promise.all(
+    ["/", "/api/status", "/liveness", "/readiness", "/primary/redis-master", "/orders"].map(
+      async (path) => (await exposed.request(`${ORIGIN}${path}`)).status,
+    ),
+  );
+  expect(codes).toEqual([302, 401, 200, 200, 200, 302]);
+  expect((await exposed.request(`${ORIGIN}/look/guessed`)).status).toBe(403);
+  const linkResponse = await exposed.request(`${ORIGIN}/look/link-${password}`);
+  const cookie = getCookie(linkResponse);
+  expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(200);
+  // The share link is read-only and expires when the password changes.
+  expect(
+    (await exposed.request(`${ORIGIN}/order/stop`, { headers: { cookie } })).headers.get("location"),
+  ).toBe("/login?to=%2Forder%2Fstop");
+  password = "secret-2";
+  expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(302);
+});
+
+it("explains the error for an unknown page, an expired link and a cross-site request", async () => {
+  const app = createApp();
+  const headers = { accept: "text/html" };
+  const fetchText = async (path: string, init: RequestInit = {}) => {
+    const response = await app.request(`${ORIGIN}${path}`, { headers, ...init });
+    return `${response.status} ${(await response.text()).replaceAll(/<[^>]+>|\s+/g, " ").replaceAll(/ +/g, " ")}`;
+  };
+  expect(await fetchText("/nowhere")).toMatch(
+    /^404 .*There is no such page.*link is wrong.*Back to the cluster/,
+  );
+  expect(await fetchText("/finding/NONE")).toMatch(/^404 .*There is no such page/);
+  expect(await fetchText("/report?month=13")).toMatch(/^400 .*There is no such month .*\?month=2026-12/);
+  expect(await fetchText("/look/old")).toMatch(/^403 .*This link is over.*vedette console/);
+  const crossSiteHeaders = {
+    ...headers,
+    origin: "https://evil.example",
+    "content-type": "application/x-www-form-urlencoded",
+  };
+  expect(await fetchText("/login", { method: "POST", headers: crossSiteHeaders, body: "" })).toMatch(
+    /^403 .*was not taken.*own address/,
+  );
+  expect(
+    await fetchText("/order/stop", {
+      method: "POST",
+      headers: { ...headers, origin: ORIGIN },
+      body: new URLSearchParams(),
+    }),
+  ).toMatch(/^403 .*Nothing was done.*log in.*again/);
+});
+
+it("hides job links from share-link sessions only", async () => {
+  const app = createApp();
+  const hasJobLinks = async (headers: Record<string, string>) =>
+    /href="\/order\//.test(await (await app.request(`${ORIGIN}/`, { headers })).text());
+  expect(await hasJobLinks({})).toBe(true);
+  const cookie = getCookie(await app.request(`${ORIGIN}/look/link-${password}`));
+  expect(await hasJobLinks({ cookie })).toBe(false);
+});
+
+it("delays failed logins exponentially and accepts the correct password immediately", async () => {
+  const app = createApp();
+  for (let i = 0; i < 8; i++) expect((await post(app, "/login", { password: "guess" })).status).toBe(401);
+  expect(sleepsMs).toEqual([250, 500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
+  await logIn(app);
+  expect(sleepsMs).toHaveLength(8);
+});
+
+it("does not redirect to another site after login", async () => {
+  for (const to of ["//evil.example", "https://evil.example", "/\\evil.example"]) {
+    const response = await post(createApp(), "/login", { name: "Anna", password, to });
+    expect(response.headers.get("location")).toBe("/");
+  }
+});
+
+it("starts a job only after its preview was shown and the cluster name was confirmed", async () => {
+  const app = createApp();
+  const headers = { cookie: await logIn(app) };
+  const token = getFormField(
+    await (await app.request(`${ORIGIN}/order/switchover`, { headers })).text(),
+    "token",
+  );
+  const form = { token, to: "redis-slave-1", reason: "new disk" };
+  const shown = getFormField(await (await post(app, "/order/switchover", form, headers)).text(), "shown");
+  expect(shown).not.toBe("");
+  await post(app, "/order/switchover", { ...form, shown, sure: "another" }, headers);
+  await post(app, "/order/switchover", { ...form, shown: "something else", sure: topology.name }, headers);
+  expect(startedJobs).toEqual([]);
+  const response = await post(app, "/order/switchover", { ...form, shown, sure: topology.name }, headers);
+  expect([response.status, response.headers.get("location")]).toEqual([303, "/orders/1-switchover"]);
+  expect(startedJobs).toEqual([
+    {
+      job: expect.objectContaining({ args: ["switchover", "--to", "redis-slave-1", "--reason=new disk"] }),
+      by: "Anna",
+      isConfirmed: true,
+    },
+  ]);
+});
+
+it("rejects a job request that is cross-site, lacks the form token or has no valid session", async () => {
+  const app = createApp();
+  const cookie = await logIn(app);
+  const token = getFormField(
+    await (await app.request(`${ORIGIN}/order/stop`, { headers: { cookie } })).text(),
+    "token",
+  );
+  const postStop = async (form: Record<string, string>, headers = {}) =>
+    (await post(app, "/order/stop", { node: "redis-slave-1", ...form }, { cookie, ...headers })).status;
+  expect(await postStop({ token })).toBe(200);
+  expect(await postStop({ token }, { origin: "https://evil.example" })).toBe(403);
+  expect(await postStop({})).toBe(403);
+  expect(await postStop({ token }, { cookie: "" })).toBe(403);
+  const forged = `${cookie}x`;
+  expect(await postStop({ token }, { cookie: forged })).toBe(403);
+  now += 12 * 3_600_000;
+  expect(await postStop({ token })).toBe(403);
+  expect(startedJobs).toEqual([]);
+});
+
+it("keeps the API routes and the OpenAPI description consistent", async () => {
+  const app = createApp();
+  const spec = (await (await app.request(`${ORIGIN}/openapi.json`)).json()) as { paths: object };
+  const status = await app.request(`${ORIGIN}/api/status`);
+  expect(statusResponseSchema.parse(await status.json()).master?.node).toBe("redis-master");
+  const paths = Object.keys(spec.paths).map((path) => path.replaceAll(/\{(\w+)\}/g, ":$1"));
+  const routes = app.routes.filter(({ method }) => method === "GET").map(({ path }) => path);
+  expect(routes).toEqual(expect.arrayContaining(paths));
+  expect(paths).toEqual(expect.arrayContaining(routes.filter((path) => path.startsWith("/api/"))));
+  const head = await app.request(`${ORIGIN}/primary/redis-slave-1`, { method: "HEAD" });
+  expect([head.status, await head.text()]).toEqual([503, ""]);
+});
+
+const getStatus = async (app: App, path: string, cookie = "") =>
+  (await app.request(`${ORIGIN}${path}`, { headers: { cookie } })).status;
+const openLink = async (app: App) => getCookie(await app.request(`${ORIGIN}/look/link-${password}`));
+
+it("with authentication on, serves only health checks and the login page anonymously, also on loopback", async () => {
+  const app = createApp("127.0.0.1", "acl");
+  const paths = new Set(app.routes.filter(({ method }) => method === "GET").map(({ path }) => path));
+  const served: string[] = [];
+  for (const path of paths) if (![302, 401].includes(await getStatus(app, path))) served.push(path);
+  expect(served.toSorted()).toEqual([
+    "/favicon.ico",
+    "/live.js",
+    "/liveness",
+    "/login",
+    "/look/:token",
+    "/primary/:node",
+    "/readiness",
+    "/replica/:node",
+    "/style.css",
+  ]);
+});
+
+it("shows key prefixes after a password login, but not with the share link", async () => {
+  const app = createApp("127.0.0.1", "acl");
+  const statuses = (cookie: string) =>
+    Promise.all(["/", "/memory", "/api/memory", "/api/%6demory"].map((path) => getStatus(app, path, cookie)));
+  expect(await statuses(await openLink(app))).toEqual([200, 302, 401, 401]);
+  expect(await statuses(await logIn(app))).toEqual([200, 200, 200, 200]);
+});
+
+it("shows the cause of a failed health check only to a logged-in user", async () => {
+  const app = createApp("127.0.0.1", "acl", {
+    getView: () => Promise.reject(new Error("cannot read /srv/shop")),
+  });
+  const read = async (cookie: string) =>
+    (await app.request(`${ORIGIN}/readiness`, { headers: { cookie } })).text();
+  expect(await read("")).not.toContain("/srv/shop");
+  expect(await read(await logIn(app))).toContain("/srv/shop");
+});
+
+it("rejects a cookie after logout and keeps other sessions", async () => {
+  const app = createApp();
+  const [cookie, other] = [await logIn(app), await logIn(app)];
+  await post(app, "/logout", {}, { cookie });
+  expect([await getStatus(app, "/order/stop", cookie), await getStatus(app, "/order/stop", other)]).toEqual([
+    302, 200,
+  ]);
+});
+
+it("rejects the cookies and form tokens of a previous console process", async () => {
+  const [before, after] = [createApp("0.0.0.0"), createApp("0.0.0.0")];
+  const [cookie, viewer] = [await logIn(before), await openLink(before)];
+  const form = await before.request(`${ORIGIN}/order/stop`, { headers: { cookie } });
+  const token = getFormField(await form.text(), "token");
+  expect([await getStatus(after, "/", cookie), await getStatus(after, "/", viewer)]).toEqual([302, 302]);
+  const response = await post(
+    after,
+    "/order/stop",
+    { token, node: "redis-slave-1" },
+    { cookie: await logIn(after) },
+  );
+  expect(response.status).toBe(403);
+});
+
+it("evicts the oldest share-link session at the limit and keeps operator sessions", async () => {
+  const app = createApp("0.0.0.0");
+  const [operator, oldest, second] = [await logIn(app), await openLink(app), await openLink(app)];
+  for (let count = 2; count <= MAX_SESSIONS; count++) await openLink(app);
+  const statuses = [operator, oldest, second].map((cookie) => getStatus(app, "/", cookie));
+  expect(await Promise.all(statuses)).toEqual([200, 302, 200]);
+});
+
+function createEventApp(auth: "off" | "acl") {
+  const source = { publish: (_event: string) => {} };
+  const feed = new EventFeed((_, publish) => new Promise(() => (source.publish = publish)));
+  return { source, app: createApp("127.0.0.1", auth, { events: (signal) => feed.subscribe(signal) }) };
+}
+
+it("sends nothing more on an open stream after logout", async () => {
+  const { app, source } = createEventApp("acl");
+  const cookie = await logIn(app);
+  const reader = (await app.request(`${ORIGIN}/api/events`, { headers: { cookie } })).body!.getReader();
+  source.publish("before");
+  expect((await reader.read()).done).toBe(false);
+  await post(app, "/logout", {}, { cookie });
+  source.publish("after");
+  expect((await reader.read()).done).toBe(true);
+});
+
+it("refuses streams over the limit until a client disconnects", async () => {
+  const { app } = createEventApp("off");
+  const open: Response[] = [];
+  while (open.length < CONSOLE_LIMITS.streams) open.push(await app.request(`${ORIGIN}/api/events`));
+  for (const path of ["/api/events", "/live/all", "/live/order/1-stop"])
+    expect(await getStatus(app, path), path).toBe(503);
+  await open[0]!.body!.cancel();
+  await expect.poll(() => getStatus(app, "/api/events")).toBe(200);
+});
+
+it.each([
+  { path: "/api/memory", limit: CONSOLE_LIMITS.reads },
+  { path: "/api/report", limit: CONSOLE_LIMITS.reports },
+])(
+  "refuses more than $limit concurrent requests for $path and still answers health checks",
+  async ({ path, limit }) => {
+    let fail = () => {};
+    const pending = new Promise<never>((_, reject) => (fail = () => reject(new Error("timeout"))));
+    const app = createApp("127.0.0.1", "off", {
+      getKeyPrefixes: () => pending,
+      getMonthReport: () => pending,
+    });
+    const running = Array.from({ length: limit }, () => getStatus(app, path));
+    expect(await getStatus(app, path)).toBe(503);
+    expect(await getStatus(app, "/primary/redis-master")).toBe(200);
+    fail();
+    expect(new Set(await Promise.all(running))).toEqual(new Set([500]));
+    expect(await getStatus(app, path)).toBe(500);
+  },
+);

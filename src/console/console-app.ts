@@ -1,0 +1,181 @@
+import { Hono, type Context as Request } from "hono";
+import { bodyLimit } from "hono/body-limit";
+import { csrf } from "hono/csrf";
+import { HTTPException } from "hono/http-exception";
+import { html, raw } from "hono/html";
+import { secureHeaders } from "hono/secure-headers";
+import type { ContentfulStatusCode } from "hono/utils/http-status";
+import { describeError } from "../base/errors.ts";
+import type { Context } from "../engine/context.ts";
+import {
+  isLoginRequired,
+  isConsoleOnLoopback,
+  type ConsoleSettings,
+} from "../config/settings/console-settings.ts";
+import { isLoopback } from "../config/names-and-addresses.ts";
+import { registerApiRoutes, INVALID_MONTH_MESSAGE } from "./api-routes.ts";
+import { LIVE_UPDATE_SCRIPT, BASE_CSS, BASE_CSS_CSP_HASH } from "../html/assets.ts";
+import { renderFindingHelpPage, renderMemoryPage } from "./static-pages.ts";
+import { registerAuthRoutes, installAuthMiddleware, isPublicPath } from "./console-auth.ts";
+import { renderPlainPage, type Html } from "../html/html.ts";
+import { limitConcurrency, CONSOLE_LIMITS, SseStreamServer } from "./console-limits.ts";
+import { renderMonthlyReport } from "../features/history/monthly-report-page.ts";
+import { registerJobRoutes } from "./job-routes.ts";
+import { renderConsolePage, getPageRenderer, LIVE_PAGES } from "./dashboard-pages.ts";
+import { CONSOLE_PAGE_CSS } from "./page-style.ts";
+import { SessionStore } from "./sessions.ts";
+import type { ClusterWatcher } from "./cluster-watcher.ts";
+import type { CliRunner } from "./background-data.ts";
+import type { JobRunner } from "./jobs.ts";
+
+/** The dependencies of the console. The caller supplies them because they depend on the runtime. */
+export interface ConsoleDependencies {
+  settings: ConsoleSettings;
+  /**
+   * Returns the PEM certificate and key, and is called repeatedly to pick up renewals. Null for plain HTTP,
+   * which is served only on this host.
+   */
+  tls: (() => { cert: string; key: string }) | null;
+  /**
+   * Returns the password that allows running jobs. Called for each use, because the password can be changed.
+   */
+  password: () => string;
+  /** The token of the read-only share link. It changes with the password and with the process. */
+  linkToken: () => string;
+  jobRunner: JobRunner;
+  runCli: CliRunner;
+  /** Returns the contents of `docs/findings.md`. */
+  readFindingsDoc: () => string;
+}
+
+type ConsoleAppContext = Pick<Context, "topology" | "clock">;
+
+/** The maximum size of a form submission, in bytes. */
+const MAX_FORM_BYTES = 16_384;
+
+const REQUEST_REJECTED_MESSAGE =
+  "the browser says that another site's page has sent it, or it is too long: open the console by its own address and give it there";
+const LOCALHOST_ONLY_MESSAGE =
+  "this console answers at localhost alone: open it there, or set console.bind in vedette.yaml\n";
+
+/** Creates the console's HTTP application: HTML pages, the JSON API, and the security middleware for both. */
+export function createConsoleApp(
+  ctx: ConsoleAppContext,
+  deps: ConsoleDependencies,
+  watcher: Omit<ClusterWatcher, "close">,
+): Hono {
+  const { topology } = ctx;
+  const sessions = new SessionStore(topology.name, deps.settings.port, deps.password, deps.linkToken, () =>
+    ctx.clock.now(),
+  );
+  const needsLogin = isLoginRequired(deps.settings, topology.security);
+  const isAuthorized = (request: Request) => !needsLogin || sessions.find(request) !== null;
+  const streams = new SseStreamServer(isAuthorized);
+  const app = new Hono();
+  // Prevent DNS rebinding: another site could point its host name at the loopback address and read the
+  // console through a local browser.
+  app.use(async (request, next) => {
+    const host = new URL(request.req.url).hostname.replace(/^\[|\]$/g, "");
+    if (isConsoleOnLoopback(deps.settings) && !isLoopback(host))
+      return request.text(LOCALHOST_ONLY_MESSAGE, 403);
+    return next();
+  });
+  app.use(
+    secureHeaders({
+      contentSecurityPolicy: {
+        defaultSrc: ["'self'"],
+        styleSrc: ["'self'", BASE_CSS_CSP_HASH],
+        formAction: ["'self'"],
+        baseUri: ["'none'"],
+        frameAncestors: ["'none'"],
+      },
+      // With `no-referrer`, browsers would send `Origin: null` even for the console's own forms.
+      referrerPolicy: "same-origin",
+      // HSTS would apply to every port on this host, and Grafana uses plain HTTP.
+      strictTransportSecurity: false,
+    }),
+  );
+  app.use(csrf(), bodyLimit({ maxSize: MAX_FORM_BYTES }));
+  installAuthMiddleware(app, needsLogin, sessions);
+  limitReads(app);
+  registerAuthRoutes(app, ctx, sessions);
+  const respondWithPage = (request: Request, name: string, content: Html) => {
+    const session = sessions.find(request);
+    return request.html(renderConsolePage(topology.name, name, content, session?.role !== "look"));
+  };
+  for (const [name, render] of LIVE_PAGES)
+    app.get(name === "all" ? "/" : `/${name}`, async (request) =>
+      respondWithPage(request, name, raw(await watcher.renderCached(render, await watcher.getView()))),
+    );
+  app.get("/memory", async (request) =>
+    respondWithPage(request, "memory", renderMemoryPage(await watcher.getKeyPrefixes())),
+  );
+  app.get("/finding/:code", (request) => {
+    const page = renderFindingHelpPage(deps.readFindingsDoc(), request.req.param("code"));
+    return page === null ? request.notFound() : request.html(page);
+  });
+  app.get("/report", async (request) => {
+    const month = await watcher.getMonthReport(request.req.query("month"));
+    if (month === null)
+      return respondWithError(request, 400, "There is no such month", INVALID_MONTH_MESSAGE.trim());
+    return request.html(await renderMonthlyReport(month));
+  });
+  app.get("/style.css", (request) =>
+    request.body(BASE_CSS + CONSOLE_PAGE_CSS, 200, { "content-type": "text/css" }),
+  );
+  app.get("/live.js", (request) =>
+    request.body(LIVE_UPDATE_SCRIPT, 200, { "content-type": "text/javascript" }),
+  );
+  app.get("/favicon.ico", (request) => request.body(null, 204)); // browsers request it and would log a 404
+  app.get("/live/:page", (request) =>
+    streams.serve(request, async function* (signal) {
+      const render = getPageRenderer(request.req.param("page"));
+      let last = "";
+      for await (const view of watcher.follow(signal)) {
+        const data = await watcher.renderCached(render, view);
+        if (data !== last) yield { data };
+        last = data;
+      }
+    }),
+  );
+  registerJobRoutes(app, ctx, deps.jobRunner, sessions, streams);
+  registerApiRoutes(app, topology, watcher, streams);
+  app.notFound((request) =>
+    respondWithError(
+      request,
+      404,
+      "There is no such page",
+      "the link is wrong, or an old one; /openapi.json has what there is for programs",
+    ),
+  );
+  app.onError((error, request) =>
+    error instanceof HTTPException
+      ? respondWithError(request, error.status, "This was not taken", REQUEST_REJECTED_MESSAGE)
+      : respondWithError(
+          request,
+          500,
+          "This cannot be shown now",
+          isAuthorized(request) ? describeError(error) : "log in to see the cause",
+        ),
+  );
+  return app;
+}
+
+/** Limits expensive reads. Health checks and the login page are exempt, so that readers cannot crowd them out. */
+function limitReads(app: Hono): void {
+  const reads = limitConcurrency(CONSOLE_LIMITS.reads, "requests");
+  app.get("*", (request, next) => (isPublicPath(request.req.path) ? next() : reads(request, next)));
+  app.on("GET", ["/report", "/api/report"], limitConcurrency(CONSOLE_LIMITS.reports, "reports"));
+}
+
+/** Responds with an error: an HTML page with a link back for browsers, or plain text for other clients. */
+function respondWithError(
+  request: Request,
+  code: ContentfulStatusCode,
+  title: string,
+  message: string,
+): Response | Promise<Response> {
+  return request.req.header("accept")?.includes("text/html") === true
+    ? request.html(renderPlainPage(title, html`<p class="refused">${message}</p>`), code)
+    : request.text(`${title.toLowerCase()}: ${message}\n`, code);
+}

@@ -1,0 +1,206 @@
+import type { Context as Request, Hono } from "hono";
+import { html } from "hono/html";
+import type { Clock } from "../base/clock.ts";
+import type { Context } from "../engine/context.ts";
+import { renderPlainPage } from "../html/html.ts";
+import type { ConsoleSession, SessionStore } from "./sessions.ts";
+import { sanitizeInputLine } from "./jobs.ts";
+
+/**
+ * Paths that need no session: health checks, because load balancers and probes have no password, and the
+ * login routes with their assets.
+ */
+const PUBLIC_PATH_PATTERN =
+  /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
+
+/** Key prefixes are application data, so the share link does not grant access to them. */
+const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
+
+/** Returns true if the path is served without a session in every configuration. */
+export function isPublicPath(path: string): boolean {
+  return PUBLIC_PATH_PATTERN.test(path);
+}
+
+/**
+ * Installs the authentication middleware. If a login is required, it denies every path that is not public:
+ * pages contain client names, log lines and command output, and a new route is protected by default.
+ */
+export function installAuthMiddleware(app: Hono, isLoginRequired: boolean, sessions: SessionStore): void {
+  if (!isLoginRequired) return;
+  app.use(async (request, next) => {
+    const { path, method } = request.req;
+    if (isPublicPath(path)) return next();
+    const session = KEY_NAME_PATHS.has(path) ? getOperatorSession(request, sessions) : sessions.find(request);
+    if (session !== null) return next();
+    if (method !== "GET" || /^\/(?:api|live)\/|^\/openapi/.test(path))
+      return request.text("log in first, at /login\n", 401);
+    const { pathname, search } = new URL(request.req.url);
+    return request.redirect(getLoginUrl(pathname + search));
+  });
+}
+
+/** Returns the URL of the login page that redirects back to `path` after a successful login. */
+export function getLoginUrl(path: string): string {
+  return `/login?to=${encodeURIComponent(path)}`;
+}
+
+/** Registers the routes for login, logout and the read-only share link. */
+export function registerAuthRoutes(
+  app: Hono,
+  { topology, clock }: Pick<Context, "topology" | "clock">,
+  sessions: SessionStore,
+): void {
+  const throttle = new LoginThrottle(clock);
+  const respondWithLoginPage = (
+    request: Request,
+    returnPath: string,
+    name: string,
+    isWrongPassword: boolean,
+  ) =>
+    request.html(
+      renderLoginPage(topology.name, returnPath, name, isWrongPassword),
+      isWrongPassword ? 401 : 200,
+    );
+  app.get("/login", (request) => {
+    const returnPath = sanitizeReturnPath(request.req.query("to"));
+    const session = sessions.find(request);
+    return session?.role === "act"
+      ? request.redirect(returnPath)
+      : respondWithLoginPage(request, returnPath, "", false);
+  });
+  app.post("/login", async (request) => {
+    const form = await request.req.parseBody();
+    const [returnPath, name] = [sanitizeReturnPath(form["to"]), sanitizeUserName(form["name"])];
+    if (!sessions.isPassword(form["password"])) {
+      await throttle.delayFailure(request.req.raw.signal);
+      return respondWithLoginPage(request, returnPath, name, true);
+    }
+    throttle.reset();
+    sessions.start(request, "act", name || "somebody");
+    return request.redirect(returnPath, 303);
+  });
+  app.post("/logout", (request) => {
+    sessions.end(request);
+    return request.redirect("/", 303);
+  });
+  app.get("/look/:token", (request) => {
+    if (!sessions.isShareToken(request.req.param("token")))
+      return request.html(
+        renderPlainPage(
+          "This link is over",
+          html`<p>
+            The console has restarted or its password has changed. <code>vedette console</code> prints the
+            current link.
+          </p>`,
+        ),
+        403,
+      );
+    const session = sessions.find(request);
+    if (session === null || session.role === "look") sessions.start(request, "look", "");
+    // A browser that arrives from another site, such as a chat, sends the cookie only after a same-site
+    // navigation. So serve a page that refreshes instead of an HTTP redirect.
+    return request.html(
+      renderPlainPage(
+        topology.name,
+        html`<p><a href="/wall">Go on</a></p>`,
+        html`<meta http-equiv="refresh" content="0; url=/wall" />`,
+      ),
+    );
+  });
+}
+
+/**
+ * Returns the request's session if it may run jobs. Returns null otherwise, and the caller should then
+ * require a login.
+ */
+export function getOperatorSession(request: Request, sessions: SessionStore): ConsoleSession | null {
+  const session = sessions.find(request);
+  return session?.role === "act" ? session : null;
+}
+
+/**
+ * Returns the redirect target if it is a local path, and `/` otherwise. This prevents open redirects such as
+ * `//example.com`.
+ */
+function sanitizeReturnPath(returnPath: unknown): string {
+  return typeof returnPath === "string" && /^\/(?![/\\])[\w/.?=&%-]*$/.test(returnPath) ? returnPath : "/";
+}
+
+function sanitizeUserName(input: unknown): string {
+  return typeof input === "string" ? sanitizeInputLine(input, 60) : "";
+}
+
+function renderLoginPage(cluster: string, returnPath: string, name: string, isWrongPassword: boolean) {
+  return renderPlainPage(
+    `Log in to ${cluster}`,
+    html`<form method="post" action="/login">
+      ${isWrongPassword ? html`<p class="refused" role="alert">That is not the password.</p>` : null}
+      <label
+        >Your name, for the history
+        <input
+          name="name"
+          value="${name}"
+          autocomplete="name"
+          required
+          maxlength="60"
+          ${name === "" ? "autofocus" : ""}
+      /></label>
+      <label
+        >Password
+        <input
+          type="password"
+          name="password"
+          autocomplete="current-password"
+          required
+          ${name === "" ? "" : "autofocus"}
+      /></label>
+      <input type="hidden" name="to" value="${returnPath}" />
+      <button>Log in</button>
+      <p>The owner of the cluster has it: <code>vedette console</code> prints it.</p>
+    </form>`,
+  );
+}
+
+const INITIAL_LOGIN_DELAY_MS = 250;
+const MAX_LOGIN_DELAY_MS = 10_000;
+/** The login delay is reset after this long without a wrong password. */
+const LOGIN_DELAY_RESET_MS = 600_000;
+/**
+ * The maximum number of failed logins that are delayed at once, because each holds a connection. Further ones
+ * are rejected without delay.
+ */
+const MAX_DELAYED_LOGINS = 50;
+
+/**
+ * Delays the response to wrong passwords with exponential backoff.
+ *
+ * The correct password is always accepted immediately, so an attacker cannot lock users out. Parallel
+ * guessing remains possible, but is harmless because the password has 144 random bits.
+ */
+class LoginThrottle {
+  private failureCount = 0;
+  private lastFailureAt = -Infinity;
+  private delayedCount = 0;
+
+  constructor(private readonly clock: Clock) {}
+
+  /** Records a failed login and waits until its response may be sent. */
+  async delayFailure(signal: AbortSignal): Promise<void> {
+    const now = this.clock.monotonic();
+    if (now - this.lastFailureAt > LOGIN_DELAY_RESET_MS) this.failureCount = 0;
+    this.lastFailureAt = now;
+    const delayMs = Math.min(MAX_LOGIN_DELAY_MS, INITIAL_LOGIN_DELAY_MS * 2 ** this.failureCount++);
+    if (this.delayedCount >= MAX_DELAYED_LOGINS) return;
+    this.delayedCount++;
+    try {
+      await this.clock.sleep(delayMs, signal);
+    } finally {
+      this.delayedCount--;
+    }
+  }
+
+  /** Resets the backoff after a successful login. */
+  reset(): void {
+    this.failureCount = 0;
+  }
+}

@@ -1,0 +1,89 @@
+import { serveConsole } from "./console-server.ts";
+import { UsageError } from "../base/errors.ts";
+import { resetConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
+import { listHostAddresses } from "../runtimes/host-addresses.ts";
+import { getProcessIdentity } from "../state/process-identity.ts";
+import {
+  CONSOLE_ID,
+  getConsoleUrl,
+  isLoginRequired,
+  type ConsoleSettings,
+} from "../config/settings/console-settings.ts";
+import { isWildcardAddress } from "../config/names-and-addresses.ts";
+import type { Invocation } from "../terminal/command.ts";
+import { deriveLinkToken, createConsoleDependencies } from "./console-dependencies.ts";
+import { createStopSignal, type Io } from "../terminal/io.ts";
+import { openLenientContext } from "../terminal/open-context.ts";
+import { openInBrowser } from "../terminal/open-in-browser.ts";
+
+/** The listen address to use if the configuration has no console. */
+const DEFAULT_CONSOLE_SETTINGS: ConsoleSettings = { bind: "127.0.0.1", port: 6500 };
+
+/**
+ * Implements `vedette console`: prints the URL of the cluster's running console and opens it in a browser. If
+ * none is running, or `--port` is given, serves a console until Ctrl-C.
+ */
+export async function runConsoleCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = openLenientContext(io, options);
+  const { topology, runtime } = ctx;
+  if (options.newPassword === true) {
+    resetConsolePassword(topology.stateDir);
+    io.log("  all who were logged in have to do it again, and links to look are over");
+  }
+  const settings = topology.console ?? DEFAULT_CONSOLE_SETTINGS;
+  const service = (await runtime.auxServices.inspect()).find(
+    ({ node, pid }) => node === CONSOLE_ID && pid !== null,
+  );
+  const identity = service?.pid == null ? null : getProcessIdentity(service.pid);
+  const needsLogin = isLoginRequired(settings, topology.security);
+  if (options.port === undefined && service !== undefined && identity !== null) {
+    const password = createConsoleDependencies(topology, settings).password();
+    printConsoleAccess(
+      io,
+      service.url,
+      settings,
+      password,
+      needsLogin ? deriveLinkToken(password, identity) : null,
+    );
+    if (io.terminal) openInBrowser(service.url);
+    return 0;
+  }
+  const port = options.port === undefined ? settings.port : Number(options.port);
+  if (!Number.isInteger(port) || port < 0 || port > 65_535)
+    throw new UsageError(`reading --port ${options.port}: it takes a number from 0 to 65535`);
+  const dependencies = createConsoleDependencies(topology, { ...settings, port });
+  await serveConsole(ctx, dependencies, createStopSignal(), (url) => {
+    // A cluster that was never started has no state directory in which to store the password.
+    if (runtime.wasStarted())
+      printConsoleAccess(
+        io,
+        url,
+        settings,
+        dependencies.password(),
+        needsLogin ? dependencies.linkToken() : null,
+      );
+    else io.out(url);
+    io.log("  Ctrl-C ends the console, and nothing else");
+  });
+  return 0;
+}
+
+function printConsoleAccess(
+  io: Io,
+  url: string,
+  settings: ConsoleSettings,
+  password: string,
+  linkToken: string | null,
+): void {
+  io.out(url);
+  io.log(`  password   ${password}`);
+  // If the console listens on all interfaces, use this host's own address in the link.
+  const [hostAddress] = isWildcardAddress(settings.bind) ? listHostAddresses() : [];
+  const externalUrl =
+    hostAddress === undefined ? url : getConsoleUrl({ bind: hostAddress, port: Number(new URL(url).port) });
+  io.log(
+    linkToken === null
+      ? `  to give orders; everybody on this machine may look, and ${url}/wall is for a screen on the wall`
+      : `  read-only link, valid until the console restarts: ${externalUrl}/look/${linkToken}`,
+  );
+}

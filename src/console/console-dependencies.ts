@@ -1,0 +1,96 @@
+import { execFile } from "node:child_process";
+import { createHmac } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { promisify } from "node:util";
+import * as z from "zod";
+import type { ConsoleDependencies } from "./console-app.ts";
+import type { JobRunner, JobRequest, JobPreview } from "./jobs.ts";
+import { VedetteError } from "../base/errors.ts";
+import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
+import { JobFiles } from "./job-files.ts";
+import { readText } from "../state/state-files.ts";
+import { getOwnProcessIdentity, type ProcessIdentity } from "../state/process-identity.ts";
+import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import {
+  CONSOLE_ID,
+  isConsoleOnLoopback,
+  type ConsoleSettings,
+} from "../config/settings/console-settings.ts";
+import type { Topology } from "../config/topology.ts";
+import { getTlsFiles } from "../config/settings/security-settings.ts";
+import { captureCliOutput, buildCliArgs } from "../engine/cli-subprocess.ts";
+
+/**
+ * Creates the dependencies of a cluster's web console: listen settings, TLS, password, job runner and CLI
+ * access.
+ */
+export function createConsoleDependencies(
+  topology: Topology,
+  settings: ConsoleSettings,
+): ConsoleDependencies {
+  const password = createPasswordGetter(topology);
+  return {
+    settings,
+    tls: isConsoleOnLoopback(settings) ? null : () => readConsoleCertificate(topology),
+    password,
+    linkToken: () => deriveLinkToken(password(), getOwnProcessIdentity()),
+    jobRunner: new CliJobRunner(topology),
+    runCli: (...args) => captureCliOutput(topology, ...args),
+    readFindingsDoc: () => readFileSync(resolvePackageFile("docs/findings.md"), "utf8"),
+  };
+}
+
+/**
+ * Derives the token of the read-only share link. It is valid for one password and one console process, because a
+ * browser that opens the link while the console is down sends the token to any process that has bound the port.
+ */
+export function deriveLinkToken(password: string, { pid, start, boot }: ProcessIdentity): string {
+  return createHmac("sha256", password).update(`look ${pid} ${start} ${boot}`).digest("base64url");
+}
+
+/**
+ * Returns a getter for the console password, which generates one if none exists. If the state directory was
+ * deleted, the getter returns the last password, so that a console request does not recreate the directory.
+ */
+function createPasswordGetter({ stateDir }: Topology): ConsoleDependencies["password"] {
+  let lastPassword = getConsolePassword(stateDir);
+  return () => (lastPassword = existsSync(stateDir) ? getConsolePassword(stateDir) : lastPassword);
+}
+
+function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: string; key: string } {
+  const files = tls === null ? null : getTlsFiles(tls, CONSOLE_ID);
+  const [cert, key] = files === null ? [null, null] : [readText(files.cert), readText(files.key)];
+  if (cert !== null && key !== null) return { cert, key };
+  throw new VedetteError(`serving the console of ${name} to other machines: it has no certificate`, {
+    next: "vedette up makes one where vedette.yaml says `security: on`",
+  });
+}
+
+const dryRunOutputSchema = z.object({
+  output: z.string(),
+  question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
+});
+
+/** Plans and runs the console's jobs by spawning the `vedette` CLI. */
+export class CliJobRunner extends JobFiles implements JobRunner {
+  async preview({ args }: JobRequest): Promise<JobPreview> {
+    const { topology } = this;
+    const command = buildCliArgs(topology, [...args, "--dry-run", "--json"]);
+    try {
+      const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: topology.baseDir });
+      return dryRunOutputSchema.parse(JSON.parse(stdout));
+    } catch (cause) {
+      const stderr = (cause as { stderr?: unknown }).stderr;
+      if (typeof stderr !== "string" || !stderr.includes("vedette: ")) throw cause;
+      // Do not attach the original error as the cause: its message contains the entire command line.
+      throw new VedetteError(stderr.slice(stderr.indexOf("vedette: ") + "vedette: ".length).trim());
+    }
+  }
+
+  start({ args, reason }: JobRequest, by: string, isConfirmed: boolean): string {
+    const command = buildCliArgs(this.topology, [...args, ...(isConfirmed ? ["--yes"] : [])]);
+    const hasReasonOption = args.some((word) => word.startsWith("--reason="));
+    const env = { VEDETTE_FOR: by, ...(!hasReasonOption && reason !== "" && { VEDETTE_REASON: reason }) };
+    return this.spawn({ argv: args, by, reason }, command, env);
+  }
+}

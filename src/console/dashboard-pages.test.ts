@@ -1,0 +1,289 @@
+import { readFileSync } from "node:fs";
+import { raw } from "hono/html";
+import { expect, it } from "vitest";
+import {
+  createClusterBuilder,
+  FIXTURE_NOW,
+  buildDefaultCluster,
+} from "../../test/support/cluster-builder.ts";
+import { FINDING_CODES } from "../cluster/finding.ts";
+import { evaluateFindings } from "../cluster/evaluate-findings.ts";
+import type { FailoverRecord } from "../features/history/failover-history.ts";
+import { buildMonthlyReport, formatMonth, parseMonthSpan } from "../features/history/monthly-report.ts";
+import { GRAPH_TITLES, createMetricGraph } from "../features/monitoring/metric-graphs.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
+import type { BackgroundData } from "./background-data.ts";
+import { describeFailoverForecast } from "../cluster/failover-forecast.ts";
+import { renderFindingHelpPage } from "./static-pages.ts";
+import { renderMonthlyReport } from "../features/history/monthly-report-page.ts";
+import { renderConsolePage, getPageRenderer } from "./dashboard-pages.ts";
+import type { ConsoleView } from "./cluster-watcher.ts";
+
+const NO_BACKGROUND_DATA: BackgroundData = {
+  failovers: null,
+  clients: null,
+  backups: null,
+  getMetrics: () => null,
+  loadCount: 0,
+};
+const WRITES_OK = { ok: true, reason: null, since: null, latencyMs: 0.4 };
+
+const FAILOVER: FailoverRecord = {
+  kind: "failover",
+  time: FIXTURE_NOW - 30 * 60_000,
+  timeOrigin: "fault",
+  from: "redis-slave-1",
+  to: "redis-master",
+  epoch: 1,
+  initiator: "steward",
+  cause: "its process died",
+  leader: null,
+  attempts: null,
+  durationsMs: {
+    detected: null,
+    agreed: null,
+    requested: null,
+    elected: null,
+    promoted: 250,
+    switched: null,
+    firstWrite: null,
+    reconfigured: null,
+    rejoined: null,
+  },
+  writeGapMs: null,
+  promotion: { rule: "only-one", reason: "the only one", behindBytes: null, candidates: null },
+  sources: ["steward"],
+};
+
+function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}): ConsoleView {
+  const { topology, snapshot } = fixture;
+  return {
+    snapshot,
+    findings: evaluateFindings(topology, snapshot),
+    writes: WRITES_OK,
+    writeLatencyMs: 0.4,
+    history: [],
+    unresponsive: [],
+    ...NO_BACKGROUND_DATA,
+    ...overrides,
+  };
+}
+
+const renderOverview = async (fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}) =>
+  String(await getPageRenderer("all")(fixture.topology, createView(fixture, overrides)));
+
+it("shows in the headline whether clients can write and since when the master has its role", async () => {
+  const failoverEvent = {
+    time: FIXTURE_NOW - 60_000,
+    kind: "failover",
+    from: "redis-slave-1",
+    to: "redis-master",
+    by: "x",
+  } as const;
+  const clock = new Date(failoverEvent.time).toTimeString().slice(0, 5);
+  expect(await renderOverview(buildDefaultCluster(), { history: [failoverEvent] })).toMatch(
+    new RegExp(`class="good">\\s*Writes OK<small>master redis-master since ${clock}`),
+  );
+  const writes = {
+    ok: false,
+    reason: "the master redis-master is down",
+    since: FIXTURE_NOW - 14_000,
+    latencyMs: null,
+  };
+  expect(await renderOverview(buildDefaultCluster(), { writes })).toMatch(
+    /class="bad">\s*NO WRITES for 14s<small>the master redis-master is down/,
+  );
+});
+
+it("shows write outages, the reason for the replica choice, and user actions in the timeline", async () => {
+  const createEvent = (minutesAgo: number, fields: Partial<HistoryEvent>): HistoryEvent => ({
+    time: FIXTURE_NOW - minutesAgo * 60_000,
+    kind: "node-down",
+    by: "steward",
+    ...fields,
+  });
+  const history = [
+    createEvent(50, { kind: "steward" }),
+    createEvent(30, { node: "redis-slave-1" }),
+    createEvent(29.9, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
+    createEvent(20, { kind: "node-up", node: "redis-slave-1" }),
+    createEvent(10, { kind: "config", cause: "maxmemory 1gb", by: "vedette up" }),
+  ];
+  const text = await renderOverview(buildDefaultCluster(), { history, failovers: { value: [FAILOVER] } });
+  expect(text).toContain("The history begins at");
+  expect(text).toMatch(/could not write for 250ms: failover from redis-slave-1 to redis-master/);
+  expect(text).toMatch(/<title>redis-slave-1: down, \d\d:\d\d to \d\d:\d\d/);
+  expect(text).toContain("chosen: the only one");
+  expect(text).toContain("0ms redis-slave-1 fails → 250ms redis-master is master");
+  expect(text).toContain("maxmemory 1gb; by vedette up");
+});
+
+it("warns when the clock was set back and hides history entries from the future", async () => {
+  const createEventAt = (minutes: number) =>
+    ({ time: FIXTURE_NOW + minutes * 60_000, kind: "config", cause: `change ${minutes}`, by: "x" }) as const;
+  const text = await renderOverview(buildDefaultCluster(), {
+    history: [createEventAt(-5), createEventAt(50)],
+  });
+  expect(text).toMatch(/clock was set back, and one entry.*change -5/s);
+  expect(text).not.toContain("change 50");
+  expect(
+    await renderOverview(buildDefaultCluster(), { history: [createEventAt(50), createEventAt(51)] }),
+  ).toMatch(/clock was set back, and 2 entries/);
+  expect(await renderOverview(buildDefaultCluster(), { history: [createEventAt(-5)] })).not.toContain(
+    "set back",
+  );
+});
+
+it("suggests vedette up when the entire cluster is down", async () => {
+  const stopped = createClusterBuilder()
+    .down("redis-master")
+    .down("redis-slave-1")
+    .sentinelDown("redis-sentinel-1");
+  const writes = { ok: false, reason: "no Sentinel names a master", since: null, latencyMs: null };
+  expect(await renderOverview(stopped, { writes })).toMatch(
+    /NO WRITES<small>nothing runs.*<code>vedette up<\/code>/s,
+  );
+});
+
+it("shows rejected commands and clients that write to a replica", async () => {
+  const text = await renderOverview(buildDefaultCluster(), {
+    clients: {
+      value: {
+        rejections: [{ node: "redis-slave-1", reason: "READONLY", count: 42 }],
+        misdirected: [{ node: "redis-slave-1", client: "10.0.0.5:4000 (worker)", command: "SET" }],
+      },
+    },
+  });
+  expect(text).toMatch(/>under 5 ms</);
+  expect(text).toMatch(/tile bad">\s*<b[^>]*>42<.*most with READONLY at redis-slave-1/s);
+  expect(text).toMatch(/10\.0\.0\.5:4000 \(worker\) writes \(SET\) to redis-slave-1/);
+  expect(await renderOverview()).toMatch(/<b class="">0<.*commands refused in the last hour/s);
+});
+
+it("shows the backup status, or the error if backups cannot be listed", async () => {
+  const backupSummary = {
+    count: 2,
+    newestVerified: FIXTURE_NOW - 3_600_000,
+    oldestVerified: FIXTURE_NOW - 9e8,
+    recoveryWindow: null,
+    unreadable: 0,
+  };
+  const text = await renderOverview(buildDefaultCluster(), { backups: { value: backupSummary } });
+  expect(text).toMatch(/>1 hour ago<.*last backup that was loaded and whole/s);
+  expect(text).toMatch(/>never<.*restore that was practised/s);
+  const none = await renderOverview(buildDefaultCluster(), {
+    backups: { value: { ...backupSummary, newestVerified: null, oldestVerified: null } },
+  });
+  expect(none).toMatch(/tile bad.*<code>vedette backup<\/code> makes a backup/s);
+  const failed = await renderOverview(buildDefaultCluster(), {
+    backups: { error: "asking the bucket: no such host" },
+  });
+  expect(failed).toContain("cannot be read: asking the bucket: no such host.");
+  expect(await renderOverview()).toContain("is being read");
+});
+
+it("counts lost-write records that cannot be read and shows the command to inspect them", async () => {
+  const { snapshot } = buildDefaultCluster();
+  const lostWritesUnread = [{ id: "20260101-000000-redis-master", node: "redis-master", reason: "damaged" }];
+  const text = await renderOverview(buildDefaultCluster(), {
+    snapshot: { ...snapshot, unreadableLostWrites: lostWritesUnread },
+  });
+  expect(text).toMatch(/tile bad">\s*<b[^>]*>once<.*writes dropped by a failover/s);
+  expect(text).toContain("cannot be read: <code>vedette lost-writes 20260101-000000-redis-master</code>");
+});
+
+it("renders the metric graphs and forecasts when memory will be full", async () => {
+  const { topology } = buildDefaultCluster();
+  const createLine = (name: string, valueAt: (minute: number) => number) => ({
+    name,
+    points: Array.from({ length: 61 }, (_, i): [number, number] => [
+      FIXTURE_NOW - (60 - i) * 60_000,
+      valueAt(i),
+    ]),
+  });
+  const graphs = GRAPH_TITLES.map((title) =>
+    createMetricGraph(
+      title,
+      title === "Memory of maxmemory" ? [createLine("redis-slave-2", (i) => 0.4 + i / 1_000)] : [],
+    ),
+  );
+  const lineWithGap = createLine("redis-master", (i) => (i === 30 ? NaN : i));
+  graphs[0]?.series.push(lineWithGap);
+  const slow = [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }];
+  const rendered = getPageRenderer("figures")(topology, {
+    ...createView(),
+    getMetrics: () => ({
+      value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow },
+    }),
+  });
+  const text = String(await rendered);
+  expect(text.match(/<figure>/g)).toHaveLength(GRAPH_TITLES.length);
+  expect(text).toMatch(/class="line0" d="M[^"M]+M[^"M]+"/); // the path has a gap
+  expect(text).toMatch(/memory of redis-slave-2 is full in\s+9 hours/);
+  expect(text).toContain("asking Prometheus: refused");
+  expect(text).toMatch(/KEYS<.*3 times/s);
+});
+
+it("renders a self-contained monthly report and states when a month has no data", async () => {
+  const { snapshot } = buildDefaultCluster();
+  const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
+  const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
+  const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "steward", by: "steward" } as const, failed];
+  const report = await renderMonthlyReport(buildMonthlyReport(snapshot, history, [FAILOVER], span));
+  expect(report).toMatch(/99\.993 % available/);
+  expect(report).toMatch(/badge bad">failed<.*&lt;b&gt;kill: FAILED/s);
+  expect(report).toMatch(/no writes for 250ms/);
+  expect(report).not.toMatch(/https?:|src=|@import|url\(|<script|<link|<img/i);
+  expect(await renderMonthlyReport(buildMonthlyReport(snapshot, [], [], span))).toContain(
+    "Nothing is known of the cluster in this month",
+  );
+});
+
+it("names the next failover candidate, or the reason why there is none", () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  expect(describeFailoverForecast(topology, snapshot)).toMatch(
+    /^If redis-master dies now, redis-slave-\d takes over at once; it is 0 B behind/,
+  );
+  const dead = createClusterBuilder().down("redis-master").replica("redis-slave-1").sentinels(3);
+  expect(describeFailoverForecast(dead.topology, dead.snapshot)).toMatch(
+    /^redis-master is down and redis-slave-1 takes over/,
+  );
+  const alone = createClusterBuilder().master("redis-master").sentinels(3);
+  expect(describeFailoverForecast(alone.topology, alone.snapshot)).toContain("nobody takes over: no replica");
+});
+
+it("escapes HTML in finding messages", async () => {
+  const finding = {
+    code: "NODE_DOWN",
+    severity: "error",
+    node: null,
+    message: "<script>x</script>",
+    action: "a",
+  } as const;
+  const text = await renderOverview(buildDefaultCluster(), { findings: [finding] });
+  expect(text).toContain("&lt;script&gt;");
+  expect(text).not.toContain("<script>");
+  // The Content Security Policy blocks inline styles and event handlers, so diagrams that used them would be
+  // unstyled.
+  expect(String(await renderConsolePage("t", "all", raw(await renderOverview())))).not.toMatch(
+    / style=| on[a-z]+=/,
+  );
+});
+
+it("shows hosts only when the cluster spans several hosts", async () => {
+  const fixture = buildDefaultCluster();
+  expect(await renderOverview(fixture)).not.toContain("<span>127.0.0.1</span>");
+  const [first, ...others] = fixture.snapshot.nodes;
+  const nodes = first === undefined ? [] : [{ ...first, host: "10.0.0.5" }, ...others];
+  expect(await renderOverview(fixture, { snapshot: { ...fixture.snapshot, nodes } })).toContain(
+    "<span>127.0.0.1</span>",
+  );
+});
+
+it("has a help page with a remediation for every finding code", async () => {
+  const markdown = readFileSync("docs/findings.md", "utf8");
+  const pages = await Promise.all(FINDING_CODES.map(async (code) => renderFindingHelpPage(markdown, code)));
+  for (const page of pages) expect(String(page)).toContain("What to do: ");
+  for (const unknownCode of ["NOTHING", "../x", "The"])
+    expect(renderFindingHelpPage(markdown, unknownCode)).toBeNull();
+});

@@ -1,0 +1,101 @@
+import { closeSync, openSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import * as z from "zod";
+import type { Topology } from "../config/topology.ts";
+import { tryReadDir } from "../base/file-reads.ts";
+import { spawnDetached } from "../runtimes/host/detached-process.ts";
+import { createPrivateDir, readJson, readText, replaceJson } from "../state/state-files.ts";
+import { getProcessIdentity, isProcessAlive } from "../state/process-identity.ts";
+
+/** The status of a console job, running or finished. */
+export interface JobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
+  id: string;
+  /** `cut` means that the job was interrupted: its command was killed or the host went down. */
+  state: "running" | "done" | "failed" | "cut";
+  /** The end of the command's output. */
+  output: string;
+}
+
+/** The number of jobs whose results are kept. */
+const MAX_KEPT_JOBS = 50;
+/** The maximum number of output characters to return for a job. */
+const MAX_OUTPUT_CHARS = 20_000;
+
+/** Runs a command and atomically writes its exit code to the file `$0`. */
+const RUN_JOB_SCRIPT = 'end=$0; "$@"; echo $? >"$end.new" && mv -f "$end.new" "$end"';
+
+const jobFileSchema = z.object({
+  /** The command-line arguments after `vedette`. */
+  argv: z.array(z.string()),
+  by: z.string(),
+  reason: z.string(),
+  /** When the job was submitted (Unix ms). */
+  at: z.number(),
+  process: z.object({ pid: z.number(), start: z.string(), boot: z.string() }),
+});
+
+/**
+ * Stores console jobs as files: `ID.json` is the request, `ID.log` the output, and `ID.end` the exit code. A
+ * job's command runs detached, so it survives a console restart. Jobs are local processes and are therefore
+ * not kept in the cluster store.
+ */
+export class JobFiles {
+  private readonly dir: string;
+
+  constructor(protected readonly topology: Topology) {
+    this.dir = join(topology.stateDir, "console", "orders");
+  }
+
+  /** Runs Node.js with `args` as a detached job and returns the job ID. */
+  protected spawn(
+    job: Pick<JobStatus, "argv" | "by" | "reason">,
+    args: string[],
+    env: NodeJS.ProcessEnv,
+  ): string {
+    createPrivateDir(this.dir);
+    this.pruneOldJobs();
+    const at = Date.now();
+    const id = `${at}-${job.argv[0]}`;
+    const file = join(this.dir, id);
+    const log = openSync(`${file}.log`, "wx", 0o600);
+    const child = spawnDetached("sh", ["-c", RUN_JOB_SCRIPT, `${file}.end`, process.execPath, ...args], {
+      cwd: this.topology.baseDir,
+      stdio: ["ignore", log, log],
+      env: { ...process.env, ...env },
+    });
+    closeSync(log);
+    child.on("error", () => {}); // if `sh` is missing, the job is reported as interrupted
+    child.unref();
+    const identity = getProcessIdentity(child.pid ?? 0) ?? { pid: 0, start: "", boot: "" };
+    replaceJson(`${file}.json`, { ...job, at, process: identity } satisfies z.infer<typeof jobFileSchema>);
+    return id;
+  }
+
+  find(id: string): JobStatus | null {
+    if (!/^\d+-[a-z]+$/.test(id)) return null;
+    const file = join(this.dir, id);
+    const stored = jobFileSchema.safeParse(readJson(`${file}.json`)).data;
+    if (stored === undefined) return null;
+    const { process: identity, ...job } = stored;
+    const isRunning = isProcessAlive(identity); // check first, because the job writes its exit code before it exits
+    const exitCode = readText(`${file}.end`)?.trim() ?? null;
+    const state = exitCode === null ? (isRunning ? "running" : "cut") : exitCode === "0" ? "done" : "failed";
+    return { id, ...job, state, output: (readText(`${file}.log`) ?? "").slice(-MAX_OUTPUT_CHARS) };
+  }
+
+  listRecent(): JobStatus[] {
+    return this.listIds().flatMap((id) => this.find(id) ?? []);
+  }
+
+  /** Returns the job IDs, newest first. */
+  private listIds(): string[] {
+    const names = tryReadDir(this.dir).filter((name) => name.endsWith(".json"));
+    return names.map((name) => name.slice(0, -".json".length)).toSorted((a, b) => (a < b ? 1 : -1));
+  }
+
+  private pruneOldJobs(): void {
+    for (const id of this.listIds().slice(MAX_KEPT_JOBS - 1))
+      for (const extension of ["json", "log", "end"])
+        rmSync(join(this.dir, `${id}.${extension}`), { force: true });
+  }
+}

@@ -1,0 +1,212 @@
+import type { JobStatus } from "./job-files.ts";
+import { html } from "hono/html";
+import { listAllNodes, type Topology } from "../config/topology.ts";
+import {
+  getJobDefinition,
+  getJobFormUrl,
+  JOB_DEFINITIONS,
+  type JobInput,
+  type JobName,
+  type JobPreview,
+} from "./jobs.ts";
+import { LIVE_UPDATE_SCRIPT_TAG, renderHtmlDocument, renderPlainPage, type Html } from "../html/html.ts";
+import { formatDateAndMinute } from "../base/time-format.ts";
+
+/**
+ * The menu of jobs that can be started from the cluster pages. It is a native popover, so it needs no script.
+ */
+export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</button>
+  <nav class="orders" id="orders" popover aria-label="Orders">
+    ${Object.entries(JOB_DEFINITIONS).map(
+      ([name, { title, description }]) =>
+        html`<a href="/order/${name}"><b>${title}</b> <small>${description}</small></a>`,
+    )}
+    <a href="/orders"><b>What was ordered</b> <small>And how it ended.</small></a>
+  </nav>`;
+
+/**
+ * Renders a link to the job that runs a finding's suggested command. Returns null if the console cannot run
+ * that command.
+ */
+export function renderJobLink(action: string): Html | null {
+  const link = getJobFormUrl(action);
+  return link === null ? null : html`<a class="do" href="${link}">See what it does</a>`;
+}
+
+/** The state of a job form: the job type, the values entered so far and the CSRF token. */
+export interface JobFormState {
+  name: JobName;
+  input: JobInput;
+  /** The CSRF token of the current session. */
+  token: string;
+}
+
+/** Renders the form for a job's parameters, with any validation errors. */
+export function renderJobForm(
+  topology: Topology,
+  form: JobFormState,
+  problems: readonly string[] = [],
+): Html {
+  const { title, description, fields } = getJobDefinition(form.name);
+  const fieldRenderers = {
+    to: renderTargetField,
+    node: renderNodeField,
+    for: renderDurationField,
+    reason: renderReasonField,
+  };
+  return renderPlainPage(
+    `${title}: ${topology.name}`,
+    html`<p>${description}</p>
+      ${renderErrors(problems)}
+      <form method="post" action="/order/${form.name}">
+        <input type="hidden" name="token" value="${form.token}" />
+        ${fields.map((field) => fieldRenderers[field](topology, form))}
+        <button>See what it does</button>
+      </form>`,
+  );
+}
+
+/**
+ * Renders a job's preview: its steps, their impact and the confirmation button.
+ * @param previewId identifies the previewed plan; the form submits it with the confirmation
+ */
+export function renderJobPreview(
+  topology: Topology,
+  { name, input, token }: JobFormState,
+  { output, question }: JobPreview,
+  previewId: string,
+  problems: readonly string[] = [],
+): Html {
+  return renderPlainPage(
+    `${getJobDefinition(name).title}: ${topology.name}`,
+    html`${renderErrors(problems)}
+      <pre tabindex="0">${output.trim()}</pre>
+      <form method="post" action="/order/${name}">
+        <input type="hidden" name="token" value="${token}" />
+        <input type="hidden" name="shown" value="${previewId}" />
+        ${Object.entries(input).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
+        ${question === null ? null : html`<p class="question">${question.text}</p>`}
+        ${
+          question !== null && question.answer !== "yes"
+            ? html`<label
+                >Type the cluster's name, ${topology.name}, to go on
+                <input name="sure" required autocomplete="off"
+              /></label>`
+            : html`<input type="hidden" name="sure" value="${topology.name}" />`
+        }
+        <button>Do it</button>
+      </form>`,
+  );
+}
+
+const JOB_STATE_LABELS = {
+  running: ["plain", "Under way"],
+  done: ["good", "Done"],
+  failed: ["bad", "Failed"],
+  cut: ["bad", "Cut short"],
+} as const;
+
+/** Renders the part of a job's page that is updated while the job runs. */
+export function renderJobProgress({ state, argv, by, reason, at, output }: JobStatus): Html {
+  const [tone, title] = JOB_STATE_LABELS[state];
+  return html`<h1 class="${tone}">${title}<small>${formatJobCommand(argv)}</small></h1>
+    <p>${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</p>
+    <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
+    ${
+      state === "cut"
+        ? html`<p>
+            Its command was killed. <code>vedette status</code> tells how things stand; the next command puts
+            right what it left.
+          </p>`
+        : null
+    }`;
+}
+
+/** Renders the page that shows a job's state and output, with live updates. */
+export function renderJobPage(job: JobStatus): Html {
+  return renderHtmlDocument(
+    formatJobCommand(job.argv),
+    html`<body>
+      <main id="now" class="plain-page" data-from="/live/order/${job.id}">${renderJobProgress(job)}</main>
+      <nav class="plain-page" aria-label="Elsewhere">
+        <a href="/">Back to the cluster</a> · <a href="/orders">What was ordered</a>
+      </nav>
+      <p id="lost" hidden>This page gets no news any more. The order goes on without it.</p>
+    </body>`,
+    html`${LIVE_UPDATE_SCRIPT_TAG}<noscript
+        >${job.state === "running" ? html`<meta http-equiv="refresh" content="2" />` : null}</noscript
+      >`,
+  );
+}
+
+/** Renders the page that lists jobs and their states. */
+export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
+  const renderItem = ({ id, argv, by, reason, at, state }: JobStatus) =>
+    html`<li>
+      <a href="/orders/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
+      <span class="code">${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</span>
+    </li>`;
+  return renderPlainPage(
+    `Orders: ${name}`,
+    html`${
+        jobs.length === 0
+          ? html`<p>Nothing yet.</p>`
+          : html`<ul>
+              ${jobs.map(renderItem)}
+            </ul>`
+      }
+      <form method="post" action="/logout"><button>Log out</button></form>`,
+  );
+}
+
+/** Formats a job's command line as a user would type it. Omits `--reason`, which is shown separately. */
+const formatJobCommand = (args: readonly string[]) =>
+  `vedette ${args.filter((arg) => !arg.startsWith("--reason=")).join(" ")}`;
+
+const formatReasonSuffix = (reason: string) => (reason === "" ? "" : `: ${reason}`);
+
+function renderErrors(problems: readonly string[]): Html | null {
+  return problems.length === 0 ? null : html`<p class="refused" role="alert">${problems.join("\n")}</p>`;
+}
+
+function renderSelect(
+  label: string,
+  name: string,
+  placeholder: string,
+  options: readonly string[],
+  selected = "",
+): Html {
+  return html`<label>
+    ${label}
+    <select name="${name}">
+      <option value="">${placeholder}</option>
+      ${options.map((option) => html`<option ${option === selected ? "selected" : ""}>${option}</option>`)}
+    </select>
+  </label>`;
+}
+
+function renderTargetField({ redis }: Topology, { input }: JobFormState): Html {
+  const nodes = redis.nodes.map(({ id }) => id);
+  return renderSelect("Who takes over", "to", "the best replica", nodes, input.to);
+}
+
+function renderNodeField(topology: Topology, { name, input }: JobFormState): Html {
+  const nodes = listAllNodes(topology).map(({ id }) => id);
+  return renderSelect(
+    "Which node",
+    "node",
+    name === "restart" ? "all, one after the other" : "choose",
+    nodes,
+    input.node,
+  );
+}
+
+function renderDurationField(_: Topology, { input }: JobFormState): Html {
+  return html`<label>For how long <input name="for" value="${input.for ?? "30m"}" required /></label>`;
+}
+
+function renderReasonField(_: Topology, { input }: JobFormState): Html {
+  return html`<label
+    >Why, for the history <input name="reason" value="${input.reason ?? ""}" maxlength="200"
+  /></label>`;
+}

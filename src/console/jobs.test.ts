@@ -1,0 +1,44 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { getJobFormUrl, parseJobRequest, type JobInput, type JobName } from "./jobs.ts";
+
+const { topology } = buildDefaultCluster();
+const toCommandLine = (name: JobName, input: JobInput) => {
+  const job = parseJobRequest(topology, name, input);
+  return Array.isArray(job) ? job : job.args.join(" ");
+};
+
+it("builds the command line from the form fields", () => {
+  expect(toCommandLine("switchover", {})).toBe("switchover");
+  expect(toCommandLine("switchover", { to: "redis-slave-2", reason: " new\ndisk " })).toBe(
+    "switchover --to redis-slave-2 --reason=new disk",
+  );
+  expect(toCommandLine("pause", { for: "30m", reason: "--yes" })).toBe("pause --for 30m --reason=--yes");
+  expect(toCommandLine("restart", { node: "", to: "redis-slave-1" })).toBe("restart");
+  expect(toCommandLine("stop", { node: "redis-sentinel-1" })).toBe("stop redis-sentinel-1");
+});
+
+it("reports invalid fields and rejects values that are not node names", () => {
+  expect(toCommandLine("stop", {})).toEqual(["Choose a node."]);
+  expect(toCommandLine("restart", { node: "--all-at-once" })).toEqual(["There is no node --all-at-once."]);
+  expect(toCommandLine("switchover", { to: "redis-sentinel-1" })).toEqual([
+    "There is no data node redis-sentinel-1.",
+  ]);
+  expect(toCommandLine("pause", { for: "soon" })).toEqual([expect.stringContaining("with the unit")]);
+});
+
+it("links a finding's command to a job form only if the console can run it", () => {
+  expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/order/start?node=redis-slave-1");
+  expect(getJobFormUrl("vedette switchover --to redis-slave-1; then vedette up")).toBe(
+    "/order/switchover?to=redis-slave-1",
+  );
+  expect(getJobFormUrl("vedette resume")).toBe("/order/resume");
+  expect(getJobFormUrl("vedette up")).toBe("/order/up");
+  for (const unsupported of [
+    "vedette up --finish",
+    "vedette backup list",
+    "vedette restart --all-at-once",
+    "vedette start NODE",
+  ])
+    expect(getJobFormUrl(unsupported)).toBeNull();
+});

@@ -1,0 +1,167 @@
+import { findNode, type Topology } from "../config/topology.ts";
+import { parseDuration } from "../base/units.ts";
+import type { JobStatus } from "./job-files.ts";
+import type { ConfirmationPrompt } from "../engine/operation.ts";
+
+/** The names of the fields that a job form can contain. */
+export const JOB_FIELDS = ["to", "node", "for", "reason"] as const;
+type JobField = (typeof JOB_FIELDS)[number];
+
+interface JobDefinition {
+  title: string;
+  description: string;
+  fields: readonly JobField[];
+  /**
+   * True if the command has its own `--reason` option. The history records the reason for the other commands
+   * too.
+   */
+  takesReason?: true;
+  /** A fixed preview text, for a command that has no `--dry-run`. */
+  staticPreview?: string;
+}
+
+/**
+ * The jobs that can be started from the console. Each is a `vedette` command, which determines its own impact
+ * and checks its own preconditions.
+ */
+export const JOB_DEFINITIONS = {
+  switchover: {
+    title: "Move the master",
+    description: "Another node takes over, and no write is lost.",
+    fields: ["to", "reason"],
+    takesReason: true,
+  },
+  pause: {
+    title: "Pause failover",
+    description: "For maintenance: a master that is away is not replaced meanwhile. It ends by itself.",
+    fields: ["for", "reason"],
+    takesReason: true,
+  },
+  resume: { title: "Resume failover", description: "Ends a pause.", fields: ["reason"] },
+  restart: {
+    title: "Restart",
+    description: "One node after the other, while clients go on, or one alone.",
+    fields: ["node", "reason"],
+  },
+  up: {
+    title: "Bring up",
+    description: "Starts what is missing, and has all nodes run with what vedette.yaml says by now.",
+    fields: ["reason"],
+  },
+  backup: {
+    title: "Back up",
+    description: "All data, with a proof that it can be read.",
+    fields: ["reason"],
+    staticPreview:
+      "saves all data from the most caught-up replica, and proves it by loading it; clients go on",
+  },
+  start: {
+    title: "Start a node",
+    description: "It is meant to be up from then on.",
+    fields: ["node", "reason"],
+  },
+  stop: {
+    title: "Stop a node",
+    description: "Nobody brings it back until it is started again.",
+    fields: ["node", "reason"],
+  },
+} as const satisfies Record<string, JobDefinition>;
+
+export type JobName = keyof typeof JOB_DEFINITIONS;
+
+/** Returns the definition of the console job with the given name. */
+export const getJobDefinition = (name: JobName): JobDefinition => JOB_DEFINITIONS[name];
+
+/** Returns true if the string is the name of a console job. */
+export function isJobName(name: string): name is JobName {
+  return Object.hasOwn(JOB_DEFINITIONS, name);
+}
+
+/** The values of a job's fields, from a submitted form or a link's query string. */
+export type JobInput = Partial<Record<JobField, string>>;
+
+export interface JobRequest {
+  /** The command-line arguments after `vedette`. */
+  args: string[];
+  /** The user's reason for the job, or an empty string. It may also appear in the arguments as `--reason`. */
+  reason: string;
+}
+
+/**
+ * Validates a job form and converts it to command-line arguments.
+ * @returns the job request, or one error message for each invalid field
+ */
+export function parseJobRequest(topology: Topology, name: JobName, input: JobInput): JobRequest | string[] {
+  const { fields, takesReason } = getJobDefinition(name);
+  const [node, to, duration] = [input.node ?? "", input.to ?? "", input.for ?? ""];
+  const isNode = (id: string) => findNode(topology, id) !== null;
+  const reason = sanitizeInputLine(input.reason ?? "", 200);
+  const problems = [
+    ...(fields.includes("node") && (node === "" ? name !== "restart" : !isNode(node))
+      ? [node === "" ? "Choose a node." : `There is no node ${node}.`]
+      : []),
+    ...(to !== "" && !topology.redis.nodes.some(({ id }) => id === to)
+      ? [`There is no data node ${to}.`]
+      : []),
+    ...(fields.includes("for") && parseDuration(duration) === null
+      ? ["Say for how long, with the unit: 30m or 2h."]
+      : []),
+  ];
+  if (problems.length > 0) return problems;
+  const args = [
+    name,
+    ...(fields.includes("node") && node !== "" ? [node] : []),
+    ...(fields.includes("to") && to !== "" ? ["--to", to] : []),
+    ...(fields.includes("for") ? ["--for", duration] : []),
+    ...(takesReason === true && reason !== "" ? [`--reason=${reason}`] : []),
+  ];
+  return { args, reason };
+}
+
+/**
+ * Normalizes user input for the history: collapses whitespace and control characters to single spaces, and
+ * truncates to the given length.
+ */
+export function sanitizeInputLine(text: string, maxLength: number): string {
+  const line = text.replaceAll(/[\s\p{Cc}]+/gu, " ").trim();
+  return line.slice(0, maxLength);
+}
+
+/**
+ * Returns the URL of the job form for a finding's suggested command, or null if the console cannot run that
+ * command.
+ */
+export function getJobFormUrl(action: string): string | null {
+  const match = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
+  const [, name = "", to, node] = match ?? [];
+  if (!isJobName(name)) return null;
+  if (node === undefined) return `/order/${name}`;
+  const field = to === undefined ? "node" : "to";
+  return getJobDefinition(name).fields.includes(field) ? `/order/${name}?${field}=${node}` : null;
+}
+
+/** A preview of what a job would do if it ran now. */
+export interface JobPreview {
+  /** The preview text, as printed in a terminal. */
+  output: string;
+  /** The confirmation prompt. Null if the job causes no loss and needs no confirmation. */
+  question: ConfirmationPrompt | null;
+}
+
+/** Runs console jobs as separate processes, which keep running if the console exits. */
+export interface JobRunner {
+  /**
+   * Previews a job without changing anything. Throws with the command's own error message if the job is
+   * currently not allowed.
+   */
+  preview(job: JobRequest): Promise<JobPreview>;
+  /**
+   * Starts a job's command and returns the job ID.
+   * @param isConfirmed true if the user confirmed the command's prompt; if false, the command fails when it
+   *   turns out to need a confirmation
+   */
+  start(job: JobRequest, userName: string, isConfirmed: boolean): string;
+  find(id: string): JobStatus | null;
+  /** Returns the recent jobs, newest first. */
+  listRecent(): JobStatus[];
+}

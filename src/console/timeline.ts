@@ -1,0 +1,141 @@
+import { html } from "hono/html";
+import prettyMs from "pretty-ms";
+import { isMasterChange } from "../features/history/failover-correlation.ts";
+import {
+  describeFailoverDetails,
+  buildFailoverTimeline,
+  type FailoverRecord,
+} from "../features/history/failover-history.ts";
+import { describeWriteGaps, computeWriteGaps, findObservedOutages } from "../features/history/write-gaps.ts";
+import {
+  mergeHistoryEntries,
+  formatHistoryRow,
+  filterNotableEvents,
+  type HistoryEntry,
+} from "../features/history/history-entries.ts";
+import { buildRoleTimelines, findShutdownPeriods } from "../features/history/role-timeline.ts";
+import type { Topology } from "../config/topology.ts";
+import { createWallClockAxis, PHONE_CHART_SIZE } from "../html/chart-axis.ts";
+import { getLoadedValue } from "./background-data.ts";
+import { createWriteOutageSeries, renderRoleChart, type RoleSeries } from "../features/history/role-chart.ts";
+import { renderEventTable, renderTableRow, createStyledCell, type Html } from "../html/html.ts";
+import { formatHourMinute, formatDayMonth } from "../base/time-format.ts";
+import type { ConsoleView } from "./cluster-watcher.ts";
+
+/** The horizontal resolution of the timeline chart: the number of time steps across its width. */
+const TIME_STEP_COUNT = 360;
+/**
+ * A history entry must be this far in the future to trigger a clock warning. Smaller clock corrections are
+ * routine.
+ */
+const CLOCK_SKEW_TOLERANCE_MS = 60_000;
+
+/**
+ * Renders the cluster's timeline: each node's role, write outages and history entries.
+ * @param since the start of the timeline (Unix time in ms)
+ * @param maxRows the maximum number of history entries to list, newest first
+ */
+export function renderTimeline(topology: Topology, view: ConsoleView, since: number, maxRows: number): Html {
+  const { snapshot, history } = view;
+  const now = snapshot.observedAt;
+  // Round the range up to an imperceptibly small step. Otherwise the chart would shift every second and be
+  // resent to every open page.
+  const step = (now - since) / TIME_STEP_COUNT;
+  const [from, to] = [since, now].map((time) => Math.ceil(time / step) * step) as [number, number];
+  const historyStart = Math.min(...history.map(({ time }) => time));
+  if (history.length === 0) return html`<p class="soft">Nothing has happened yet.</p>`;
+  const clockWarning = renderClockWarning(
+    history.filter(({ time }) => time > now + CLOCK_SKEW_TOLERANCE_MS).length,
+  );
+  if (historyStart > now) return html`${clockWarning}`;
+  const failovers = getLoadedValue(view.failovers) ?? [];
+  const { roles, gaps } = getRolesAndOutages(view, since);
+  const notableEvents = filterNotableEvents(topology, history).filter((event) => !isMasterChange(event));
+  const entries = mergeHistoryEntries(failovers, notableEvents, since).filter(({ time }) => time <= now);
+  const seriesList: RoleSeries[] = [
+    ...(gaps.length === 0 ? [] : [createWriteOutageSeries(gaps)]),
+    ...[...roles].map(([node, stretches]) => ({
+      node,
+      periods: stretches.map((interval) => (interval.toMs === now ? { ...interval, toMs: to } : interval)),
+    })),
+    { node: "done", periods: entries.flatMap(toActionMarkers) },
+  ];
+  const failoverTimes = failovers.filter(({ time }) => time >= since).map(({ time }) => time);
+  return html`${clockWarning}
+    <p>
+      ${historyStart > since ? `The history begins at ${formatDayMonth(historyStart)} ${formatHourMinute(historyStart)}. ` : ""}${describeWriteGaps(gaps)}
+    </p>
+    <div class="scroll roomy">
+      ${renderRoleChart(seriesList, createWallClockAxis(from, to), failoverTimes)}
+    </div>
+    <div class="phone">
+      ${renderRoleChart(seriesList, createWallClockAxis(from, to, PHONE_CHART_SIZE), failoverTimes)}
+    </div>
+    ${renderHistoryTable(entries.toReversed(), maxRows, now)}`;
+}
+
+/**
+ * Renders a warning that the host's clock was set back, or returns null if `count` is 0.
+ * @param count the number of history entries with a timestamp in the future
+ */
+function renderClockWarning(count: number): Html | null {
+  if (count === 0) return null;
+  return html`<p class="note">
+    This machine's clock was set back, and ${count === 1 ? "one entry" : `${count} entries`} of the history
+    ${count === 1 ? "lies" : "lie"} ahead of it: see with <code>date</code> whether it is right now.
+    <code>vedette history</code> has them all.
+  </p>`;
+}
+
+/** Returns each node's roles and the write outages since the given time (Unix time in ms). */
+export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView, since: number) {
+  const { observedAt: now, supervisor } = snapshot;
+  const roles = buildRoleTimelines(snapshot, history, since);
+  const observedOutages = findObservedOutages(history, supervisor.running ? now : null);
+  return {
+    roles,
+    gaps: computeWriteGaps(
+      roles,
+      getLoadedValue(failovers) ?? [],
+      findShutdownPeriods(history, now),
+      observedOutages,
+    ),
+  };
+}
+
+/**
+ * Returns the chart marker for a user action. Failovers and node or supervisor events get none, because the
+ * node rows already show them.
+ */
+function toActionMarkers(entry: HistoryEntry): RoleSeries["periods"] {
+  const { time } = entry;
+  if ("failover" in entry || ["node-down", "node-up", "steward"].includes(entry.event.kind)) return [];
+  const { kind, nodes, details } = formatHistoryRow(entry);
+  const tooltip = [kind, nodes, details].filter((part) => part !== "").join(" ");
+  return [{ fromMs: time, toMs: time, state: "event", tooltip }];
+}
+
+function renderHistoryTable(entries: readonly HistoryEntry[], maxRows: number, now: number): Html {
+  if (entries.length === 0) return html`<p class="soft">Nothing happened in this time.</p>`;
+  const isToday = (time: number) => new Date(time).toDateString() === new Date(now).toDateString();
+  const rows = entries.slice(0, maxRows).map((entry) => {
+    const { time } = entry;
+    const { kind, nodes, details } = formatHistoryRow(entry);
+    return renderTableRow(
+      createStyledCell("when", `${isToday(time) ? "" : `${formatDayMonth(time)} `}${formatHourMinute(time)}`),
+      createStyledCell("who", html`${kind}<small>${nodes}</small>`),
+      "failover" in entry ? renderFailoverDetails(entry.failover) : details,
+    );
+  });
+  const omittedCount = entries.length - rows.length;
+  return html`${renderEventTable(rows)}
+  ${omittedCount > 0 ? html`<p class="soft">${omittedCount} more: <code>vedette history</code></p>` : null}`;
+}
+
+/** Renders the details of a failover: its cause, why the replica was chosen, and the time of each phase. */
+function renderFailoverDetails(failover: FailoverRecord): Html {
+  const steps = buildFailoverTimeline(failover).map(({ ms, text }) => `${prettyMs(Math.max(0, ms))} ${text}`);
+  return html`${describeFailoverDetails(failover).map(([label, text], index) =>
+      index === 0 ? text : html`<small>${label}: ${text}</small>`,
+    )}<small>${steps.join(" → ")}</small>`;
+}

@@ -1,0 +1,173 @@
+import { get } from "node:https";
+import type { ConnectionOptions } from "node:tls";
+import { pollUntil } from "../../base/clock.ts";
+import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import type { AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import type { NodeId } from "../../config/topology.ts";
+import type { AuxServiceKind } from "../../config/aux-services.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { appendHistory, type Context } from "../context.ts";
+import { isProxyRoutingToMaster } from "../proxy-probe.ts";
+import { findCorruptAuxServiceFiles } from "../log-reasons.ts";
+
+// Steps for the auxiliary services: monitoring, the console and the proxy.
+
+/**
+ * Runs `work` and reports a failure instead of throwing, because an auxiliary service must not block a
+ * working cluster. The problem remains visible as a finding.
+ */
+async function runOrReport(ctx: Context, failureMessage: string, work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    ctx.report(`${failureMessage}: ${describeError(error)}; the cluster itself is not affected`);
+  }
+}
+
+/** Updates the configuration of all enabled auxiliary services. A failure is reported, not thrown. */
+export async function prepareAuxServices(ctx: Context): Promise<void> {
+  await runOrReport(ctx, "could not prepare monitoring, proxy or console", () =>
+    ctx.runtime.auxServices.prepare(),
+  );
+}
+
+/** Starts an auxiliary service unless it is already running. A failure is reported, not thrown. */
+export async function startAuxService(ctx: Context, id: NodeId): Promise<void> {
+  await runOrReport(ctx, `could not start ${id}`, async () => {
+    const { pid, alreadyRunning } = await repairAndStart(ctx, id);
+    if (!alreadyRunning) ctx.report(`${id} started (pid ${pid})`);
+  });
+}
+
+/**
+ * Starts an auxiliary service after moving aside any corrupted data that made it exit. Otherwise it would
+ * exit again, and no alerts would be sent. The data is kept for inspection, and the move is reported.
+ */
+async function repairAndStart(ctx: Context, id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
+  const { auxServices } = ctx.runtime;
+  for (const part of await findCorruptAuxServiceFiles(ctx.runtime, id)) {
+    const movedTo = await auxServices.setAside(id, part);
+    if (movedTo === null) continue;
+    const cause = `could not read ${part} of its data, which is now in ${movedTo}`;
+    ctx.report(`${id} ${cause}`);
+    await appendHistory(ctx, { kind: "config", node: id, cause, by: "vedette" });
+  }
+  return auxServices.start(id);
+}
+
+/**
+ * Returns the auxiliary service host for the process restarter. Its `start` first moves corrupted data aside.
+ */
+export function createRepairingAuxServiceHost(ctx: Context): Pick<AuxServiceHost, "inspect" | "start"> {
+  return { inspect: () => ctx.runtime.auxServices.inspect(), start: (id) => repairAndStart(ctx, id) };
+}
+
+/** Reloads an auxiliary service's configuration. A failure is reported, not thrown. */
+export async function reloadAuxService(ctx: Context, id: NodeId): Promise<void> {
+  await runOrReport(ctx, `could not reload ${id}`, async () => {
+    await ctx.runtime.auxServices.reload(id);
+    ctx.report(`${id} reads its changed configuration`);
+  });
+}
+
+/**
+ * Returns the proxy to normal operation after it was held while no Sentinel was running. Reloads it, or
+ * starts it if it is not running.
+ */
+export async function releaseProxy(ctx: Context): Promise<void> {
+  await prepareAuxServices(ctx);
+  await ((await isProxyRunning(ctx)) ? reloadAuxService(ctx, PROXY_ID) : startAuxService(ctx, PROXY_ID));
+}
+
+/** Returns true if the proxy process is running. */
+export async function isProxyRunning({ runtime }: Context): Promise<boolean> {
+  return (await runtime.auxServices.inspect()).some(({ node, pid }) => node === PROXY_ID && pid !== null);
+}
+
+/**
+ * Applies the temporary overrides that were recorded since the running proxy read its configuration; see
+ * `runtimes/host/proxy-overrides.ts`.
+ */
+export async function applyProxyOverrides(ctx: Context): Promise<void> {
+  const { auxServices } = ctx.runtime;
+  if (ctx.topology.proxy === null) return;
+  if (
+    !(await auxServices.getPendingChanges()).some(
+      ({ id, blockedReason }) => id === PROXY_ID && blockedReason === undefined,
+    )
+  )
+    return;
+  await prepareAuxServices(ctx); // first, because the supervisor may start the next proxy process
+  await auxServices.drainProxy();
+  await releaseProxy(ctx);
+  await awaitAuxServices(ctx, PROXY_READY_TIMEOUT_MS);
+}
+
+const PROXY_READY_TIMEOUT_MS = 10_000;
+
+/** The readiness endpoint of each auxiliary service. */
+const READY_PATHS: Record<Exclude<AuxServiceKind, "proxy">, string> = {
+  console: "/liveness",
+  exporter: "/health",
+  prometheus: "/-/ready",
+  alertmanager: "/-/ready",
+  grafana: "/api/health",
+};
+
+/**
+ * Waits until all running auxiliary services are ready, and reports those that do not respond or have exited.
+ */
+export async function awaitAuxServices(ctx: Context, timeoutMs: number): Promise<void> {
+  const { auxServices } = ctx.runtime;
+  // Skip services whose configuration change is blocked, because they do not listen on the configured
+  // address.
+  const blockedIds = (await auxServices.getPendingChanges())
+    .filter(({ blockedReason }) => blockedReason !== undefined)
+    .map(({ id }) => id);
+  const ready = new Set<NodeId>(blockedIds);
+  let notReady: AuxServiceStatus[] = [];
+  const areAllReady = async () => {
+    notReady = (await auxServices.inspect()).filter(({ node }) => !ready.has(node));
+    const running = notReady.filter(({ pid }) => pid !== null);
+    const probes = running.map(async (service) => {
+      if (await isReady(ctx, service)) ready.add(service.node);
+    });
+    await Promise.all(probes);
+    return running.every(({ node }) => ready.has(node));
+  };
+  await pollUntil(areAllReady, { timeoutMs, intervalMs: 50, clock: ctx.clock });
+  for (const service of notReady.filter(({ node }) => !ready.has(node))) reportNotReady(ctx, service);
+}
+
+function reportNotReady(
+  ctx: Context,
+  { node, url, pid, shouldRun, unavailableReason, portConflict }: AuxServiceStatus,
+): void {
+  if (pid !== null) ctx.report(`${node} does not answer at ${url} yet: vedette logs ${node}`);
+  else if (shouldRun && unavailableReason === null && portConflict === null)
+    ctx.report(`${node} has ended: vedette logs ${node}`);
+}
+
+/** The timeout of one readiness request. */
+const PROBE_TIMEOUT_MS = 2_000;
+
+async function isReady(ctx: Context, { kind, url }: AuxServiceStatus): Promise<boolean> {
+  if (kind === "proxy") return isProxyRoutingToMaster(ctx);
+  const probeUrl = `${url}${READY_PATHS[kind]}`;
+  if (probeUrl.startsWith("https")) return isReadyOverTls(probeUrl, ctx.access.tls ?? {});
+  try {
+    return (await fetch(probeUrl, { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })).ok;
+  } catch {
+    return false;
+  }
+}
+
+/** Sends a readiness request with `https.get`, because `fetch` cannot be given the cluster's own CA. */
+function isReadyOverTls(probeUrl: string, tls: ConnectionOptions): Promise<boolean> {
+  return new Promise((resolve) => {
+    get(probeUrl, { ...tls, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }, (response) =>
+      resolve(response.resume().statusCode === 200),
+    ).on("error", () => resolve(false));
+  });
+}

@@ -1,0 +1,102 @@
+import { sortChangesToAvoidEviction } from "../../cluster/eviction.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import type { NodeId, ClusterNode } from "../../config/topology.ts";
+import { requireNode, withNode, queryNode, type Context } from "../context.ts";
+import { listTopologyUsers } from "../../runtimes/auth-config.ts";
+import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
+import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
+import { TLS_AUTH_CLIENTS_VALUES } from "../../render/redis/conf-layout.ts";
+import type { RedisConnection } from "../../redis/connection.ts";
+
+/**
+ * Applies settings to a running Redis node with `CONFIG SET` and persists them, so that they survive its next
+ * start. Rejected settings are reported, not thrown.
+ */
+export async function setNodeConfig(
+  ctx: Context,
+  id: NodeId,
+  desired: readonly (readonly [name: string, value: string])[],
+): Promise<void> {
+  const settings = sortChangesToAvoidEviction(desired, (setting) => setting.join(" "));
+  const node = requireNode(ctx.topology, id);
+  const refused = new Map<string, string>();
+  await withNode(ctx, node, async (redis) => {
+    const replies = await redis.callPipelined(
+      settings.map((setting) => ["CONFIG", "SET", ...setting] as const),
+    );
+    settings.forEach(([name], index) => {
+      if (replies[index] instanceof RedisError) refused.set(name, replies[index].message);
+    });
+    if (refused.size < settings.length) await persistNodeConfig(redis, node);
+  });
+  const applied = settings.map(([name]) => name).filter((name) => !refused.has(name));
+  if (applied.length > 0) ctx.report(`${id}: ${applied.join(", ")} set`);
+  for (const [name, reason] of refused) ctx.report(`${id}: ${name} not set: ${reason}`);
+}
+
+/**
+ * Sets an option on a Sentinel: an `announce-*` option globally, any other for the monitored master. Sentinel
+ * persists the change itself.
+ */
+export async function setSentinelOption(
+  ctx: Context,
+  id: NodeId,
+  option: string,
+  value: string,
+): Promise<void> {
+  const target = option.startsWith("announce-") ? ["CONFIG", "SET"] : ["SET", ctx.topology.name];
+  await queryNode(ctx, id, "SENTINEL", ...target, option, value);
+  ctx.report(`${id}: ${option} is ${value}`);
+}
+
+/**
+ * Sets the configured users' passwords and rules on one node. Other users and existing connections are not
+ * affected.
+ */
+export async function setNodeUsers(ctx: Context, id: NodeId): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  const users = listTopologyUsers(ctx.topology, node, ctx.secrets);
+  await withNode(ctx, node, async (redis) => {
+    for (const user of users) await redis.call(...buildSetUserCommand(user));
+    if (node.kind === "redis" && (await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null)
+      await redis.call("ACL", "SETUSER", ctx.topology.security.application.name, DENY_SCRIPTING_RULE);
+    await persistNodeConfig(redis, node);
+  });
+  ctx.report(`${id}: its users are as vedette.yaml says`);
+}
+
+/**
+ * Builds the `ACL SETUSER` command that replaces all rules of a user. The input is the user name followed by
+ * the rules, as in a `user` directive.
+ */
+export function buildSetUserCommand([name = "", ...rules]: readonly string[]): [string, ...string[]] {
+  return ["ACL", "SETUSER", name, "reset", ...rules];
+}
+
+/**
+ * Makes a Redis node reload its TLS certificate and key from disk. Open connections are not affected.
+ *
+ * Setting `tls-cert-file` to its current value triggers the reload (`VOLATILE_CONFIG` in config.c: applied
+ * even if unchanged).
+ */
+export async function reloadNodeCertificate(ctx: Context, id: NodeId): Promise<void> {
+  const { tls } = ctx.topology.security;
+  await withNode(ctx, id, async (redis) => {
+    // A node started with older settings may still require client certificates, but the new certificate may
+    // be valid for server use only.
+    if (tls?.providedFiles != null)
+      await redis.call("CONFIG", "SET", "tls-auth-clients", TLS_AUTH_CLIENTS_VALUES[tls.clients]);
+    const [, file] = (await redis.call("CONFIG", "GET", "tls-cert-file")) as string[];
+    await redis.call("CONFIG", "SET", "tls-cert-file", file ?? "");
+  });
+  ctx.report(`${id} shows its new certificate`);
+}
+
+/** Writes a node's running configuration to its file, so that it survives a restart. */
+export async function persistNodeConfig(
+  redis: RedisConnection,
+  { kind }: Pick<ClusterNode, "kind">,
+): Promise<void> {
+  if (kind === "redis") await redis.call("CONFIG", "REWRITE");
+  else await redis.call("SENTINEL", "FLUSHCONFIG");
+}

@@ -1,0 +1,92 @@
+import { expect, it } from "vitest";
+import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
+import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { createContext } from "../context.ts";
+import { persistBeforeStop } from "./persist-before-stop.ts";
+
+const COMPLETE_AOF = {
+  aof_enabled: 1,
+  aof_last_write_status: "ok",
+  aof_last_bgrewrite_status: "ok",
+  aof_rewrite_in_progress: 0,
+  aof_rewrite_scheduled: 0,
+};
+
+interface FakeNodeOptions {
+  state?: NodeProcess["state"];
+  /** The `INFO persistence` fields after `CONFIG SET appendonly yes`. */
+  after?: object;
+  /** The kind of file that the node's next start loads. */
+  loads?: "appendonly" | "rdb";
+  save?: string;
+}
+
+/**
+ * Returns the `CONFIG SET` and `SAVE` commands sent before stopping a node that reports the given
+ * `INFO persistence` fields.
+ */
+async function getSentCommands(
+  persistence: object,
+  { state = "running", after = COMPLETE_AOF, loads = "appendonly", save = "60 1" }: FakeNodeOptions = {},
+): Promise<string[]> {
+  const commands: string[] = [];
+  let infoFields = persistence;
+  const server = await FakeRedis.start((command, args) => {
+    commands.push([command, ...args].join(" "));
+    if (args.join(" ") === "SET appendonly yes") infoFields = after;
+    if (args.join(" ") === "GET save") return ["save", save];
+    const lines = Object.entries(infoFields).map(([name, value]) => `${name}:${value}\r\n`);
+    return command === "INFO" ? `# Persistence\r\n${lines.join("")}` : "OK";
+  });
+  try {
+    const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+    const [node] = topology.redis.nodes;
+    const runtime = {
+      inspect: async () => [{ node: node.id, state }],
+      startsFromAof: async () => loads === "appendonly",
+      getProgress: async () => null,
+      // The running node's address differs from the one in the topology.
+      getEffectiveAccess: async () => ({
+        nodes: new Map([[node.id, { ...server.address, connectAddress: server.address }]]),
+        access: { username: null, password: null, tls: null },
+      }),
+    } as unknown as Runtime;
+    await persistBeforeStop(createContext(topology, runtime, NO_SECRETS), node.id);
+    return commands.filter((command) => /^(CONFIG SET|SAVE)/.test(command));
+  } finally {
+    await server.stop();
+  }
+}
+
+it("skips the shutdown RDB only if the AOF is complete", async () => {
+  expect(await getSentCommands(COMPLETE_AOF)).toEqual(["CONFIG SET save "]);
+  const lacking = { aof_last_write_status: "err", aof_rewrite_in_progress: 1, aof_rewrite_scheduled: 1 };
+  for (const [name, value] of Object.entries(lacking))
+    expect(await getSentCommands({ ...COMPLETE_AOF, [name]: value })).toEqual([]);
+  expect(await getSentCommands({})).toEqual([]);
+  expect(await getSentCommands(COMPLETE_AOF, { state: "stopped" })).toEqual([]);
+  expect(await getSentCommands({ ...COMPLETE_AOF, loading: 1, aof_enabled: 0 })).toEqual([]);
+});
+
+it("re-enables a disabled AOF before the stop, and throws if the rewrite fails", async () => {
+  const off = { ...COMPLETE_AOF, aof_enabled: 0 };
+  expect(await getSentCommands(off)).toEqual(["CONFIG SET appendonly yes", "CONFIG SET save "]);
+  const rewriteFailed = { ...COMPLETE_AOF, aof_last_bgrewrite_status: "err" };
+  await expect(getSentCommands(off, { after: rewriteFailed })).rejects.toThrow(
+    /redis-master, without which .* old data/,
+  );
+});
+
+it("runs SAVE on a node that starts from its RDB, unless it has save points", async () => {
+  // This also applies if AOF is currently enabled, because the next start does not load it.
+  for (const persistence of [COMPLETE_AOF, { ...COMPLETE_AOF, aof_enabled: 0 }]) {
+    expect(await getSentCommands(persistence, { loads: "rdb" })).toEqual([]);
+    expect(await getSentCommands(persistence, { loads: "rdb", save: "" })).toEqual([
+      "CONFIG SET replica-serve-stale-data yes",
+      "SAVE",
+    ]);
+  }
+});

@@ -1,0 +1,79 @@
+import { pollUntil } from "../../../base/clock.ts";
+import { checkNoForeignCandidate } from "../../../cluster/preconditions.ts";
+import { createClusterView } from "../../../cluster/cluster-view.ts";
+import { VedetteError, describeError } from "../../../base/errors.ts";
+import type { RedisNode, NodeId } from "../../../config/topology.ts";
+import { requireNode, queryNode, type Context } from "../../context.ts";
+import { observeCluster } from "../../observe-cluster.ts";
+
+/**
+ * The `replica-priority` that makes a node the first choice: Sentinel prefers the lowest priority above 0.
+ */
+const PREFERRED_PRIORITY = "1";
+const PROMOTION_TIMEOUT_MS = 30_000;
+
+/**
+ * Makes the Sentinels promote a specific node: gives it the best priority, then sends `SENTINEL FAILOVER`,
+ * which needs no votes. Used only when the master is gone and the user chose the node with `--force-master`.
+ */
+export async function forcePromotion(ctx: Context, id: NodeId): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  if (node.kind !== "redis") throw new VedetteError(`promoting ${id}: it is a Sentinel`);
+  const pollOptions = { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 250, clock: ctx.clock };
+  try {
+    if (!(await pollUntil(() => tryPromotion(ctx, node), pollOptions)))
+      throw new VedetteError(
+        `promoting ${id}: the Sentinels did not name it within ${PROMOTION_TIMEOUT_MS / 1000} s`,
+        { next: "type `vedette sentinel-status` to see what each of them says" },
+      );
+  } catch (error) {
+    // Only report a failure to restore the priority, so that the promotion error is the last thing the user
+    // reads.
+    const restoreError = await restorePriority(ctx, node);
+    if (restoreError !== null) ctx.report(`${describeError(restoreError)}; ${restoreError.next}`);
+    throw error;
+  }
+  const restoreError = await restorePriority(ctx, node);
+  if (restoreError !== null) throw restoreError;
+}
+
+/**
+ * Restores the node's configured `replica-priority`. Otherwise it would be preferred in every later failover,
+ * regardless of its data. Returns null on success, or the error.
+ */
+async function restorePriority(ctx: Context, node: RedisNode): Promise<VedetteError | null> {
+  const setPriority = () => queryNode(ctx, node, "CONFIG", "SET", "replica-priority", String(node.priority));
+  try {
+    await setPriority().catch(setPriority); // retry once, because a promotion closes all client connections
+    return null;
+  } catch (cause) {
+    return new VedetteError(
+      `${node.id} may keep replica-priority ${PREFERRED_PRIORITY}, and be promoted first whatever it holds`,
+      { cause, next: `type \`vedette restart ${node.id}\`` },
+    );
+  }
+}
+
+/**
+ * Makes one promotion attempt, and returns true once the Sentinels report the node as master. Errors such as
+ * `NOGOODSLAVE` and `INPROG` are transient.
+ */
+async function tryPromotion(ctx: Context, node: RedisNode): Promise<boolean> {
+  const snapshot = await observeCluster(ctx);
+  if (snapshot.master?.node === node.id) return true;
+  if (snapshot.nodes.find((each) => each.node === node.id)?.state !== "up") return false;
+  const refusal = checkNoForeignCandidate(createClusterView(ctx.topology, snapshot));
+  if (refusal !== null)
+    throw new VedetteError(`promoting ${node.id}: ${refusal.reason}`, { next: refusal.next });
+  const inProgress = snapshot.sentinels.some((each) => each.flags.includes("failover_in_progress"));
+  const sentinel = snapshot.sentinels.find((each) => each.up);
+  if (inProgress || sentinel === undefined) return false;
+  await queryNode(ctx, node, "CONFIG", "SET", "replica-priority", PREFERRED_PRIORITY);
+  try {
+    await queryNode(ctx, sentinel.node, "SENTINEL", "FAILOVER", ctx.topology.name);
+    ctx.report(`${sentinel.node} fails over to ${node.id}`);
+  } catch (error) {
+    ctx.report(`${sentinel.node}: ${describeError(error)}; asking again`);
+  }
+  return false;
+}

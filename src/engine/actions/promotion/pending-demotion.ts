@@ -1,0 +1,159 @@
+import { MAX_TIMER_MS } from "../../../base/clock.ts";
+import type { ConnectionCredentials } from "../../../redis/access.ts";
+import type { Address } from "../../../cluster/snapshot.ts";
+import { connect, type RedisArgument, type RedisConnection } from "../../../redis/connection.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { getConnectTarget, type RedisNode, type NodeId } from "../../../config/topology.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
+
+/** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
+export const DEMOTION_CLIENT_NAME = "vedette-standing-order";
+
+type CommandList = [string, ...RedisArgument[]][];
+
+/**
+ * Builds the transaction that Sentinel itself sends to demote a former master (`sentinelSendSlaveOf`). If
+ * `fenced`, it also ends the write pause.
+ */
+export function buildDemotionCommands({ host, port }: Address, fenced = false): CommandList {
+  return [
+    ["MULTI"],
+    // The write pause would also block the replication stream from the new master.
+    ...(fenced ? [["CLIENT", "UNPAUSE"] satisfies CommandList[number]] : []),
+    ["REPLICAOF", host, port],
+    ["CONFIG", "REWRITE"],
+    ["CLIENT", "KILL", "TYPE", "normal"],
+    ["CLIENT", "KILL", "TYPE", "pubsub"],
+    ["EXEC"],
+  ];
+}
+
+/**
+ * Builds the transaction that pauses writes and disconnects clients, so that the node's unreplicated data can
+ * be read while it accepts no writes.
+ */
+function buildFenceCommands(ms: number): CommandList {
+  return [
+    ["MULTI"],
+    ["CLIENT", "PAUSE", ms, "WRITE"],
+    ["CLIENT", "KILL", "TYPE", "normal"],
+    ["CLIENT", "KILL", "TYPE", "pubsub"],
+    ["EXEC"],
+  ];
+}
+
+/** Throws the first error among the replies to a batch of commands, such as `buildDemotionCommands`. */
+export function assertNoErrorReply(replies: readonly unknown[]): void {
+  const errorReply = replies.find((reply) => reply instanceof RedisError);
+  if (errorReply instanceof RedisError) throw errorReply;
+}
+
+/**
+ * Queues a demotion for an unresponsive master, so that it replicates from the new master as soon as it
+ * resumes.
+ *
+ * The kernel buffers data sent to a frozen process, which reads it among its first input. Client writes that
+ * were also waiting are killed with their connections before any is acknowledged. This needs a connection
+ * that is already open: a new one is accepted one event loop iteration too late.
+ */
+export class PendingDemotion {
+  private connection: RedisConnection | null = null;
+  private fenced = false;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly node: RedisNode,
+  ) {}
+
+  /** Opens the connection in advance. Never throws: an unreachable node is tried again on the next call. */
+  async prepare(): Promise<void> {
+    if (this.connection !== null) return;
+    const { access } = this.ctx;
+    try {
+      const connection = await connect({ ...this.getConnectOptions(), ...access });
+      if (this.connection !== null) return connection.close(); // a concurrent send has already opened a connection
+      this.retainConnection(connection);
+      await connection.call("CLIENT", "SETNAME", DEMOTION_CLIENT_NAME);
+    } catch {
+      // The next observation reports the unreachable node.
+    }
+  }
+
+  /**
+   * Sends the commands that make the node a replica of `master`. If called several times, the last call wins.
+   * @returns `applied`, which resolves when the node has executed them, however late. It rejects with a
+   *   `RedisError` if the node refuses (`BUSY`) or the connection closes.
+   * @throws {RedisError} if the node cannot be reached
+   */
+  async demote(master: Address): Promise<{ applied: Promise<void> }> {
+    return this.send(buildDemotionCommands(master, this.fenced));
+  }
+
+  /**
+   * Sends the commands that pause writes for `ms` milliseconds. A later `demote` ends the pause.
+   * @throws {RedisError} if the node cannot be reached
+   */
+  async fence(ms: number): Promise<{ applied: Promise<void> }> {
+    this.fenced = true;
+    return this.send(buildFenceCommands(ms));
+  }
+
+  private async send(commands: CommandList): Promise<{ applied: Promise<void> }> {
+    // An unresponsive node cannot acknowledge `AUTH` either, so pipeline it ahead of the commands.
+    const login = this.connection === null ? buildAuthCommands(this.ctx.access) : [];
+    const { tls, trustedUids } = this.ctx.access;
+    const options = {
+      ...this.getConnectOptions(),
+      tls,
+      ...(trustedUids && { trustedUids }),
+      alwaysCheckOwner: true,
+    };
+    const connection = this.connection ?? this.retainConnection(await connect(options));
+    const replies = connection.callPipelined([...login, ...commands], MAX_TIMER_MS);
+    return { applied: replies.then((results) => assertNoErrorReply(results.slice(login.length))) };
+  }
+
+  /** Aborts the connection, so that commands that have not been delivered yet are discarded. */
+  withdraw(): void {
+    this.connection?.abort();
+    this.connection = null;
+  }
+
+  /** Closes the connection gracefully. The node still receives the commands that were sent. */
+  close(): void {
+    this.connection?.close();
+    this.connection = null;
+  }
+
+  private getConnectOptions() {
+    return { ...getConnectTarget(this.node), timeoutMs: QUERY_TIMEOUT_MS, background: true };
+  }
+
+  private retainConnection(connection: RedisConnection): RedisConnection {
+    this.connection = connection;
+    connection.onClose(() => {
+      if (this.connection === connection) this.connection = null;
+    });
+    return connection;
+  }
+}
+
+function buildAuthCommands({
+  username,
+  password,
+}: ConnectionCredentials): (readonly ["AUTH", ...string[]])[] {
+  if (password === null) return [];
+  return [["AUTH", ...(username === null ? [] : [username]), password]];
+}
+
+/**
+ * Makes a node replicate from `master`, or makes it a master if `master` is null. Use it only when the
+ * Sentinels are about to make the same change.
+ */
+export async function setReplicationSource(ctx: Context, id: NodeId, master: Address | null): Promise<void> {
+  const commands =
+    master === null
+      ? [["REPLICAOF", "NO", "ONE"] as const, ["CONFIG", "REWRITE"] as const]
+      : buildDemotionCommands(master, true);
+  assertNoErrorReply(await withNode(ctx, id, (redis) => redis.callPipelined([...commands])));
+}

@@ -1,0 +1,89 @@
+import { describeError } from "../../../base/errors.ts";
+import type { ClusterNode, RedisNode } from "../../../config/topology.ts";
+import { withNode, connectNode, type Context } from "../../context.ts";
+import type { RedisConnection } from "../../../redis/connection.ts";
+
+/**
+ * The timeout of one command during a failover. It is short because a node is either up or refuses the
+ * connection immediately.
+ */
+export const FAILOVER_COMMAND_TIMEOUT_MS = 500;
+
+/** The leader Sentinel's failover decision, and the replicas that still have to be reconfigured. */
+export interface FailoverDecision {
+  leader: ClusterNode;
+  leaderRunId: string;
+  epoch: number;
+  promoted: RedisNode;
+  otherReplicas: readonly RedisNode[];
+}
+
+/**
+ * Publishes the new master to the other Sentinels and points the other replicas at it.
+ *
+ * Both are required. A leader that receives its own configuration back before it has reconfigured the
+ * replicas skips that step, which would leave them without a master for `failover-timeout`.
+ */
+export async function propagateFailover(
+  ctx: Context,
+  { leader, leaderRunId, epoch, promoted, otherReplicas }: FailoverDecision,
+): Promise<void> {
+  const { host, port } = promoted;
+  const hello = [leader.host, leader.port, leaderRunId, epoch, ctx.topology.name, host, port, epoch].join(
+    ",",
+  );
+  const sentinelUpdates = ctx.topology.sentinel.nodes
+    .filter((node) => node.id !== leader.id)
+    .map((node) => sendBestEffort(ctx, node, [["PUBLISH", "__sentinel__:hello", hello]]));
+  const replicaUpdates = otherReplicas.map((node) =>
+    sendBestEffort(ctx, node, [
+      ["REPLICAOF", host, String(port)],
+      ["CONFIG", "REWRITE"],
+    ]),
+  );
+  await Promise.all([...sentinelUpdates, ...replicaUpdates]);
+}
+
+/**
+ * Sends commands to a node and only reports a failure, because Sentinel will reconfigure that node anyway.
+ */
+async function sendBestEffort(
+  ctx: Context,
+  node: ClusterNode,
+  commands: [string, ...string[]][],
+): Promise<void> {
+  try {
+    await withNode(ctx, node, (redis) => redis.callPipelined(commands), FAILOVER_COMMAND_TIMEOUT_MS);
+  } catch (error) {
+    ctx.report(`${node.id} was not told of the failover: ${describeError(error)}`);
+  }
+}
+
+/**
+ * Polls one node's role. It reconnects as needed, because the promotion itself closes the connection
+ * (`CLIENT KILL TYPE normal`).
+ */
+export class RolePoller {
+  private connection: RedisConnection | null = null;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly node: RedisNode,
+  ) {}
+
+  async isMaster(): Promise<boolean> {
+    try {
+      this.connection ??= await connectNode(this.ctx, this.node, FAILOVER_COMMAND_TIMEOUT_MS);
+      const role = await this.connection.call("ROLE");
+      return Array.isArray(role) && String(role[0]) === "master";
+    } catch {
+      this.close(); // closed by the promotion, or the node has exited too; the next attempt shows which
+      return false;
+    }
+  }
+
+  close(): void {
+    this.connection?.close();
+    this.connection = null;
+  }
+}

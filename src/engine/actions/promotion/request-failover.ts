@@ -1,0 +1,206 @@
+import { pollUntil } from "../../../base/clock.ts";
+import type { SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import { isAtMaxClients } from "../../../cluster/failure-cause.ts";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { requireNode, withNode, connectNode, type Context } from "../../context.ts";
+import { parseSentinelEvent } from "../../../redis/sentinel-events.ts";
+import { parseMasterAddress, parseSentinelMaster } from "../../../redis/sentinel-replies.ts";
+import type { ClusterNode, NodeId, RedisNode } from "../../../config/topology.ts";
+import { RolePoller, FAILOVER_COMMAND_TIMEOUT_MS, propagateFailover } from "./propagate-failover.ts";
+import type { RedisConnection } from "../../../redis/connection.ts";
+
+/** The result of a requested failover. Durations are in ms since the request. */
+export interface PromotionResult {
+  promoted: NodeId;
+  epoch: number;
+  /** The time of the failover request (Unix time in ms). */
+  requestedAt: number;
+  durationsMs: { requested: number; promoted: number; propagated: number };
+}
+
+/** The hooks that a switchover adds to a failover. */
+interface SwitchoverHooks {
+  /**
+   * Throws if it is too late for the switchover. Called immediately before the failover request, with no wait
+   * in between.
+   */
+  assertInTime(): void;
+  /** Runs as soon as the replica is promoted, concurrently with the propagation to the other nodes. */
+  onPromoted(promoted: RedisNode): Promise<void>;
+}
+
+/**
+ * How long to wait for a promotion before leaving the failover to Sentinel. It normally takes four Sentinel
+ * ticks, about 0.2 s.
+ */
+const PROMOTION_TIMEOUT_MS = 3_000;
+
+/**
+ * How long to retry a Sentinel that is at its client limit. When a master exits, all its clients may query
+ * the Sentinels at once and fill their connection slots for a few milliseconds.
+ */
+const MAX_CLIENTS_RETRY_MS = 500;
+
+/**
+ * Requests a failover from one Sentinel. As soon as the chosen replica reports the master role, propagates
+ * that decision to the other Sentinels and replicas.
+ *
+ * Sentinel chooses the replica and the epoch. The propagated message is the same hello that it would send 0.8
+ * s later, after its next `INFO` poll (a literal 1000 ms in `sentinelSendPeriodicCommands`).
+ * @throws if the Sentinel refuses, its view has changed since `snapshot`, or no replica was promoted; nothing
+ *   is propagated in that case, and Sentinel continues at its own pace
+ */
+export async function requestFailover(
+  ctx: Context,
+  sentinel: NodeId,
+  snapshot: Snapshot,
+  hooks?: SwitchoverHooks,
+): Promise<PromotionResult> {
+  const startedAt = ctx.clock.monotonic();
+  const requestedAt = ctx.clock.now();
+  const getElapsedMs = () => Math.round(ctx.clock.monotonic() - startedAt);
+  const leader = requireNode(ctx.topology, sentinel);
+  const replicas = ctx.topology.redis.nodes.filter((node) =>
+    snapshot.nodes.some(
+      (status) => status.node === node.id && status.state === "up" && status.role === "replica",
+    ),
+  );
+  const epochListener = await retryWhileFull(ctx, () => listenForEpoch(ctx, leader));
+  try {
+    const id = await retryWhileFull(ctx, () => sendFailoverCommand(ctx, leader, snapshot, hooks));
+    const requestedAfterMs = getElapsedMs();
+    const promoted = await waitForPromotedReplica(ctx, replicas);
+    const promotedAfterMs = getElapsedMs();
+    const epoch = epochListener.epoch();
+    if (epoch === null) throw new VedetteError(`${sentinel} told no epoch for the failover that it began`);
+    const others = replicas.filter((node) => node.id !== promoted.id);
+    const propagation = ctx.topology.failover.propagate
+      ? propagateFailover(ctx, { leader, leaderRunId: id, epoch, promoted, otherReplicas: others })
+      : Promise.resolve();
+    await Promise.all([hooks?.onPromoted(promoted), propagation]);
+    const durationsMs = {
+      requested: requestedAfterMs,
+      promoted: promotedAfterMs,
+      propagated: getElapsedMs(),
+    };
+    return { promoted: promoted.id, epoch, requestedAt, durationsMs };
+  } finally {
+    epochListener.close();
+  }
+}
+
+/**
+ * Retries a query for a short time while the Sentinel rejects connections because of its client limit. Such a
+ * query was never received, so it is safe to repeat.
+ */
+async function retryWhileFull<T>(ctx: Context, query: () => Promise<T>): Promise<T> {
+  let refusal: unknown = null;
+  const attempt = async () => {
+    try {
+      return { answer: await query() };
+    } catch (error) {
+      if (!isAtMaxClients({ reason: describeError(error) })) throw error;
+      refusal = error;
+      return null;
+    }
+  };
+  const result = await pollUntil(attempt, {
+    timeoutMs: MAX_CLIENTS_RETRY_MS,
+    intervalMs: 10,
+    clock: ctx.clock,
+  });
+  if (result === null) throw refusal;
+  return result.answer;
+}
+
+/**
+ * Subscribes to `+new-epoch` on the leader. No reply contains the failover's epoch before the switch, but the
+ * leader publishes it when the failover starts.
+ */
+async function listenForEpoch(ctx: Context, leader: ClusterNode) {
+  const redis = await connectNode(ctx, leader, FAILOVER_COMMAND_TIMEOUT_MS);
+  let epoch: number | null = null;
+  try {
+    await redis.subscribe("+new-epoch", (message, channel) => {
+      const event = parseSentinelEvent(channel, message);
+      if (event.kind === "epoch") epoch = event.epoch;
+    });
+  } catch (error) {
+    redis.close();
+    throw error;
+  }
+  return { epoch: () => epoch, close: () => redis.close() };
+}
+
+/**
+ * Sends `SENTINEL FAILOVER` after checking that the leader's view is unchanged, and returns the leader's run
+ * ID.
+ */
+async function sendFailoverCommand(
+  ctx: Context,
+  leader: ClusterNode,
+  snapshot: Snapshot,
+  hooks?: SwitchoverHooks,
+): Promise<string> {
+  const { name } = ctx.topology;
+  const before = snapshot.sentinels.find(({ node }) => node === leader.id);
+  const checkAndSend = async (redis: RedisConnection) => {
+    const replies = await redis.callPipelined([
+      ["SENTINEL", "MYID"],
+      ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+      ["SENTINEL", "MASTER", name],
+    ]);
+    for (const reply of replies) if (reply instanceof Error) throw reply;
+    const [id, address, master] = replies;
+    const change = describeViewChange(before, address, master);
+    if (change !== null)
+      throw new VedetteError(`asking ${leader.id} for a failover: ${change} by now`, {
+        next: "vedette status",
+      });
+    hooks?.assertInTime();
+    await redis.call("SENTINEL", "FAILOVER", name);
+    return String(id);
+  };
+  return withNode(ctx, leader, checkAndSend, FAILOVER_COMMAND_TIMEOUT_MS);
+}
+
+/**
+ * Describes how a Sentinel's view of the master has changed since it was observed, or returns null if it has
+ * not.
+ *
+ * `SENTINEL FAILOVER` names no server and needs no vote. A delayed caller could therefore replace a healthy
+ * new master, or start a failover alongside one that another Sentinel leads.
+ */
+function describeViewChange(
+  before: SentinelStatus | undefined,
+  address: unknown,
+  master: unknown,
+): string | null {
+  const reportedMaster = parseMasterAddress(address);
+  if (reportedMaster?.host !== before?.master?.host || reportedMaster?.port !== before?.master?.port)
+    return "it names another master";
+  const isNewlyDown =
+    parseSentinelMaster(master)?.flags.includes("s_down") && !before?.flags.includes("s_down");
+  return isNewlyDown ? "it takes the master for down itself" : null;
+}
+
+/**
+ * Returns the first replica that reports the master role. Polls the replicas directly, because Sentinel would
+ * notice only at its next poll.
+ */
+async function waitForPromotedReplica(ctx: Context, replicas: readonly RedisNode[]): Promise<RedisNode> {
+  const watches = replicas.map((node) => new RolePoller(ctx, node));
+  try {
+    const found = await pollUntil(
+      async () => {
+        const masters = await Promise.all(watches.map((watch) => watch.isMaster()));
+        return replicas.find((_, i) => masters[i]) ?? null;
+      },
+      { timeoutMs: PROMOTION_TIMEOUT_MS, intervalMs: 5, clock: ctx.clock },
+    );
+    if (found !== null) return found;
+    throw new VedetteError(`waiting for a promotion: nobody is master after ${PROMOTION_TIMEOUT_MS} ms`);
+  } finally {
+    for (const watch of watches) watch.close();
+  }
+}

@@ -1,0 +1,96 @@
+import { describe, expect, it } from "vitest";
+import { createClusterBuilder, createUnreachableStatus } from "../../test/support/cluster-builder.ts";
+import { selectConnectionTarget, type NodeSelector } from "./choose-node.ts";
+
+type ClusterFixture = ReturnType<typeof createClusterBuilder>;
+const choose = ({ topology, snapshot }: ClusterFixture, request: NodeSelector) =>
+  selectConnectionTarget(topology, snapshot, request);
+
+/**
+ * Creates a cluster in which `redis-slave-1` was promoted. The old master and `redis-slave-2` replicate from
+ * it.
+ */
+const createFailedOverCluster = () =>
+  createClusterBuilder()
+    .replica("redis-master", { lagBytes: 900 })
+    .master("redis-slave-1")
+    .replica("redis-slave-2", { lagBytes: 14 })
+    .replica("redis-slave-3", { lagBytes: 0, link: "down" })
+    .sentinels(3);
+
+describe("connection target selection", () => {
+  it("selects the master that the Sentinels report for the master role", () => {
+    expect(choose(createFailedOverCluster(), { role: "master" })).toEqual({
+      node: "redis-slave-1",
+      host: "127.0.0.1",
+      port: 6380,
+      description: "redis-slave-1 is master now, at 127.0.0.1:6380",
+    });
+  });
+
+  it("selects the in-sync replica with the least lag for the replica role", () => {
+    expect(choose(createFailedOverCluster(), { role: "replica" }).description).toBe(
+      "redis-slave-2 is a replica now of redis-slave-1 (14 bytes behind), at 127.0.0.1:6381",
+    );
+  });
+
+  it.each([
+    ["redis-master", "redis-master is a replica now of redis-slave-1 (900 bytes behind), at 127.0.0.1:6379"],
+    ["redis-slave-3", "redis-slave-3 is a replica now of redis-slave-1 (link down), at 127.0.0.1:6382"],
+    [
+      "redis-sentinel-2",
+      "redis-sentinel-2 is a Sentinel and names redis-slave-1 as master, at 127.0.0.1:26380",
+    ],
+  ])("selects %s by name and describes its role", (node, description) => {
+    expect(choose(createFailedOverCluster(), { node }).description).toBe(description);
+  });
+
+  it("points out that a second master is not the one the Sentinels report", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { role: "master" })
+      .sentinels(3);
+    expect(choose(fixture, { node: "redis-slave-1" }).description).toContain("the Sentinels do not name it");
+  });
+
+  it("points out that a master is fenced", () => {
+    const fixture = createClusterBuilder().master("redis-master", { fenced: true }).sentinels(3);
+    expect(choose(fixture, { role: "master" }).description).toContain("refuses writes");
+  });
+
+  it("throws if the Sentinels report no master, even though the configured master is up", () => {
+    expect(() => choose(createFailedOverCluster().reportedMaster(null), { role: "master" })).toThrow(
+      /no majority/,
+    );
+    const withForeignMaster = createFailedOverCluster().reportedMaster({
+      host: "10.0.0.9",
+      port: 1,
+      node: null,
+    });
+    expect(() => choose(withForeignMaster, { role: "master" })).toThrow("10.0.0.9:1, which is no node");
+  });
+
+  it("throws if the reported master is down", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master", createUnreachableStatus("down", "ended by SIGKILL"))
+      .sentinels(3);
+    expect(() => choose(fixture, { role: "master" })).toThrow(
+      "connecting to redis-master at 127.0.0.1:6379: ended by SIGKILL",
+    );
+  });
+
+  it("throws if no replica is in sync", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { link: "sync" })
+      .sentinels(3);
+    expect(() => choose(fixture, { role: "replica" })).toThrow(/none is linked/);
+  });
+
+  it("throws if the node rejects the password", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master", { ...createUnreachableStatus("unreachable", "NOAUTH"), authError: true })
+      .sentinels(3);
+    expect(() => choose(fixture, { node: "redis-master" })).toThrow(/rejects the password/);
+  });
+});

@@ -1,0 +1,125 @@
+import {
+  getForeignListenerHint,
+  listDisplacedNodes,
+  describeForeignListeners,
+} from "../cluster/foreign-listeners.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "../cluster/snapshot.ts";
+import { formatNodeOrAddress, describeMissingMaster } from "../cluster/cluster-view.ts";
+import { VedetteError } from "../base/errors.ts";
+import type { NodeId, Topology } from "../config/topology.ts";
+
+/** A node to connect to, with a description of its current role. */
+export interface ConnectionTarget {
+  node: NodeId;
+  host: string;
+  port: number;
+  /** For example: `redis-slave-1 is master now, at 127.0.0.1:6380`. */
+  description: string;
+}
+
+/** Identifies the node that the user wants to connect to, by name or by its current role. */
+export type NodeSelector = { node: NodeId } | { role: "master" | "replica" };
+
+/**
+ * Resolves a node name or role to the node to connect to.
+ * @throws {VedetteError} if no node matches or the node is unreachable
+ */
+export function selectConnectionTarget(
+  topology: Topology,
+  snapshot: Snapshot,
+  selector: NodeSelector,
+): ConnectionTarget {
+  const status = findRequestedNode(snapshot, selector);
+  const { node, host, port } = status;
+  const address = `${host}:${port}`;
+  if (!isReachable(status)) {
+    const reason = status.authError
+      ? "it rejects the password of this cluster"
+      : (status.reason ?? "it is down");
+    throw new VedetteError(`connecting to ${node} at ${address}: ${reason}`, {
+      next: suggestNextStep(status),
+    });
+  }
+  return {
+    node,
+    host,
+    port,
+    description: `${node} ${describeCurrentRole(topology, snapshot, status)}, at ${address}`,
+  };
+}
+
+function findRequestedNode(snapshot: Snapshot, selector: NodeSelector): RedisStatus | SentinelStatus {
+  if ("role" in selector)
+    return selector.role === "master" ? requireCurrentMaster(snapshot) : requireBestReplica(snapshot);
+  const status = [...snapshot.nodes, ...snapshot.sentinels].find(({ node }) => node === selector.node);
+  if (status === undefined) throw new VedetteError(`connecting to ${selector.node}: there is no such node`);
+  return status;
+}
+
+function requireCurrentMaster(snapshot: Snapshot): RedisStatus {
+  const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
+  if (master !== undefined) return master;
+  throw new VedetteError(
+    `connecting to the master of ${snapshot.cluster}: ${describeMissingMaster(snapshot)}`,
+    {
+      next: "type `vedette status` to see why",
+    },
+  );
+}
+
+/**
+ * Returns the in-sync replica with the least lag, compared in bytes and then in seconds. Throws if there is
+ * none.
+ */
+function requireBestReplica(snapshot: Snapshot): RedisStatus {
+  const { nodes, cluster } = snapshot;
+  const unknownLag = Number.MAX_SAFE_INTEGER;
+  const [best] = nodes
+    .filter(({ state, role, link }) => state === "up" && role === "replica" && link === "up")
+    .toSorted(
+      (a, b) =>
+        (a.lagBytes ?? unknownLag) - (b.lagBytes ?? unknownLag) ||
+        (a.lagSeconds ?? unknownLag) - (b.lagSeconds ?? unknownLag),
+    );
+  if (best !== undefined) return best;
+  const foreign = listDisplacedNodes(snapshot);
+  const reason = foreign.length > 0 ? describeForeignListeners(foreign) : "none is linked to its master";
+  throw new VedetteError(`connecting to a replica of ${cluster}: ${reason}`, {
+    next: "type `vedette status` to see why, or name a node: `vedette connect NODE`",
+  });
+}
+
+function isReachable(status: RedisStatus | SentinelStatus): boolean {
+  if ("up" in status) return status.up;
+  return status.state === "up" || status.state === "loading";
+}
+
+function suggestNextStep({ node, authError, pid, foreignListener }: RedisStatus | SentinelStatus): string {
+  if (foreignListener !== null) return getForeignListenerHint(foreignListener);
+  if (authError)
+    return "the node runs with another password than security of vedette.yaml says: vedette restart --all-at-once has all nodes take it";
+  return pid === null ? `start it with \`vedette start ${node}\`` : `look at \`vedette logs ${node}\``;
+}
+
+function describeCurrentRole(
+  topology: Topology,
+  snapshot: Snapshot,
+  status: RedisStatus | SentinelStatus,
+): string {
+  if ("up" in status) {
+    const masterName = status.master === null ? "nobody" : formatNodeOrAddress(topology, status.master);
+    return `is a Sentinel and names ${masterName} as master`;
+  }
+  if (status.state === "loading") return "reads its data set";
+  if (status.role === "replica") return `is a replica now${describeReplicationLink(topology, status)}`;
+  if (status.fenced) return "is master now, but refuses writes until the Sentinels confirm it";
+  return snapshot.master?.node === status.node
+    ? "is master now"
+    : "calls itself master, but the Sentinels do not name it";
+}
+
+function describeReplicationLink(topology: Topology, { replicaOf, link, lagBytes }: RedisStatus): string {
+  const master = replicaOf === null ? "" : ` of ${formatNodeOrAddress(topology, replicaOf)}`;
+  if (link !== "up") return `${master} (link ${link ?? "unknown"})`;
+  return `${master} (${lagBytes === null ? "linked" : `${lagBytes} bytes behind`})`;
+}

@@ -1,0 +1,80 @@
+import { execFile, type StdioOptions } from "node:child_process";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { promisify } from "node:util";
+import { getErrorCode } from "../base/errors.ts";
+import { spawnDetached } from "../runtimes/host/detached-process.ts";
+import { resolvePackageFile } from "../runtimes/host/package-files.ts";
+import type { Topology } from "../config/topology.ts";
+
+/** The topology fields that identify a cluster on the command line. */
+type ClusterRef = Pick<Topology, "file" | "runtime" | "baseDir">;
+
+const MAX_ERROR_LENGTH = 300;
+const MAX_OUTPUT_BYTES = 10_000_000;
+
+/**
+ * Runs a `vedette` command in a detached process, which continues if the supervisor exits. The command's
+ * stderr goes to the log file.
+ * @returns null on success, otherwise the reason for the failure
+ */
+export async function runDetachedCliCommand(
+  topology: Topology,
+  logFile: string,
+  ...command: string[]
+): Promise<string | null> {
+  const logFd = openSync(logFile, "w", 0o600);
+  const stdio = ["ignore", "ignore", logFd] satisfies StdioOptions;
+  const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "steward" } };
+  const child = spawnDetached(process.execPath, buildCliArgs(topology, command), options);
+  closeSync(logFd);
+  const failure = await new Promise<string | null>((resolve) => {
+    child.once("error", (error) => resolve(error.message));
+    child.once("close", (code, signal) => {
+      resolve(signal === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${signal}`);
+    });
+  });
+  return failure === null ? null : (readErrorFromLog(logFile) ?? failure);
+}
+
+/** Returns true if the supervisor started the current command. */
+export function isStartedBySupervisor(): boolean {
+  return process.env["VEDETTE_VIA"] === "steward";
+}
+
+/**
+ * Runs a short `vedette` command in a child process and returns its stdout, even if the exit code reports an
+ * unhealthy cluster. Throws if the command fails without output.
+ */
+export async function captureCliOutput(topology: ClusterRef, ...command: string[]): Promise<string> {
+  const options = { cwd: topology.baseDir, maxBuffer: MAX_OUTPUT_BYTES };
+  try {
+    return (await promisify(execFile)(process.execPath, buildCliArgs(topology, command), options)).stdout;
+  } catch (error) {
+    const stdout = error instanceof Error && "stdout" in error ? error.stdout : "";
+    if (typeof stdout === "string" && stdout !== "") return stdout;
+    throw error;
+  }
+}
+
+/** Returns the Node.js arguments that run a `vedette` command against this cluster. */
+export function buildCliArgs({ file, runtime }: ClusterRef, command: readonly string[]): string[] {
+  const fileArgs = file === null ? [] : ["-f", file];
+  return [resolvePackageFile("dist/vedette.js"), ...fileArgs, "--runtime", runtime, ...command];
+}
+
+/**
+ * Returns the failed command's error message from its log file, or else the last nonempty line. Returns null
+ * if there is neither.
+ */
+function readErrorFromLog(logFile: string): string | null {
+  try {
+    const lines = readFileSync(logFile, "utf8").split("\n");
+    const message = lines.find((line) => line.startsWith("vedette: "))?.replace("vedette: ", "");
+    return (
+      (message ?? lines.findLast((line) => line.trim() !== "")?.trim())?.slice(0, MAX_ERROR_LENGTH) ?? null
+    );
+  } catch (error) {
+    if (getErrorCode(error) === null) throw error;
+    return null;
+  }
+}

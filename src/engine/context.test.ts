@@ -1,0 +1,73 @@
+import { NO_SECRETS } from "../runtimes/credentials.ts";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { createClusterBuilder } from "../../test/support/cluster-builder.ts";
+import { createFakeLease } from "../../test/support/fake-lease.ts";
+import { FakeRedis } from "../../test/support/fake-redis.ts";
+import type { NodeProcess } from "../cluster/snapshot.ts";
+import { NO_AUX_SERVICES } from "../runtimes/aux-service-host.ts";
+import type { Runtime } from "../runtimes/runtime.ts";
+import { createContext, withLease } from "./context.ts";
+import { observeCluster } from "./observe-cluster.ts";
+import { createMemoryStore } from "../../test/support/memory-store.ts";
+
+/** Listens on the port of the only Redis node and reports process ID 7. */
+let server: FakeRedis;
+beforeEach(async () => {
+  server = await FakeRedis.start((command) => (command === "INFO" ? "# Server\r\nprocess_id:7\r\n" : []));
+});
+afterEach(() => server.stop());
+
+/** Observes the Redis node while the runtime reports the given process IDs for it, one per inspection. */
+async function observeWithPids(...pids: (number | null)[]) {
+  const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+  for (const node of topology.redis.nodes)
+    Object.assign(node, server.address, { connectAddress: server.address });
+  const createNodeProcess = (pid: number | null): NodeProcess => ({
+    node: "redis-master",
+    state: pid === null ? "stopped" : "running",
+    pid,
+    startedAt: null,
+    reason: null,
+    shouldRun: true,
+    isInBackoff: false,
+    serverPid: pid,
+  });
+  const runtime: Partial<Runtime> = {
+    inspect: async () => [createNodeProcess(pids.shift() ?? null)],
+    auxServices: NO_AUX_SERVICES,
+    getSupervisorStatus: async () => ({ running: false, pid: null, startedAt: null }),
+    store: createMemoryStore(),
+    describeAddressDrift: async () => null,
+    describePortOwner: async () => "somebody",
+  };
+  return (await observeCluster(createContext(topology, runtime as Runtime, NO_SECRETS))).nodes[0];
+}
+
+it("does not report a node that started during the observation as a foreign listener", async () => {
+  expect(await observeWithPids(null, 7)).toMatchObject({ state: "up", foreignListener: null });
+});
+
+it("reports the owner of a foreign listener on a node's port, but none of its details", async () => {
+  const { host, port } = server.address;
+  const reason = `${host}:${port} is answered by somebody`;
+  expect(await observeWithPids(null, null)).toMatchObject({
+    state: "down",
+    foreignListener: "somebody",
+    reason,
+    pid: null,
+  });
+});
+
+it("reports the lease holder while waiting for the lease", async () => {
+  const lines: string[] = [];
+  const runtime: Partial<Runtime> = {
+    acquireLease: async (name, _, wait) => {
+      wait?.onWait?.("the steward, which is at work: restart of redis-slave-2");
+      return createFakeLease();
+    },
+  };
+  const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
+  const ctx = createContext(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
+  expect(await withLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
+  expect(lines).toEqual(["waiting for the steward, which is at work: restart of redis-slave-2 ..."]);
+});

@@ -1,0 +1,235 @@
+import { systemClock, type Clock } from "../base/clock.ts";
+import type { OperationKind } from "../cluster/snapshot.ts";
+import { UsageError } from "../base/errors.ts";
+import type { ConnectionCredentials } from "../redis/access.ts";
+import { connect, withConnection, type RedisConnection, type RedisArgument } from "../redis/connection.ts";
+import { ConnectionPool } from "../redis/connection-pool.ts";
+import type { Lease, ExclusiveTask } from "../state/cluster-store.ts";
+import { EXTERNAL_MASTER_RECORD } from "../state/state-records.ts";
+import type { Runtime } from "../runtimes/runtime.ts";
+import { getUserAccess, type Secrets } from "../runtimes/credentials.ts";
+import { listAuxServices } from "../config/aux-services.ts";
+import {
+  getConnectTarget,
+  findNode,
+  mapNodes,
+  type ClusterNode,
+  type ServerEndpoint,
+  type NodeId,
+  type Topology,
+} from "../config/topology.ts";
+import type { AclUser } from "../config/acl-users.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
+import type { EffectiveAccess } from "../runtimes/access-settings.ts";
+
+/**
+ * The dependencies shared by all operations: topology, runtime, credentials, clock and progress reporting.
+ */
+export interface Context {
+  topology: Topology;
+  runtime: Runtime;
+  /** The credentials and TLS settings with which Vedette connects to nodes. */
+  access: ConnectionCredentials;
+  /** Returns the credentials and TLS settings of another Redis user, which may have fewer permissions. */
+  getAccess: (user: AclUser) => ConnectionCredentials;
+  /** The credentials that nodes are configured to accept and to present to each other. */
+  secrets: Secrets;
+  clock: Clock;
+  /** Reports progress, one sentence per call. */
+  report: (line: string) => void;
+  /** A connection pool for callers that observe the cluster repeatedly. */
+  pool?: ConnectionPool;
+  /** Open connections that `withNode` reuses instead of connecting; see `withPooledConnections`. */
+  connections?: ConnectionPool;
+  /**
+   * Describes how the configuration file differs from the running cluster. Set only if `topology` reflects
+   * the running cluster instead of the file.
+   */
+  unapplied?: string;
+  /** True if this process runs at low CPU priority. */
+  isLowPriority?: boolean;
+}
+
+/** The timeout of one query to one node, after which the node counts as unreachable. */
+export const QUERY_TIMEOUT_MS = 1_000;
+/** The query timeout for cases in which the first reply is known to be slow. */
+export const SLOW_QUERY_TIMEOUT_MS = 3 * QUERY_TIMEOUT_MS;
+
+/** Creates an operation context that connects as the `operator` user and uses the system clock. */
+export function createContext(
+  topology: Topology,
+  runtime: Runtime,
+  secrets: Secrets,
+  report: (line: string) => void = () => {},
+): Context {
+  const resolveUserAccess = (user: AclUser) => getUserAccess(topology, secrets, user);
+  return {
+    topology,
+    runtime,
+    access: resolveUserAccess("operator"),
+    getAccess: resolveUserAccess,
+    secrets,
+    clock: systemClock,
+    report,
+  };
+}
+
+/**
+ * Returns the query timeout for this context, in ms.
+ *
+ * The longer timeout applies in two cases. With TLS and no connection pool, a command starts one handshake
+ * per node at once, whereas the supervisor keeps its connections. A low-priority process on a busy host is
+ * slow itself and would consider all nodes unreachable.
+ */
+export function getQueryTimeoutMs({ access, pool, isLowPriority = false }: Context): number {
+  return isLowPriority || (access.tls !== null && pool === undefined)
+    ? SLOW_QUERY_TIMEOUT_MS
+    : QUERY_TIMEOUT_MS;
+}
+
+/** Opens a connection to a node. The caller must close it. */
+export function connectNode(
+  { access }: Pick<Context, "access">,
+  node: ServerEndpoint,
+  timeoutMs: number,
+): Promise<RedisConnection> {
+  return connect({ ...getConnectTarget(node), ...access, timeoutMs });
+}
+
+/**
+ * Calls `use` with a connection to a node, given by address or by name. The connection is always closed
+ * afterwards, unless it comes from `withPooledConnections`.
+ */
+export async function withNode<T>(
+  ctx: Context,
+  node: ServerEndpoint | NodeId,
+  use: (redis: RedisConnection) => Promise<T>,
+  timeoutMs: number = getQueryTimeoutMs(ctx),
+): Promise<T> {
+  const target = typeof node === "string" ? requireNode(ctx.topology, node) : node;
+  const options = { ...getConnectTarget(target), ...ctx.access, timeoutMs };
+  if (ctx.connections !== undefined) return use((await ctx.connections.get(options)).connection);
+  return withConnection(options, use);
+}
+
+/** Sends one command to a node and returns the reply. */
+export function queryNode(
+  ctx: Context,
+  node: ServerEndpoint | NodeId,
+  command: string,
+  ...args: RedisArgument[]
+): Promise<unknown> {
+  return withNode(ctx, node, (redis) => redis.call(command, ...args));
+}
+
+/**
+ * Connects to the nodes in advance and runs `work` with a context that reuses those connections.
+ *
+ * Use it for work that blocks clients, where TLS handshakes took half of the time. A node that is unreachable
+ * now is tried again on first use.
+ * @param timeoutMs the timeout of each command on these connections
+ */
+export async function withPooledConnections<T>(
+  ctx: Context,
+  nodes: readonly ServerEndpoint[],
+  work: (ctx: Context) => Promise<T>,
+  timeoutMs?: number,
+): Promise<T> {
+  const connections = new ConnectionPool();
+  try {
+    await Promise.allSettled(
+      nodes.map((node) => withNode({ ...ctx, connections }, node, async () => {}, timeoutMs)),
+    );
+    return await work({ ...ctx, connections });
+  } finally {
+    connections.close();
+  }
+}
+
+/**
+ * Returns a context that also trusts the OS user of the external master that is being adopted. That server
+ * may run as a different user than the nodes, and passwords are sent only to trusted users' processes.
+ */
+export async function withExternalMasterOwner(ctx: Context): Promise<Context> {
+  const { trustedUids } = ctx.access;
+  const owner = (await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD))?.owner ?? null;
+  if (owner === null || trustedUids === undefined) return ctx;
+  return { ...ctx, access: { ...ctx.access, trustedUids: [...trustedUids, owner] } };
+}
+
+/**
+ * Returns the node with the given name.
+ * @throws {UsageError} if there is no such node; the error lists the valid names
+ */
+export function requireNode(topology: Topology, id: NodeId): ClusterNode {
+  const node = findNode(topology, id);
+  if (node !== null) return node;
+  const names = [...topology.redis.nodes, ...topology.sentinel.nodes].map((each) => each.id).join(", ");
+  if (listAuxServices(topology).some((auxService) => auxService.id === id))
+    throw new UsageError(`looking for node ${id}: it stands beside the cluster, and is none of its nodes`, {
+      next: `the steward restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
+    });
+  throw new UsageError(`looking for node ${id}: cluster ${topology.name} has none of that name`, {
+    next: `its nodes are ${names}`,
+  });
+}
+
+/** Appends an event to the cluster's history, with the current time. */
+export function appendHistory({ runtime, clock }: Context, event: Omit<HistoryEvent, "time">): Promise<void> {
+  return runtime.store.appendEvent({ time: clock.now(), ...event });
+}
+
+/**
+ * Runs `work` while holding the cluster's operation lease. `signal` aborts only the wait for the lease, not
+ * the work.
+ */
+export async function withLease<T>(
+  ctx: Context,
+  name: string,
+  kind: OperationKind,
+  work: (lease: Lease) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const onWait = (holder: string) => ctx.report(`waiting for ${holder} ...`);
+  const lease = await ctx.runtime.acquireLease(name, kind, { onWait, ...(signal && { signal }) });
+  try {
+    return await work(lease);
+  } finally {
+    await lease.release();
+  }
+}
+
+/**
+ * Runs `work` while holding the lock for a task that may run concurrently with operations. Throws an error
+ * that names the holder if the lock is taken.
+ */
+export async function withTaskLock<T>(
+  { runtime }: Context,
+  name: ExclusiveTask,
+  work: () => Promise<T>,
+): Promise<T> {
+  const lock = await runtime.store.acquireLock(name);
+  try {
+    return await work();
+  } finally {
+    await lock.release();
+  }
+}
+
+/**
+ * Returns a context with the addresses and access settings that the running nodes actually use. The
+ * configuration file may have been edited since they started, so use this to query a node before stopping it.
+ */
+export async function loadEffectiveContext(ctx: Context): Promise<Context> {
+  return toEffectiveContext(ctx, await ctx.runtime.getEffectiveAccess());
+}
+
+/**
+ * Returns a context with the running nodes' addresses and access settings, using settings that were already
+ * read from the runtime.
+ */
+export function toEffectiveContext(ctx: Context, effective: EffectiveAccess | null): Context {
+  if (effective === null) return ctx;
+  const topology = mapNodes(ctx.topology, (node) => ({ ...node, ...effective.nodes.get(node.id) }));
+  return { ...ctx, access: effective.access, topology };
+}

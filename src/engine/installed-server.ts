@@ -1,0 +1,17 @@
+import type { InstalledServer } from "../cluster/server-build.ts";
+import type { Context } from "./context.ts";
+import { runBinary } from "./run-binary.ts";
+
+/**
+ * Returns the product, version and build of the server that nodes would start with: the one in the image, or
+ * the one installed on this host.
+ */
+export async function detectInstalledServer({ runtime }: Context, action?: string): Promise<InstalledServer> {
+  const step = "asking the server for its version";
+  const binary = await runtime.resolveBinary("redis-server");
+  const output = await runBinary(action === undefined ? step : `${action}: ${step}`, binary, ["--version"]);
+  const getField = (name: string) => new RegExp(`\\b${name}=(\\S+)`).exec(output)?.[1] ?? null;
+  const name = /^\w+/.exec(output)?.[0] ?? "Redis";
+  // Valkey 7.2 prints "Server v=7.2.5".
+  return { product: name === "Server" ? "Valkey" : name, version: getField("v"), build: getField("build") };
+}

@@ -1,0 +1,136 @@
+import type {
+  AuxServiceStatus,
+  NodeLogErrors,
+  RedisStatus,
+  SentinelStatus,
+  Snapshot,
+} from "../cluster/snapshot.ts";
+import { LogReader } from "../runtimes/logs/log-reader.ts";
+import type { LogLine } from "../runtimes/logs/log-lines.ts";
+import {
+  findAofWriteError,
+  findAuxServiceError,
+  findCorruptDataFiles,
+  describeExitReason,
+  findReplicationError,
+  findRdbSaveError,
+} from "../runtimes/logs/log-errors.ts";
+import type { Runtime } from "../runtimes/runtime.ts";
+import type { NodeId } from "../config/topology.ts";
+
+type LogSource = Pick<Runtime, "listLogFiles">;
+
+/** The number of log lines to search. A Redis crash report alone is about 400 lines long. */
+const LOG_TAIL_LINES = 1_000;
+
+/**
+ * Returns a copy of the snapshot in which failing nodes and auxiliary services carry the error messages from
+ * their logs.
+ */
+export async function addLogErrors(logs: LogSource, snapshot: Snapshot): Promise<Snapshot> {
+  const [nodes, sentinels] = await Promise.all([
+    Promise.all(snapshot.nodes.map((node) => addNodeLogErrors(logs, node, listFailureKinds(node)))),
+    Promise.all(
+      snapshot.sentinels.map((node) =>
+        addNodeLogErrors(logs, node, hasExitedUnexpectedly(node) ? ["exit"] : []),
+      ),
+    ),
+  ]);
+  const auxServices = await Promise.all(
+    snapshot.auxServices.map((service) => addAuxServiceExitReason(logs, service)),
+  );
+  return { ...snapshot, nodes, sentinels, auxServices };
+}
+
+/**
+ * Adds the last logged error to an auxiliary service that should be running but has exited. Its exit code
+ * alone does not say what to fix.
+ */
+async function addAuxServiceExitReason(logs: LogSource, status: AuxServiceStatus): Promise<AuxServiceStatus> {
+  if (
+    status.pid !== null ||
+    !status.shouldRun ||
+    (status.unavailableReason ?? status.portConflict) !== null ||
+    status.crashLoop
+  )
+    return status;
+  const message = await readAuxServiceExitReason(logs, status.node);
+  return message === null
+    ? status
+    : { ...status, reason: status.reason === null ? message : `${status.reason}: ${message}` };
+}
+
+/**
+ * Returns the logged reason why a node's last process failed to start or crashed, or null if the log has
+ * none.
+ */
+export async function readNodeExitReason(logs: LogSource, node: NodeId): Promise<string | null> {
+  return describeExitReason(await readLogTail(logs, node));
+}
+
+/**
+ * Returns the last error in an auxiliary service's log, or null. Use it only for a service that exits
+ * repeatedly, because the error may be old.
+ */
+export async function readAuxServiceExitReason(logs: LogSource, service: NodeId): Promise<string | null> {
+  return findAuxServiceError(await readLogTail(logs, service));
+}
+
+/** Returns the corrupted files that made an auxiliary service exit, relative to its data directory. */
+export async function findCorruptAuxServiceFiles(logs: LogSource, service: NodeId): Promise<string[]> {
+  return findCorruptDataFiles(await readLogTail(logs, service));
+}
+
+const ERROR_EXTRACTORS: Record<keyof NodeLogErrors, (lines: readonly LogLine[]) => string | null> = {
+  exit: describeExitReason,
+  link: findReplicationError,
+  save: findRdbSaveError,
+  aofWrite: findAofWriteError,
+};
+
+/** Returns the kinds of failure of a node that its log may explain. */
+function listFailureKinds(node: RedisStatus): (keyof NodeLogErrors)[] {
+  if (hasExitedUnexpectedly(node)) return ["exit"];
+  if (node.state !== "up") return [];
+  const { persistence, role, link } = node;
+  const kinds: (keyof NodeLogErrors)[] = role === "replica" && link !== "up" ? ["link"] : [];
+  if (persistence?.lastSaveOk === false) kinds.push("save");
+  if (persistence?.lastAofWriteOk === false || persistence?.lastAofRewriteOk === false)
+    kinds.push("aofWrite");
+  return kinds;
+}
+
+/**
+ * Returns true if a node should be running but has no process. A node that was stopped on request needs no
+ * explanation.
+ */
+function hasExitedUnexpectedly({ pid, shouldRun, foreignListener }: RedisStatus | SentinelStatus): boolean {
+  return pid === null && shouldRun && foreignListener === null;
+}
+
+async function addNodeLogErrors<T extends RedisStatus | SentinelStatus>(
+  logs: LogSource,
+  status: T,
+  kinds: readonly (keyof NodeLogErrors)[],
+): Promise<T> {
+  if (kinds.length === 0) return status;
+  const lines = await readLogTail(logs, status.node);
+  const logErrors: NodeLogErrors = {};
+  for (const kind of kinds) {
+    const message = ERROR_EXTRACTORS[kind](lines);
+    if (message !== null) logErrors[kind] = message;
+  }
+  // Prefer the logged error to an exit code or a connection error. Keep the existing reason if the supervisor
+  // has already quoted that error in it.
+  const { exit } = logErrors;
+  const reason = exit === undefined || status.reason?.includes(exit) ? status.reason : exit;
+  return { ...status, logErrors, reason };
+}
+
+async function readLogTail(logs: LogSource, node: NodeId): Promise<LogLine[]> {
+  try {
+    return await new LogReader(node, () => logs.listLogFiles(node)).tail(LOG_TAIL_LINES);
+  } catch {
+    return []; // an observation must not fail; a user who then opens the log gets the error
+  }
+}

@@ -1,0 +1,207 @@
+import { listDisplacedNodes } from "../cluster/foreign-listeners.ts";
+import { collectSnapshot } from "../cluster/collect-snapshot.ts";
+import { getActivePause } from "../cluster/failover-pause.ts";
+import { LOADING_STATE } from "../cluster/redis-status.ts";
+import type {
+  PauseStatus,
+  RedisStatus,
+  RuntimeStatus,
+  SentinelStatus,
+  Snapshot,
+} from "../cluster/snapshot.ts";
+import type { RestoreStatus, PasswordRotationStatus } from "../cluster/maintenance-status.ts";
+import { describeMissingMaster } from "../cluster/cluster-view.ts";
+import { describeError, VedetteError } from "../base/errors.ts";
+import type { ConnectionPool } from "../redis/connection-pool.ts";
+import { scanLostWrites } from "../state/lost-writes-store.ts";
+import {
+  APPLICATION_OVERLOAD_RECORD,
+  ARCHIVE_RECORD,
+  DISMISSED_FINDINGS_RECORD,
+  EXTERNAL_MASTER_RECORD,
+  KEY_COUNTS_RECORD,
+  PAUSE_RECORD,
+  getScheduledRunRecord,
+  SCRIPTS_DISABLED_RECORD,
+  FAILED_DELIVERIES_RECORD,
+} from "../state/state-records.ts";
+import { readLegacyAccessStatus } from "../state/legacy-access-record.ts";
+import { RESTORE_RECORD } from "../state/restore-record.ts";
+import { ROTATION_RECORD } from "../state/rotation-record.ts";
+import type { ClusterNode } from "../config/topology.ts";
+import { getQueryTimeoutMs, SLOW_QUERY_TIMEOUT_MS, requireNode, type Context } from "./context.ts";
+import { addLogErrors } from "./log-reasons.ts";
+
+/**
+ * Observes the entire cluster once and returns a snapshot. Nodes that are down do not cause an error. For a
+ * foreign process on a node's address, only its owner is reported.
+ * @param pool keeps connections for the next observation; connecting is half of an observation's cost
+ */
+export async function observeCluster(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+  return addLogErrors(ctx.runtime, await observeWithoutLogs(ctx, pool));
+}
+
+/**
+ * Observes the cluster like `observeCluster`, but without reading the nodes' logs, which may be remote and
+ * slow. Use it while clients are waiting.
+ */
+export async function observeWithoutLogs(ctx: Context, pool = ctx.pool): Promise<Snapshot> {
+  const first = await observeOnce(ctx, pool);
+  const observed = shouldRetryObservation(first, pool)
+    ? await observeOnce(ctx, pool, SLOW_QUERY_TIMEOUT_MS)
+    : first;
+  const snapshot = await addLoadProgress(ctx, observed);
+  // A node that started between the process inspection and its reply appears to be a foreign process, so
+  // observe again to confirm.
+  return listDisplacedNodes(snapshot).length === 0
+    ? snapshot
+    : addForeignPortOwners(ctx, await observeOnce(ctx, pool));
+}
+
+/**
+ * Returns the master that a majority of the Sentinels reports.
+ * @param activity the current activity, used as the prefix of the error message
+ * @throws {VedetteError} if there is no master
+ */
+export async function requireMaster(ctx: Context, activity: string): Promise<ClusterNode> {
+  const snapshot = await observeCluster(ctx);
+  const id = snapshot.master?.node ?? null;
+  if (id !== null) return requireNode(ctx.topology, id);
+  throw new VedetteError(
+    `${activity}: cluster ${ctx.topology.name} has no master: ${describeMissingMaster(snapshot)}`,
+    {
+      next: "type `vedette status` to see why",
+    },
+  );
+}
+
+/**
+ * Returns true if no master is known and some running Sentinels did not reply, so the observation should be
+ * repeated with a longer timeout.
+ *
+ * On a busy host this resolves within a second or two and should not fail a command. Callers with a pool
+ * observe repeatedly and need no retry. Nodes that are migrating to TLS may never reply with the previous
+ * settings, so they get no retry either.
+ */
+function shouldRetryObservation(
+  { master, sentinels, addressMismatch }: Snapshot,
+  pool: ConnectionPool | undefined,
+): boolean {
+  return (
+    pool === undefined &&
+    master === null &&
+    addressMismatch === null &&
+    sentinels.some(({ pid, up }) => pid !== null && !up)
+  );
+}
+
+/**
+ * Adds the runtime's progress information to nodes that are loading or unreachable, so that a node busy with
+ * its data is not reported as hung.
+ */
+async function addLoadProgress(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+  const needsProgress = ({ state, pid, progress }: RedisStatus) =>
+    pid !== null && progress === null && (state === "unreachable" || state === "loading");
+  if (!snapshot.nodes.some(needsProgress)) return snapshot;
+  const addNodeProgress = async (status: RedisStatus): Promise<RedisStatus> => {
+    const progress = needsProgress(status) ? await ctx.runtime.getProgress(status.node) : null;
+    if (progress === null) return status;
+    return progress.work === "load" ? { ...status, progress, ...LOADING_STATE } : { ...status, progress };
+  };
+  return { ...snapshot, nodes: await Promise.all(snapshot.nodes.map(addNodeProgress)) };
+}
+
+async function addForeignPortOwners(ctx: Context, snapshot: Snapshot): Promise<Snapshot> {
+  const addOwner = async <T extends RedisStatus | SentinelStatus>(status: T): Promise<T> => {
+    if (status.foreignListener === null) return status;
+    const foreign = await ctx.runtime.describePortOwner(status.node);
+    return {
+      ...status,
+      foreignListener: foreign,
+      reason: `${status.host}:${status.port} is answered by ${foreign}`,
+    };
+  };
+  const [nodes, sentinels] = await Promise.all([
+    Promise.all(snapshot.nodes.map(addOwner)),
+    Promise.all(snapshot.sentinels.map(addOwner)),
+  ]);
+  return { ...snapshot, nodes, sentinels };
+}
+
+async function observeOnce(
+  ctx: Context,
+  pool: ConnectionPool | undefined,
+  timeoutMs = getQueryTimeoutMs(ctx),
+): Promise<Snapshot> {
+  const { access, clock } = ctx;
+  const facts = await collectRuntimeFacts(ctx);
+  return collectSnapshot(ctx.topology, facts, {
+    access,
+    clock,
+    timeoutMs,
+    ...(pool && { pool }),
+  });
+}
+
+async function collectRuntimeFacts(ctx: Context): Promise<RuntimeStatus> {
+  const { runtime } = ctx;
+  const { dropped, ...facts } = await awaitAllProperties({
+    processes: runtime.inspect(),
+    auxServices: runtime.auxServices.inspect(),
+    supervisor: runtime.getSupervisorStatus(),
+    operation: runtime.store.getOperation(),
+    pause: readActivePause(ctx),
+    addressMismatch: ctx.unapplied === undefined ? runtime.describeAddressDrift() : Promise.resolve(null),
+    unappliedChanges: Promise.resolve(ctx.unapplied ?? null),
+    restore: readRestoreStatus(ctx),
+    rotation: readRotationStatus(ctx),
+    scriptBlock: runtime.store.read(SCRIPTS_DISABLED_RECORD),
+    overloads: runtime.store.read(APPLICATION_OVERLOAD_RECORD),
+    externalMaster: runtime.store.read(EXTERNAL_MASTER_RECORD),
+    legacyAccess: readLegacyAccessStatus(runtime.store),
+    dropped: scanLostWrites(runtime.store),
+    backup: runtime.store.read(getScheduledRunRecord("backup")),
+    prune: runtime.store.read(getScheduledRunRecord("prune")),
+    drill: runtime.store.read(getScheduledRunRecord("drill")),
+    archive: runtime.store.read(ARCHIVE_RECORD),
+    keyBaseline: runtime.store.read(KEY_COUNTS_RECORD),
+    alertDeliveryFailures: runtime.store.read(FAILED_DELIVERIES_RECORD),
+    dismissed: runtime.store.read(DISMISSED_FINDINGS_RECORD),
+  });
+  return { ...facts, lostWrites: dropped.entries, unreadableLostWrites: dropped.unreadable };
+}
+
+async function readActivePause({ runtime, clock }: Context): Promise<PauseStatus | null> {
+  return getActivePause(await runtime.store.read(PAUSE_RECORD), clock.now());
+}
+
+/** Like `Promise.all`, but for an object of promises. */
+async function awaitAllProperties<T extends Record<string, Promise<unknown>>>(
+  promises: T,
+): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
+  const entries = await Promise.all(
+    Object.entries(promises).map(async ([name, promise]) => [name, await promise]),
+  );
+  return Object.fromEntries(entries) as { [K in keyof T]: Awaited<T[K]> };
+}
+
+async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | null> {
+  try {
+    const record = await runtime.store.read(RESTORE_RECORD);
+    return record === null ? null : { source: record.source, isComplete: record.phase === "done" };
+  } catch (error) {
+    return { source: `something: ${describeError(error)}`, isComplete: false };
+  }
+}
+
+/**
+ * Reads the password rotation record. An unreadable record counts as a rotation in progress, and
+ * `rotate finish` reports the error.
+ */
+async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
+  try {
+    return await runtime.store.read(ROTATION_RECORD);
+  } catch {
+    return { users: [], since: null };
+  }
+}

@@ -1,0 +1,83 @@
+import { createRefusalError } from "../base/errors.ts";
+import type { Context } from "./context.ts";
+
+/** A prompt that the user must confirm before an operation runs. */
+export interface ConfirmationPrompt {
+  text: string;
+  /**
+   * The required confirmation. `name`: the user must type the cluster's name; used for irreversible
+   * operations. `name-by-hand`: the same, but `--yes` is not accepted, because a flag in a script is no
+   * decision about this particular case.
+   */
+  answer: "yes" | "name" | "name-by-hand";
+}
+
+/**
+ * What an operation would do if it ran now. `plan` is plain data that any interface can display or serialize.
+ */
+export interface Proposal<Plan> {
+  plan: Plan;
+  /** The confirmation prompt. Null if the operation causes no loss and needs no confirmation. */
+  question: ConfirmationPrompt | null;
+}
+
+/**
+ * A cluster operation as offered by every interface (CLI, console, library): `propose` returns the plan and
+ * the confirmation prompt, and `run` executes it.
+ *
+ * The operation defines the prompt, so that no interface can omit it. `On` is the context type, which is
+ * narrower for operations that cannot reach any node.
+ */
+export interface Operation<Request, Plan extends object, Result extends object, On = Context> {
+  /**
+   * Plans the operation without changing anything. Throws with the reason if it is currently not allowed.
+   * @param isShown true if the plan will be displayed. If false, an operation without a prompt may return an
+   *   empty plan.
+   */
+  propose: (ctx: On, request: Request, isShown: boolean) => Promise<Proposal<Plan>>;
+  /**
+   * Executes the plan that the user confirmed.
+   *
+   * Throws before changing anything if the cluster has changed so that the plan would affect something else,
+   * such as a master instead of a replica, or different data. Steps that only lead to the confirmed outcome
+   * may be planned again, as `up` and `down` do.
+   */
+  run: (ctx: On, request: Request, plan: Plan, signal: AbortSignal) => Promise<Result>;
+  /** Converts a result to its `--json` form. If omitted, the result itself is used. */
+  toJson?: (result: Result) => object;
+}
+
+/**
+ * Returns a confirmation prompt that lists an operation's impacts, or null if there are none.
+ * @param costs the impacts as clauses, starting in lowercase and without a final period
+ */
+export function createImpactPrompt(costs: readonly string[], question: string): ConfirmationPrompt | null {
+  if (costs.length === 0) return null;
+  const sentences = costs.map((cost) => `${cost.charAt(0).toUpperCase()}${cost.slice(1)}.`);
+  return { text: [...sentences, question].join(" "), answer: "yes" };
+}
+
+/**
+ * Throws if an operation now has an impact that the user did not confirm. Numbers are ignored, because sizes
+ * and durations change between observations.
+ * @param costs the current impacts
+ * @param confirmed the impacts that the user confirmed
+ */
+export function assertImpactsConfirmed(
+  activity: string,
+  costs: readonly string[],
+  confirmed: readonly string[],
+): void {
+  const known = confirmed.map(stripQuantities);
+  const unconfirmed = costs.find((cost) => !known.includes(stripQuantities(cost)));
+  if (unconfirmed === undefined) return;
+  throw createRefusalError(
+    `${activity} has a cost that was not shown: ${unconfirmed}`,
+    "vedette status, then type it again",
+  );
+}
+
+/** Removes quantities such as `12.5 MiB`, `3 kB` and `1m 42s` from a text. Digits in node names are kept. */
+function stripQuantities(cost: string): string {
+  return cost.replaceAll(/(?<![\w-])(?:\d[\w.]*(?: (?:[kKMGT]i?)?B\b)? ?)+/g, "");
+}

@@ -1,0 +1,257 @@
+import { pollUntil } from "../base/clock.ts";
+import { checkPreconditions, type OperationIntent } from "../cluster/check-preconditions.ts";
+import { checkClusterIsManaged } from "../cluster/preconditions.ts";
+import { isWritableMaster, createClusterView, type OperationRefusal } from "../cluster/cluster-view.ts";
+import {
+  getForeignListenerHint,
+  listDisplacedNodes,
+  describeForeignListeners,
+} from "../cluster/foreign-listeners.ts";
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { NOT_LISTENING_YET_REASON } from "../cluster/failure-cause.ts";
+import type { ConfChange } from "../render/redis/conf-merge.ts";
+import { needsAccessMigration } from "../runtimes/access-settings.ts";
+import { UsageError, VedetteError, createRefusalError } from "../base/errors.ts";
+import { APPLY_LIVE_ADVICE } from "../config/drift-advice.ts";
+import { canKeepLegacyAccess, describeExposure } from "../config/exposure.ts";
+import { listAllNodes, type NodeId, type RedisNode } from "../config/topology.ts";
+import { loadEffectiveContext, requireNode, type Context } from "./context.ts";
+import { observeCluster } from "./observe-cluster.ts";
+import { LEGACY_ACCESS_RECORD } from "../state/legacy-access-record.ts";
+import { RESTORE_RECORD } from "../state/restore-record.ts";
+import { ROTATION_RECORD } from "../state/rotation-record.ts";
+
+/**
+ * Throws `PreconditionError` with the reason and a remediation if `intent` is not allowed in the observed
+ * state.
+ */
+export function assertOperationAllowed(
+  ctx: Context,
+  snapshot: Snapshot,
+  intent: OperationIntent,
+  activity: string,
+): void {
+  throwIfRefused(checkPreconditions(ctx.topology, snapshot, intent), activity);
+}
+
+/**
+ * Throws if a different cluster is listening on this cluster's addresses. Use it in operations that have no
+ * `OperationIntent`, or that would otherwise wait first.
+ */
+export async function assertManagedCluster(ctx: Context, activity: string): Promise<void> {
+  throwIfRefused(checkClusterIsManaged(createClusterView(ctx.topology, await observeCluster(ctx))), activity);
+}
+
+/**
+ * Thrown when the cluster does not meet an operation's preconditions. Nothing was changed, so the operation
+ * can be retried.
+ */
+export class PreconditionError extends VedetteError {}
+
+function throwIfRefused(refusal: OperationRefusal | null, activity: string): void {
+  if (refusal === null) return;
+  throw new PreconditionError(`${activity}: ${refusal.reason}; nothing was touched`, { next: refusal.next });
+}
+
+/**
+ * Throws if there is no managed process to stop but a foreign process listens on the configured addresses;
+ * the error names its owner. Running managed nodes may always be stopped.
+ */
+export function assertManagedForStop({ topology }: Context, snapshot: Snapshot, only?: NodeId): void {
+  const isTarget = ({ node }: { node: NodeId }) => only === undefined || node === only;
+  const foreign = listDisplacedNodes(snapshot).filter(isTarget);
+  const isRunning = [...snapshot.nodes, ...snapshot.sentinels]
+    .filter(isTarget)
+    .some(({ pid }) => pid !== null);
+  if (foreign.length === 0 || isRunning) return;
+  const target = only ?? `cluster ${topology.name}`;
+  const message = `stopping ${target}: it does not run; ${describeForeignListeners(foreign)}; nothing was touched`;
+  throw new VedetteError(message, { next: getForeignListenerHint(foreign[0]?.foreignListener) });
+}
+
+/**
+ * Observes the running cluster before nodes are stopped. Waits for a node that has only just started, because
+ * it cannot report its data until it listens.
+ */
+export async function observeBeforeStop(ctx: Context): Promise<Snapshot> {
+  const running = await loadEffectiveContext(ctx);
+  let snapshot = await observeCluster(running);
+  const areAllListening = async () => {
+    if (snapshot.nodes.every(({ reason }) => reason !== NOT_LISTENING_YET_REASON)) return true;
+    snapshot = await observeCluster(running);
+    return false;
+  };
+  await pollUntil(areAllListening, { timeoutMs: LISTEN_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
+  return snapshot;
+}
+
+const LISTEN_TIMEOUT_MS = 5_000;
+
+/**
+ * Throws if a node to be stopped is unreachable and its memory may hold the only copy of data that its next
+ * start would not load. The check is skipped while the master is reachable, because replicas hold no data of
+ * their own.
+ */
+export async function assertStopKeepsData(
+  { runtime }: Context,
+  snapshot: Snapshot,
+  stopping: readonly NodeId[],
+): Promise<void> {
+  const { nodes, master } = snapshot;
+  const reachable = nodes.filter(({ state }) => state === "up");
+  const isMaster = ({ node, role }: RedisStatus) =>
+    master === null ? role === "master" : node === master.node;
+  if (reachable.some(isMaster)) return;
+  const unreachable = nodes.filter(
+    ({ node, state, pid }) => stopping.includes(node) && pid !== null && state === "unreachable",
+  );
+  for (const { node, reason } of unreachable) {
+    if (await runtime.persistsOnShutdown(node)) continue;
+    throw createRefusalError(
+      `stopping ${node}: it runs and cannot be asked whether all its data is on disk: ${reason}`,
+      `wait until it answers or another node is master (vedette status); vedette stop ${node} --force ends it with what is on disk`,
+    );
+  }
+}
+
+/** Throws if a port, data directory or container name that these nodes need is already in use. */
+export async function assertNoResourceConflicts(
+  { runtime, topology }: Context,
+  nodes: readonly NodeId[],
+): Promise<void> {
+  const conflicts = await runtime.findStartBlockers(nodes);
+  if (conflicts.length === 0) return;
+  throw new VedetteError(
+    `starting cluster ${topology.name}: others have what it needs\n${conflicts.map((line) => `  ${line}`).join("\n")}`,
+    { next: "stop their owners, or set redis.port and sentinel.port to others; nothing was started" },
+  );
+}
+
+/**
+ * Throws if a new port for a running node is already in use. Ports that the cluster itself currently holds
+ * are not checked.
+ */
+export async function assertNewPortsFree(ctx: Context): Promise<void> {
+  // the supervisor holds these ports and will release them
+  const forwarders = (await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? [];
+  const ownPorts = new Set(
+    [...listAllNodes((await loadEffectiveContext(ctx)).topology), ...forwarders].map(({ port }) => port),
+  );
+  const moved = listAllNodes(ctx.topology).filter(({ port }) => !ownPorts.has(port));
+  await assertNoResourceConflicts(
+    ctx,
+    moved.map(({ id }) => id),
+  );
+}
+
+/**
+ * Refuses to keep legacy access under settings other than those for which it was checked. For example, the
+ * passwordless user of a loopback cluster must not survive a change to a network `bind`.
+ * @throws {UsageError} if legacy access is enabled and the listen addresses, authentication or TLS have
+ *   changed since
+ */
+export async function assertLegacyAccessUnchanged({ runtime, topology }: Context): Promise<void> {
+  const legacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
+  if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
+  throw new UsageError(
+    `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
+    { next: "undo the edit, run vedette up --finish, then repeat the edit" },
+  );
+}
+
+/**
+ * Throws if a restore was interrupted. Nodes must not start with a partial data set, or with old data on one
+ * node and restored data on another.
+ */
+export async function assertNoInterruptedRestore({ runtime, topology }: Context): Promise<void> {
+  const record = await runtime.store.read(RESTORE_RECORD);
+  if (record === null || record.phase === "done") return;
+  throw createRefusalError(
+    `starting cluster ${topology.name}: the restore of ${record.source} was cut short`,
+    "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back",
+  );
+}
+
+/**
+ * Throws if the running nodes' authentication or TLS settings differ from the configuration. These settings
+ * must change on all nodes at once.
+ * @param pending the configuration changes that each running node has not applied yet
+ */
+export async function assertAccessSettingsMatch(
+  ctx: Context,
+  activity: string,
+  pending: ReadonlyMap<NodeId, readonly ConfChange[]>,
+): Promise<void> {
+  const [first] = [...pending].filter(([, changes]) => needsAccessMigration(changes)).map(([id]) => id);
+  if (first !== undefined)
+    throw createRefusalError(
+      `${activity}: \`security\` has changed in vedette.yaml, and ${first} runs as it was before`,
+      APPLY_LIVE_ADVICE,
+    );
+  const { nodes, sentinels } = await observeCluster(ctx);
+  const running = [...nodes, ...sentinels].filter(({ pid }) => pid !== null);
+  if (running.length === 0 || running.some(({ authError }) => !authError)) return;
+  throw createRefusalError(
+    `${activity}: the cluster runs, and its nodes reject our password`,
+    "if it was changed, vedette restart --all-at-once has all nodes take it (nobody reads or writes for some seconds)",
+  );
+}
+
+/**
+ * Throws if restarting one of the running nodes would change its authentication or TLS settings. Skipped
+ * during a password rotation, when every node accepts both passwords.
+ */
+export async function assertAccessSettingsUnchanged(
+  ctx: Context,
+  activity: string,
+  running: readonly NodeId[],
+): Promise<void> {
+  const { runtime } = ctx;
+  if ((await runtime.store.read(ROTATION_RECORD)) !== null) return;
+  const pending = running.map(async (id) => [id, await runtime.getPendingChanges(id)] as const);
+  await assertAccessSettingsMatch(ctx, activity, new Map(await Promise.all(pending)));
+}
+
+/**
+ * Removes the running operation from a snapshot that was taken under the caller's own lease, so that it does
+ * not fail the caller's preconditions.
+ */
+export function withoutOwnOperation(snapshot: Snapshot): Snapshot {
+  return { ...snapshot, operation: null };
+}
+
+/**
+ * Returns the Redis node that a majority of the Sentinels reports as master, and throws if there is none.
+ * Call it after `assertOperationAllowed` has accepted the snapshot.
+ */
+export function requireSnapshotMaster(ctx: Context, snapshot: Snapshot, activity: string): RedisNode {
+  const id = snapshot.master?.node ?? null;
+  const node = id === null ? null : requireNode(ctx.topology, id);
+  if (node?.kind === "redis") return node;
+  throw new VedetteError(`${activity}: no majority of the Sentinels names a node of ${ctx.topology.name}`, {
+    next: "vedette sentinel-status",
+  });
+}
+
+/**
+ * Refuses `--force-master` where it would create a second master. The option is only for a cluster without a
+ * live master.
+ * @throws {VedetteError} if a master exists or the node is a Sentinel
+ */
+export async function assertForceMasterAllowed(ctx: Context, forcedNode: NodeId): Promise<void> {
+  const activity = `starting with ${forcedNode} as master`;
+  if (requireNode(ctx.topology, forcedNode).kind === "sentinel")
+    throw new VedetteError(`${activity}: it is a Sentinel`);
+  const { nodes, master: reportedMaster } = await observeCluster(ctx);
+  if (reportedMaster !== null && reportedMaster.node === null)
+    throw new VedetteError(
+      `${activity}: the Sentinels run, and name ${reportedMaster.host}:${reportedMaster.port}, which is no node of this cluster`,
+      { next: `vedette switchover --to ${forcedNode}; if that server has gone for good, vedette down first` },
+    );
+  const master = nodes.find((each) => each.node === reportedMaster?.node);
+  if (master === undefined || !isWritableMaster(master)) return;
+  throw new VedetteError(
+    `${activity}: ${master.node} is master and alive; forcing would lose what it has taken since`,
+    { next: "leave --force-master out; to make another node master, type `vedette switchover --to NODE`" },
+  );
+}

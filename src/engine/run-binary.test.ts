@@ -1,0 +1,56 @@
+import { existsSync, mkdtempSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { pollUntil } from "../base/clock.ts";
+import { VedetteError } from "../base/errors.ts";
+import { runBinary } from "./run-binary.ts";
+
+const runNodeScript = (script: string, options = {}) =>
+  runBinary("trying", { path: process.execPath, args: ["-e"] }, [script], options);
+
+it("returns the process's stdout", async () => {
+  expect(await runNodeScript("console.log('x'); console.error('y')")).toBe("x\n");
+});
+
+it("reports the exit status and the last output lines on failure", async () => {
+  await expect(runNodeScript("console.error('no such thing'); process.exit(3)")).rejects.toThrow(
+    /^trying: node: exit code 3\n {2}no such thing$/,
+  );
+  await expect(runNodeScript("process.kill(process.pid, 'SIGKILL')")).rejects.toThrow("ended by SIGKILL");
+  await expect(runBinary("trying", { path: "/no/such/program", args: [] }, [])).rejects.toThrow(
+    "trying: running program",
+  );
+});
+
+it("does not pass REDISCLI_AUTH to the process", async () => {
+  process.env["REDISCLI_AUTH"] = "the user's own";
+  try {
+    const print = "console.log(process.env.REDISCLI_AUTH)";
+    expect(await runNodeScript(print)).toBe("undefined\n");
+  } finally {
+    delete process.env["REDISCLI_AUTH"];
+  }
+});
+
+it("kills a process that ignores SIGTERM when the signal aborts", async () => {
+  const controller = new AbortController();
+  const reason = new VedetteError("interrupted");
+  const readyFile = join(mkdtempSync(join(tmpdir(), "vedette-program-")), "deaf");
+  const script = `trap '' TERM; : >"$0"; while :; do sleep 0.05; done`;
+  const running = runBinary("trying", { path: "sh", args: [] }, ["-c", script, readyFile], {
+    signal: controller.signal,
+  });
+  const rejected = expect(running).rejects.toBe(reason);
+  expect(await pollUntil(async () => existsSync(readyFile), { timeoutMs: 10_000, intervalMs: 5 })).toBe(true);
+  const startedAt = performance.now();
+  controller.abort(reason);
+  await rejected;
+  expect(performance.now() - startedAt).toBeGreaterThan(1_500);
+});
+
+it("does not start a process if the signal has already aborted", async () => {
+  await expect(
+    runNodeScript("process.exit(1)", { signal: AbortSignal.abort(new VedetteError("too late")) }),
+  ).rejects.toThrow("too late");
+});

@@ -1,0 +1,76 @@
+import { spawn } from "node:child_process";
+import { basename } from "node:path";
+import { VedetteError } from "../base/errors.ts";
+import type { BinaryInvocation } from "../runtimes/runtime.ts";
+
+/** How long a process has to exit after SIGTERM before it is killed. */
+const KILL_GRACE_PERIOD_MS = 2_000;
+
+/**
+ * The maximum output per stream; a process that prints more is killed. Some tools print the content of
+ * untrusted files.
+ */
+const MAX_OUTPUT_CHARS = 32 * 1024 * 1024;
+
+export interface RunBinaryOptions {
+  /** Terminates the process when aborted. */
+  signal?: AbortSignal;
+}
+
+/**
+ * Runs a binary to completion and returns its stdout. The process has always exited when this function
+ * returns or throws.
+ * @throws {VedetteError} if it cannot be started or exits with a failure; the error includes its last output
+ *   lines
+ * @throws the signal's reason if `signal` aborts
+ */
+export async function runBinary(
+  activity: string,
+  binary: Pick<BinaryInvocation, "path" | "args">,
+  args: readonly string[],
+  { signal }: RunBinaryOptions = {},
+): Promise<string> {
+  signal?.throwIfAborted();
+  const { REDISCLI_AUTH: _, ...env } = process.env;
+  const { path } = binary;
+  const child = spawn(path, [...binary.args, ...args], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const output = { stdout: "", stderr: "" };
+  const capture = (stream: keyof typeof output) =>
+    child[stream].setEncoding("utf8").on("data", (text: string) => {
+      if (output[stream].length + text.length <= MAX_OUTPUT_CHARS) output[stream] += text;
+      else child.kill("SIGKILL");
+    });
+  capture("stdout");
+  capture("stderr");
+  let killTimer: NodeJS.Timeout | undefined;
+  const terminate = () => {
+    child.kill("SIGTERM");
+    killTimer = setTimeout(() => child.kill("SIGKILL"), KILL_GRACE_PERIOD_MS);
+  };
+  signal?.addEventListener("abort", terminate, { once: true });
+  try {
+    const failure = await new Promise<string | null>((resolve, reject) => {
+      child.once("error", reject);
+      child.once("close", (code, exitSignal) =>
+        resolve(exitSignal === null ? (code === 0 ? null : `exit code ${code}`) : `ended by ${exitSignal}`),
+      );
+    });
+    signal?.throwIfAborted();
+    if (failure === null) return output.stdout;
+    throw new VedetteError(`${activity}: ${basename(path)}: ${failure}${formatLastLines(output)}`);
+  } catch (error) {
+    if (error instanceof VedetteError) throw error;
+    throw new VedetteError(`${activity}: running ${basename(path)}`, { cause: error });
+  } finally {
+    clearTimeout(killTimer);
+    signal?.removeEventListener("abort", terminate);
+  }
+}
+
+function formatLastLines({ stdout, stderr }: { stdout: string; stderr: string }): string {
+  const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => line.trim() !== "");
+  return lines
+    .slice(-4)
+    .map((line) => `\n  ${line.slice(0, 300)}`)
+    .join("");
+}

@@ -1,0 +1,164 @@
+import { withNode, type Context } from "./context.ts";
+import {
+  awaitAuxServices,
+  prepareAuxServices,
+  releaseProxy,
+  reloadAuxService,
+  startAuxService,
+} from "./actions/aux-service-steps.ts";
+import {
+  reconcileSentinelTiming,
+  expirePauseNow,
+  raiseDownAfter,
+  startPauseTimer,
+  endExpiredPause,
+  getPostPauseFailoverTimeoutMs,
+} from "./actions/pause-timing.ts";
+import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
+import { restoreSwitchoverSettings } from "../features/failover/switchover/conclude-switchover.ts";
+import { moveMaster } from "../features/failover/switchover/move-master.ts";
+import { preferReplica } from "../features/failover/switchover/switchover-settings.ts";
+import { setReplicationSource } from "./actions/promotion/pending-demotion.ts";
+import { forcePromotion } from "./actions/promotion/force-promotion.ts";
+import { reconfigureNodes } from "./actions/reconfigure.ts";
+import {
+  setNodeConfig,
+  setSentinelOption,
+  setNodeUsers,
+  reloadNodeCertificate,
+} from "./actions/node-settings.ts";
+import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
+import {
+  acceptBothPasswords,
+  retireOldPasswords,
+  applyOutgoingPasswords,
+} from "../features/security/password-steps.ts";
+import {
+  disableLegacyAccess,
+  markLegacyAccessClosing,
+} from "../features/security/access-migration/legacy-access-steps.ts";
+import {
+  beginAccessMigration,
+  finishAccessMigration,
+  migrateNodeAccess,
+  requireAccessMigrator,
+} from "../features/security/access-migration/access-migration-steps.ts";
+import { withProgressReports } from "./actions/wait-reporter.ts";
+import { resetSentinel } from "./actions/reset-sentinel-step.ts";
+import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
+import { formatResourceName, type StepKind, type StepOf } from "./steps.ts";
+import { PAUSE_RECORD } from "../state/state-records.ts";
+
+type StepExecutors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<unknown> };
+
+/**
+ * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace
+ * once.
+ */
+const FLUSH_TIMEOUT_MS = 60_000;
+
+/** The function that executes each kind of step. The type makes the compiler reject a missing one. */
+export const stepExecutors: StepExecutors = {
+  "claim-state": async (ctx) => ctx.runtime.bindStateDir(),
+  prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.initialMaster),
+  want: async (ctx, step) =>
+    ctx.runtime.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
+  forget: async (ctx, step) => ctx.runtime.resetRole(step.node, null),
+  start: async (ctx, step) => {
+    const { pid, alreadyRunning } = await ctx.runtime.start(step.node, { force: step.force });
+    if (pid === null) ctx.report(`${step.node} started, and has ended again`);
+    else if (!alreadyRunning) ctx.report(`${step.node} started (pid ${pid})`);
+    else {
+      const nodeProcess = (await ctx.runtime.inspect()).find(({ node }) => node === step.node);
+      const stateText =
+        nodeProcess?.state === "waiting" ? "waits already to be started safely" : "runs already";
+      ctx.report(`${step.node} ${stateText} (pid ${pid})`);
+    }
+  },
+  "await-started": async (ctx, step) => waitForNodeStart(ctx, step.node),
+  stop: async (ctx, step) => {
+    const { node, timeoutMs } = step;
+    const isResponsive = step.mode === "kill" || (await killBlockingScript(ctx, node));
+    if (!isResponsive)
+      ctx.report(`${node} is killed: it is in a script that has written, and hears nothing else`);
+    const stopping = ctx.runtime.stop(node, isResponsive ? step.mode : "kill", timeoutMs);
+    const result = await withProgressReports(ctx, node, `${node} has not ended yet`, stopping);
+    if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
+    else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
+  },
+  "keep-data": async (ctx, step) => persistBeforeStop(ctx, step.node),
+  reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
+  "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
+  "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
+  "start-steward": async (ctx) => {
+    // a running supervisor restarts if its configuration has changed
+    const { running } = await ctx.runtime.getSupervisorStatus();
+    const { pid, alreadyRunning } = await ctx.runtime.startSupervisor();
+    if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor (steward) started (pid ${pid})`);
+  },
+  "stop-steward": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
+  "prepare-companions": prepareAuxServices,
+  "start-companion": async (ctx, step) => startAuxService(ctx, step.node),
+  "reload-companion": async (ctx, step) => reloadAuxService(ctx, step.node),
+  "retire-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
+  "hold-proxy": async (ctx) => ctx.runtime.auxServices.holdProxy(),
+  "release-proxy": releaseProxy,
+  "await-companions": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
+  "hurry-sentinels": shortenInfoPeriod,
+  "set-periods": applyTimingToAllSentinels,
+  follow: async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
+  prefer: async (ctx, step) => preferReplica(ctx, step.node),
+  "move-master": moveMaster,
+  "restore-settings": restoreSwitchoverSettings,
+  "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),
+  "note-pause": async (ctx, step) => ctx.runtime.store.write(PAUSE_RECORD, step.record),
+  "time-pause": startPauseTimer,
+  "raise-down-after": async (ctx, step) => raiseDownAfter(ctx, step.ms),
+  "cut-pause": expirePauseNow,
+  "end-pause": async (ctx) =>
+    endExpiredPause(ctx, "vedette resume", getPostPauseFailoverTimeoutMs(ctx.topology)),
+  "reset-sentinel": async (ctx, step) => resetSentinel(ctx, step.node),
+  rest: async (ctx, step) => ctx.clock.sleep(step.ms),
+  "set-aside": async (ctx, step) => {
+    ctx.report(
+      `the old data of ${step.node} is in ${await ctx.runtime.data.setAside(step.node, step.stamp)}`,
+    );
+  },
+  "keep-aside": async (ctx, step) => {
+    const path = await ctx.runtime.data.linkAside(step.node, step.stamp);
+    if (path !== null) ctx.report(`the present data of ${step.node} stays in ${path}`);
+  },
+  "take-back": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
+  "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
+  appoint: async (ctx, step) => ctx.runtime.resetRole(step.node, step.initialMaster),
+  "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
+  "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
+  "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
+  "read-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
+  "accept-passwords": async (ctx, step) => acceptBothPasswords(ctx, step.node, step.users),
+  "use-passwords": async (ctx, step) => applyOutgoingPasswords(ctx, step.node),
+  "set-users": async (ctx, step) => {
+    for (const node of step.nodes) await setNodeUsers(ctx, node);
+  },
+  "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
+  "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
+  "begin-new-way": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
+  "go-over": migrateNodeAccess,
+  "start-again": async (ctx, step) =>
+    Promise.all(step.nodes.map((node) => stepExecutors.start(ctx, { do: "start", node, force: false }))),
+  "note-places": async (ctx) => requireAccessMigrator(ctx).finish(),
+  "end-new-way": finishAccessMigration,
+  "mark-legacy-access-closing": markLegacyAccessClosing,
+  "end-old-way": async (ctx) => disableLegacyAccess(ctx),
+  "promote-only": async (ctx, step) => forcePromotion(ctx, step.node),
+  await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
+  delete: async (ctx, step) => {
+    await ctx.runtime.delete(step.resource);
+    ctx.report(`deleted ${formatResourceName(step.resource)}`);
+  },
+  // The flush reaches the replicas through replication.
+  flush: async (ctx, { node, databases }) => {
+    await withNode(ctx, node, (redis) => redis.call("FLUSHALL", "ASYNC"), FLUSH_TIMEOUT_MS);
+    ctx.report(`deleted all keys of ${databases.join(", ")} through ${node}`);
+  },
+};

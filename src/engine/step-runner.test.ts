@@ -1,0 +1,140 @@
+import { NO_SECRETS } from "../runtimes/credentials.ts";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { createFakeLease } from "../../test/support/fake-lease.ts";
+import { VedetteError } from "../base/errors.ts";
+import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { createContext, type Context } from "./context.ts";
+import { readHistoryFile } from "../state/history-file.ts";
+import { runSteps } from "./step-runner.ts";
+import type { Step } from "./steps.ts";
+
+let dir: string;
+let ctx: Context;
+let messages: string[];
+/** The nodes that were started, in order. The node "bad" fails to start. */
+let started: string[];
+/** The contents of the journal at the time each node was started. */
+let journals: unknown[];
+
+beforeEach(() => {
+  dir = join(mkdtempSync(join(tmpdir(), "vedette-run-")), "state");
+  const topology = { ...buildDefaultCluster().topology, stateDir: dir };
+  const runtime = new LocalRuntime(topology, NO_SECRETS);
+  messages = [];
+  started = [];
+  journals = [];
+  runtime.start = async (node) => {
+    journals.push(readJournal());
+    if (node === "bad") throw new Error("no such program");
+    if (node === "refused") throw new VedetteError("starting refused: it is not wanted");
+    started.push(node);
+    return { pid: 7, alreadyRunning: false };
+  };
+  ctx = createContext(topology, runtime, NO_SECRETS, (line) => messages.push(line));
+});
+
+const createStartStep = (node: string): Step => ({ do: "start", node, force: false });
+
+function readJournal(): { state: string; error: string | null; steps: { done: boolean }[] } {
+  return JSON.parse(readFileSync(join(dir, "plans", "last.json"), "utf8"));
+}
+
+describe("step runner", () => {
+  it("runs the steps in order, journals the plan first, and marks each step when it is done", async () => {
+    await runSteps(ctx, "up", createFakeLease(3), [createStartStep("a"), createStartStep("b")]);
+    expect(started).toEqual(["a", "b"]);
+    expect(journals).toMatchObject([
+      {
+        operation: "up",
+        token: 3,
+        state: "running",
+        steps: [
+          { node: "a", done: false },
+          { node: "b", done: false },
+        ],
+      },
+      {
+        state: "running",
+        steps: [
+          { node: "a", done: true },
+          { node: "b", done: false },
+        ],
+      },
+    ]);
+    expect(readJournal()).toMatchObject({ state: "done", steps: [{ done: true }, { done: true }] });
+    expect(readHistoryFile(join(dir, "history.jsonl"))).toMatchObject([
+      { kind: "operation", cause: "up: done" },
+    ]);
+  });
+
+  it("allows concurrent repairs only while a step is waiting", async () => {
+    const waited: string[] = [];
+    const lease = createFakeLease();
+    lease.whileWaiting = async (work) => {
+      waited.push(`after ${started.join()}`);
+      return work();
+    };
+    await runSteps(ctx, "reset", lease, [createStartStep("a"), { do: "rest", ms: 1 }, createStartStep("b")]);
+    expect(waited).toEqual(["after a"]);
+  });
+
+  it("stops at the first failing step and names it", async () => {
+    const failure = runSteps(ctx, "up", createFakeLease(1), [
+      createStartStep("a"),
+      createStartStep("bad"),
+      createStartStep("b"),
+    ]);
+    await expect(failure).rejects.toThrow(VedetteError);
+    await expect(failure).rejects.toThrow("up: could not start bad");
+    expect(started).toEqual(["a"]);
+    expect(readJournal()).toMatchObject({
+      state: "failed",
+      error: "up: could not start bad: no such program",
+    });
+    expect(readJournal().steps.map(({ done }) => done)).toEqual([true, false, false]);
+  });
+
+  it("rethrows a VedetteError unchanged", async () => {
+    await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("refused")])).rejects.toThrow(
+      /^starting refused: it is not wanted$/,
+    );
+  });
+
+  it("reports an interrupted operation when the next one runs", async () => {
+    await runSteps(ctx, "up", createFakeLease(1), [createStartStep("a"), createStartStep("b")]);
+    const file = join(dir, "plans", "last.json");
+    const interrupted = {
+      ...readJournal(),
+      state: "running",
+      steps: readJournal().steps.map((step, i) => ({ ...step, done: i === 0 })),
+    };
+    writeFileSync(file, JSON.stringify(interrupted));
+    messages = [];
+    await runSteps(ctx, "down", createFakeLease(2), []);
+    expect(messages).toEqual([expect.stringContaining("`up`, was cut short before it could start b")]);
+  });
+
+  it("throws the original error even if the journal cannot be written", async () => {
+    ctx.runtime.start = async () => {
+      rmSync(dir, { recursive: true });
+      writeFileSync(dir, "a file in the place of the directory");
+      throw new VedetteError("the real reason");
+    };
+    await expect(runSteps(ctx, "up", createFakeLease(1), [createStartStep("a")])).rejects.toThrow(
+      "the real reason",
+    );
+    expect(messages).toEqual([expect.stringMatching(/could not write the journal: .*E(NOTDIR|EXIST)/)]);
+  });
+
+  it("does not recreate the state directory after deleting it", async () => {
+    mkdirSync(join(dir, "run"), { recursive: true });
+    await runSteps(ctx, "clean", createFakeLease(1), [
+      { do: "delete", resource: { kind: "path", name: dir } },
+    ]);
+    expect(existsSync(dir)).toBe(false);
+  });
+});

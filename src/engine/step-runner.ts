@@ -1,0 +1,129 @@
+import * as z from "zod";
+import { describeError, VedetteError } from "../base/errors.ts";
+import type { Lease, ClusterStore, StateRecord } from "../state/cluster-store.ts";
+import type { Context } from "./context.ts";
+import { endExpiredPause } from "./actions/pause-timing.ts";
+import { stepExecutors } from "./step-executors.ts";
+import { isWaitOnlyStep, describeStep, type Step, type StepKind, type StepOf } from "./steps.ts";
+
+/**
+ * Runs the steps in order and records each completed step in the journal. Stops at the first step that fails
+ * or for which `beforeStep` throws.
+ *
+ * An interrupted operation is never resumed from the journal. The next operation plans from the current
+ * state, and reports the interruption.
+ */
+export async function runSteps(
+  ctx: Context,
+  operation: string,
+  lease: Lease,
+  steps: Step[],
+  beforeStep: (step: Step) => void | Promise<void> = () => {},
+): Promise<void> {
+  const { store } = ctx.runtime;
+  const deletesState = steps.some((step) => step.do === "delete");
+  reportInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
+  // The first operation after an expired pause restores the Sentinel settings that the pause changed.
+  if (operation !== "pause" && operation !== "resume") await endExpiredPause(ctx, `vedette ${operation}`);
+  const journal: Journal = {
+    operation,
+    token: lease.token,
+    startedAt: ctx.clock.now(),
+    state: "running",
+    error: null,
+    steps: steps.map((step) => ({ ...step, done: false })),
+  };
+  try {
+    if (!deletesState) await writeJournal(store, journal);
+    for (const entry of journal.steps) {
+      await beforeStep(entry);
+      const execute = () => executeStep(ctx, operation, entry);
+      await (isWaitOnlyStep(entry) ? lease.whileWaiting(execute) : execute());
+      entry.done = true;
+      if (!deletesState) await writeJournal(store, journal);
+    }
+    journal.state = "done";
+  } catch (error) {
+    journal.state = "failed";
+    journal.error = describeError(error);
+    await recordFailure(error, ctx, journal);
+    throw error;
+  }
+  // `clean` deletes the directory that holds the journal and the history.
+  if (!deletesState) await recordOutcome(ctx, journal);
+}
+
+/**
+ * Records a failed operation. A failure to write the journal is only reported, so that it does not mask the
+ * original error.
+ */
+async function recordFailure(error: unknown, ctx: Context, journal: Journal): Promise<void> {
+  try {
+    await recordOutcome(ctx, journal);
+  } catch (journalError) {
+    if (!describeError(error).includes(describeError(journalError)))
+      ctx.report(`could not write the journal: ${describeError(journalError)}`);
+  }
+}
+
+function reportInterruptedOperation(ctx: Context, last: Journal | null): void {
+  if (last?.state !== "running") return;
+  const next = last.steps.find((step) => !step.done);
+  ctx.report(
+    `the last operation, \`${last.operation}\`, was cut short${next === undefined ? "" : ` before it could ${describeStep(next)}`}; this one starts from what is there`,
+  );
+}
+
+async function recordOutcome(ctx: Context, journal: Journal): Promise<void> {
+  await writeJournal(ctx.runtime.store, journal);
+  const now = ctx.clock.now();
+  await ctx.runtime.store.appendEvent({
+    time: now,
+    kind: "operation",
+    cause: journal.error === null ? `${journal.operation}: done` : `${journal.operation}: ${journal.error}`,
+    durationsMs: { total: now - journal.startedAt },
+    by: `vedette ${journal.operation}`,
+  });
+}
+
+async function executeStep<K extends StepKind>(
+  ctx: Context,
+  operation: string,
+  step: StepOf<K>,
+): Promise<void> {
+  try {
+    await stepExecutors[step.do](ctx, step);
+  } catch (error) {
+    if (error instanceof VedetteError) throw error;
+    throw new VedetteError(`${operation}: could not ${describeStep(step)}`, { cause: error });
+  }
+}
+
+/**
+ * The journal of an operation: its planned steps and which of them are done. The next command and operators
+ * read it.
+ */
+const journalSchema = z.object({
+  operation: z.string(),
+  token: z.number(),
+  /** When the operation started (Unix ms). */
+  startedAt: z.number(),
+  state: z.enum(["running", "done", "failed"]),
+  error: z.nullable(z.string()),
+  steps: z.array(z.custom<Step & { done: boolean }>()),
+});
+type Journal = z.infer<typeof journalSchema>;
+
+/** The journal of the last operation. It is informational only; no decision depends on it. */
+const JOURNAL_RECORD: StateRecord<Journal> = { name: "plans/last", schema: journalSchema };
+
+/**
+ * Writes the journal, with fsync only at the start and the end of an operation.
+ *
+ * In between, fsync could delay a restart until the Sentinels fail over. A host crash then loses only
+ * informational progress.
+ */
+async function writeJournal(store: ClusterStore, journal: Journal): Promise<void> {
+  const isInProgress = journal.state === "running" && journal.steps.some((step) => step.done);
+  await store.write(JOURNAL_RECORD, journal, { synced: !isInProgress });
+}

@@ -1,0 +1,192 @@
+import { evaluateFindings } from "../cluster/evaluate-findings.ts";
+import { doesMentionNode, summarizeConvergenceWait, listConvergenceIssues } from "../cluster/convergence.ts";
+import type { RedisStatus, Snapshot, SentinelStatus } from "../cluster/snapshot.ts";
+import { isDataLoadFailure, classifyFailure } from "../cluster/failure-cause.ts";
+import { VedetteError } from "../base/errors.ts";
+import { awaitCluster } from "./actions/await-cluster.ts";
+import { requireNode, type Context } from "./context.ts";
+import type { AwaitCondition } from "./steps.ts";
+import { pollUntil } from "../base/clock.ts";
+import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import { observeCluster } from "./observe-cluster.ts";
+
+const DEFAULT_HINT = "type `vedette status` for the whole picture, `vedette logs NODE` for one node's story";
+
+/**
+ * Waits until the cluster meets a condition, for as long as it makes progress.
+ * @throws {VedetteError} listing what is still missing on each node, with suggested fixes
+ */
+export async function waitForCondition(
+  ctx: Context,
+  condition: AwaitCondition,
+  stallTimeoutMs: number,
+): Promise<void> {
+  const startedAt = ctx.clock.monotonic();
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (current) => listUnmetConditions(ctx, condition, current),
+    stallTimeoutMs,
+    shouldGiveUp: isWaitFutile,
+    reportProgress: true,
+    summarize: (current) =>
+      condition === "settled" ? summarizeConvergenceWait(ctx.topology, current) : null,
+  });
+  if (missing.length === 0) return;
+  const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 1000);
+  const stallText =
+    !isWaitFutile(snapshot, missing) && seconds > stallTimeoutMs / 1000
+      ? `, the last ${stallTimeoutMs / 1000} s of them without any progress`
+      : "";
+  const lines = missing.map((line) => `\n  ${line}`).join("");
+  const remediations = suggestRemediations(ctx, snapshot, missing);
+  throw new VedetteError(`waiting for cluster ${ctx.topology.name}: after ${seconds} s${stallText}${lines}`, {
+    next: remediations.length > 0 ? remediations.join("\n  ") : DEFAULT_HINT,
+  });
+}
+
+function listUnmetConditions(ctx: Context, condition: AwaitCondition, snapshot: Snapshot): string[] {
+  if (condition === "settled") return listConvergenceIssues(ctx.topology, snapshot);
+  if (condition === "rediscovered") {
+    const sentinels = snapshot.sentinels.map((each) => ({ ...each, quorumOk: null }));
+    return listConvergenceIssues(ctx.topology, { ...snapshot, sentinels });
+  }
+  const unreachable = snapshot.sentinels.filter((each) => !each.up);
+  return unreachable.map((each) => `${each.node}: ${each.reason ?? "no answer"}`);
+}
+
+/**
+ * Matches actions that are not worth suggesting: `DEFAULT_HINT` already covers inspecting the cluster, and
+ * `up` has just failed.
+ */
+const UNHELPFUL_ACTION_PATTERN = /^vedette (?:status --watch|logs \S+|sentinel-status|up)$/;
+
+/**
+ * Returns the suggested actions for the nodes that are not ready, and for all error findings, which may be
+ * the cause.
+ */
+function suggestRemediations(
+  { topology }: Context,
+  snapshot: Snapshot,
+  missing: readonly string[],
+): string[] {
+  const actions = evaluateFindings(topology, snapshot)
+    .filter(
+      ({ node, severity }) =>
+        severity === "error" || missing.some((line) => doesMentionNode(line, [node ?? ""])),
+    )
+    .map(({ action }) => action);
+  return [...new Set(actions.filter((action) => !UNHELPFUL_ACTION_PATTERN.test(action)))];
+}
+
+/**
+ * Returns true if waiting is pointless: all data nodes are failing, or only failing nodes are missing. A node
+ * in a crash loop is restarted too late for the caller.
+ */
+function isWaitFutile({ nodes, sentinels }: Snapshot, missing: readonly string[]): boolean {
+  const isFailing = ({ isInBackoff, state, reason }: RedisStatus) =>
+    isInBackoff || (state === "down" && isDataLoadFailure(classifyFailure(reason)));
+  const failing = [...nodes.filter(isFailing), ...sentinels.filter(({ isInBackoff }) => isInBackoff)];
+  const names = failing.map(({ node }) => node);
+  return nodes.every(isFailing) || missing.every((line) => doesMentionNode(line, names));
+}
+
+/**
+ * How long to watch a started node. A server that cannot start exits right after the Sentinels have
+ * determined its role.
+ */
+const START_CHECK_TIMEOUT_MS = 5_000;
+
+/**
+ * Waits briefly until a started node is up or loading, or has exited.
+ *
+ * @throws {VedetteError} with the exit reason if the node has exited
+ */
+export async function waitForNodeStart(ctx: Context, id: NodeId): Promise<void> {
+  const checkStarted = async () => {
+    const snapshot = await observeCluster(ctx);
+    const status = findNodeStatus(snapshot, id);
+    return status === undefined || isUpOrLoading(status) || hasExited(status) ? { snapshot, status } : null;
+  };
+  const result = await pollUntil(checkStarted, {
+    timeoutMs: START_CHECK_TIMEOUT_MS,
+    intervalMs: 50,
+    clock: ctx.clock,
+  });
+  if (result === null) return reportIfWaiting(ctx, await observeCluster(ctx), id);
+  if (result.status === undefined || !hasExited(result.status)) return;
+  const { reason } = result.status;
+  throw new VedetteError(`starting ${id}: it has ended again: ${reason}`, {
+    next: findSuggestedAction(ctx, result.snapshot, id) ?? `vedette logs ${id}`,
+  });
+}
+
+/**
+ * Reports that a node is still waiting to start. Otherwise the user who ran `start` would assume that it is
+ * running.
+ */
+function reportIfWaiting(ctx: Context, snapshot: Snapshot, id: NodeId): void {
+  const status = findNodeStatus(snapshot, id);
+  if (status === undefined || "up" in status || status.state !== "waiting") return;
+  const advice = findSuggestedAction(ctx, snapshot, id);
+  ctx.report(
+    `${id} still waits: ${status.reason ?? "nobody knows why"}${advice === null ? "" : ` → ${advice}`}`,
+  );
+}
+
+function findSuggestedAction({ topology }: Context, snapshot: Snapshot, id: NodeId): string | null {
+  return evaluateFindings(topology, snapshot).find(({ node }) => node === id)?.action ?? null;
+}
+
+function findNodeStatus(
+  { nodes, sentinels }: Snapshot,
+  id: NodeId,
+): RedisStatus | SentinelStatus | undefined {
+  return [...nodes, ...sentinels].find(({ node }) => node === id);
+}
+
+/**
+ * Returns true if the server is up or loading. A node that is waiting for the Sentinels, as most do briefly,
+ * has not started yet.
+ */
+function isUpOrLoading(status: RedisStatus | SentinelStatus): boolean {
+  return "up" in status ? status.up : status.state === "up" || status.state === "loading";
+}
+
+function hasExited({ pid, logErrors }: RedisStatus | SentinelStatus): boolean {
+  return pid === null && logErrors.exit !== undefined;
+}
+
+/** Waits until a started replica is in sync with its master and eligible for promotion again. */
+export async function waitForReplicaSync(ctx: Context, id: NodeId, stallTimeoutMs: number): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  const priority = node.kind === "redis" ? node.priority : 0;
+  const { missing } = await awaitCluster(ctx, {
+    missing: (snapshot) => [findSyncBlocker(ctx, snapshot, id, priority)].filter((line) => line !== null),
+    stallTimeoutMs,
+    reportProgress: true,
+  });
+  if (missing.length === 0) return;
+  throw new VedetteError(
+    `waiting for ${id}: ${missing[0]}, and for ${stallTimeoutMs / 1000} s nothing has moved`,
+    { next: `vedette logs ${id}` },
+  );
+}
+
+function findSyncBlocker(
+  ctx: Context,
+  { nodes, master }: Snapshot,
+  id: NodeId,
+  priority: number,
+): string | null {
+  const status = nodes.find((each) => each.node === id);
+  if (status === undefined) return `${id} is not there`;
+  if (status.state !== "up") return `${id} is ${status.state}${status.reason ? `: ${status.reason}` : ""}`;
+  const upstream =
+    status.replicaOf === null
+      ? null
+      : findNodeByAddress(ctx.topology, status.replicaOf.host, status.replicaOf.port);
+  if (status.role !== "replica" || upstream?.id !== master?.node)
+    return `${id} does not follow the master yet`;
+  if (status.link === "sync") return `${id} copies the data set`;
+  if (status.link !== "up") return `${id} has no link to its master yet`;
+  return status.priority === priority ? null : `${id} may not be promoted yet`;
+}

@@ -1,0 +1,27 @@
+import type { Clock } from "../base/clock.ts";
+
+/** A sleep that `wake()` interrupts. A call to `wake()` before the sleep makes it return immediately. */
+export class WakeableSleep {
+  private waker = new AbortController();
+  private woken = false;
+
+  constructor(private readonly clock: Clock) {}
+
+  wake(): void {
+    this.woken = true;
+    this.waker.abort();
+  }
+
+  /** Waits for `ms`, or until woken or `signal` aborts. */
+  async sleep(ms: number, signal: AbortSignal): Promise<void> {
+    const waker = new AbortController();
+    this.waker = waker;
+    // Avoid `AbortSignal.any`: Node.js 20 retains 57 bytes per call for the lifetime of `signal`, which
+    // leaked 10 MB per day.
+    const onAbort = () => waker.abort();
+    signal.addEventListener("abort", onAbort);
+    if (!this.woken && !signal.aborted) await this.clock.sleep(ms, waker.signal);
+    signal.removeEventListener("abort", onAbort);
+    this.woken = false;
+  }
+}

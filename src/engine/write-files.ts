@@ -1,0 +1,71 @@
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import writeFileAtomic from "write-file-atomic";
+import { getErrorCode, VedetteError } from "../base/errors.ts";
+import type { RenderedFile } from "../render/monitoring/monitoring-files.ts";
+
+/**
+ * The mode of files that users read, share and commit. Unlike files in the state directory, they contain no
+ * secrets.
+ */
+const PUBLIC_FILE_MODE = 0o644;
+
+export interface WrittenFile {
+  /** The path relative to the output directory. */
+  path: string;
+  status: "new" | "changed" | "unchanged";
+}
+
+/** Compares rendered files with those in `directory`, without writing anything. */
+export function compareFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
+  return files.map(({ path, content }) => {
+    const existing = readTextIfExists(join(directory, path));
+    return { path, status: existing === null ? "new" : existing === content ? "unchanged" : "changed" };
+  });
+}
+
+/**
+ * Atomically writes each file that is new or changed, and returns the comparison. Other files in the
+ * directory are not touched.
+ */
+export function writeFiles(directory: string, files: readonly RenderedFile[]): WrittenFile[] {
+  const compared = compareFiles(directory, files);
+  for (const [index, { path, content }] of files.entries()) {
+    if (compared[index]?.status !== "unchanged") writePublicFileAtomic(join(directory, path), content);
+  }
+  return compared;
+}
+
+/**
+ * Atomically writes a world-readable file and creates its parent directories. Readers see either the old or
+ * the new content.
+ */
+export function writePublicFileAtomic(file: string, content: string): void {
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    writeFileAtomic.sync(file, content, { mode: PUBLIC_FILE_MODE });
+  } catch (cause) {
+    throw new VedetteError(`writing ${file}`, { cause });
+  }
+}
+
+/** Creates a file and returns true. Returns false and writes nothing if the path already exists. */
+export function createFileIfAbsent(file: string, content: string): boolean {
+  try {
+    writeFileSync(file, content, { mode: PUBLIC_FILE_MODE, flag: "wx" });
+    return true;
+  } catch (cause) {
+    if (getErrorCode(cause) === "EEXIST") return false;
+    throw new VedetteError(`writing ${file}`, { cause });
+  }
+}
+
+/** Returns the content of a text file, or null if it does not exist. */
+export function readTextIfExists(file: string): string | null {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (cause) {
+    if (getErrorCode(cause) === "ENOENT") return null;
+    throw new VedetteError(`reading ${file}`, { cause });
+  }
+}

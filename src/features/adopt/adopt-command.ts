@@ -1,0 +1,99 @@
+import prettyBytes from "pretty-bytes";
+import { adoptOperation, type AdoptResult, type AdoptRequest } from "./adopt.ts";
+import { formatAdoptionReport } from "./adoption-report.ts";
+import { parseAddressList } from "./adoption-peers.ts";
+import { formatKeyCount } from "./adoption-preconditions.ts";
+import type { AdoptPlan } from "./plan-adopt.ts";
+import { UsageError } from "../../base/errors.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { openContext } from "../../terminal/open-context.ts";
+import {
+  formatPreflight,
+  parseAcceptedRisks,
+  reportPreflightRefusal,
+} from "../upgrade/preflight/render-preflight.ts";
+import { renderPlanSteps } from "../../terminal/render-steps.ts";
+import type { Colors } from "../../terminal/colors.ts";
+
+type AdoptAction = AdoptRequest["do"];
+
+/**
+ * Implements `vedette adopt`: replicates from an external master, rolls the adoption back (`--back`), or
+ * completes it (`--finish`).
+ */
+export async function runAdoptCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options } = invocation;
+  const [server = null] = args;
+  const actions: AdoptAction[] = [
+    ...(server === null ? [] : ["copy" as const]),
+    ...(options.back === true ? ["back" as const] : []),
+    ...(options.finish === true ? ["finish" as const] : []),
+  ];
+  const [action, extraAction] = actions;
+  if (action === undefined || extraAction !== undefined)
+    throw new UsageError("adopt takes a server (HOST:PORT), or --back, or --finish");
+  // Read the password from the environment, as redis-cli does, because every user on the host can read a
+  // process's arguments.
+  const password = process.env["REDISCLI_AUTH"] || null;
+  const username = password === null || typeof options.user !== "string" ? null : options.user;
+  const peers = {
+    sentinels: parseAddressList("--sentinels", options.sentinels),
+    replicas: parseAddressList(
+      "--replicas",
+      typeof options.replicas === "string" ? options.replicas : undefined,
+    ),
+  };
+  if (action !== "copy" && peers.sentinels.length + peers.replicas.length > 0)
+    throw new UsageError("--sentinels and --replicas apply only to vedette adopt HOST:PORT");
+  const reopen = () => openContext(io, options);
+  const request = {
+    do: action,
+    server,
+    login: { username, password },
+    peers,
+    reopen,
+    accept: parseAcceptedRisks(options),
+  };
+  const ctx = reopen();
+  const command = runOperationInCli(invocation, ctx, adoptOperation, request, {
+    plan: (plan, colors) =>
+      [
+        ...(plan.preflight === undefined ? [] : [formatPreflight(plan.preflight)]),
+        ...(options.dryRun === true ? [renderAdoptPlan(plan, action, colors)] : []),
+      ].join("\n"),
+    result: (result) => [renderAdoptResult(result, action), ...formatAdoptionReport(result)].join("\n"),
+    hasFailed: ({ problems }) => problems.length > 0,
+  });
+  return reportPreflightRefusal(invocation, ctx.topology.name, command);
+}
+
+function renderAdoptPlan(
+  { server, keys, bytes, steps }: AdoptPlan,
+  action: AdoptAction,
+  colors: Colors,
+): string {
+  const sizeLine =
+    keys === null
+      ? ""
+      : `${server} holds ${formatKeyCount(keys)}${bytes === null ? "" : ` in ${prettyBytes(bytes)}`}\n`;
+  return (
+    sizeLine + renderPlanSteps(action === "copy" ? `adopt ${server}` : `adopt --${action}`, steps, colors)
+  );
+}
+
+function renderAdoptResult(
+  { server, master, keys, seconds, problems }: AdoptResult,
+  action: AdoptAction,
+): string {
+  if (action === "finish") return `${server} is forgotten`;
+  if (master !== server && problems.length > 0) return `${server} is detached from the cluster`;
+  if (master !== server) return `${server} is as it was, and ${master ?? "nobody"} is master here`;
+  return [
+    `${server} is the master, and all nodes copy it, after ${seconds.toFixed(1)} s${keys === null ? "" : `: ${formatKeyCount(keys.external)} there, ${keys.cluster} here`}`,
+    "",
+    "  vedette connect-info    what clients are to be told: the Sentinels lead them there, and follow the master when it moves",
+    "  vedette switchover      makes a node of the cluster master; writes wait for less than a second",
+    "  vedette adopt --back    leaves that server as it was",
+  ].join("\n");
+}

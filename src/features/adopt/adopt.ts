@@ -1,0 +1,440 @@
+import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import { getMasterName, type OperationRefusal } from "../../cluster/cluster-view.ts";
+import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { queryInfo } from "../../redis/connection.ts";
+import { getReplicationInfo } from "../../redis/info.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
+import { LEGACY_ACCESS_RECORD, listLegacyUsers } from "../../state/legacy-access-record.ts";
+import { listAllNodes, findNodeByAddress } from "../../config/topology.ts";
+import { applyProxyOverrides } from "../../engine/actions/aux-service-steps.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import type { AdoptPlan } from "./plan-adopt.ts";
+import {
+  assertPreflightPassed,
+  listPreflightWarnings,
+  type PreflightReport,
+} from "../upgrade/preflight/preflight-report.ts";
+import { preflightAdoption } from "../upgrade/preflight/preflight.ts";
+import {
+  assertOperationAllowed,
+  assertManagedCluster,
+  withoutOwnOperation,
+} from "../../engine/preconditions.ts";
+import { assertDataSetFits } from "../backup/restore/assert-capacity.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { appendAdoptionReport, type AdoptionReport } from "./adoption-report.ts";
+import {
+  finishAdoption,
+  rollBackAdoption,
+  proposeAdoptionRollback,
+  proposeAdoptionFinish,
+  getRepointMasterSteps,
+  type AdoptionOutcome,
+} from "./adoption-rollback.ts";
+import { awaitInitialSync, countFullResyncs, InitialSyncError } from "./initial-sync.ts";
+import { readOldReplicaStates } from "./old-replicas.ts";
+import {
+  planSentinelAccessGrants,
+  grantAccessOnOldSentinels,
+  discoverSentinels,
+  listMonitoredReplicas,
+  restoreOldSentinelAuth,
+} from "./old-sentinels.ts";
+import {
+  checkPeersNamed,
+  checkSentinelsAnnounced,
+  hasAddress,
+  type SentinelHello,
+  type AdoptionPeers,
+} from "./adoption-peers.ts";
+import {
+  assertNoRotation,
+  beginRevocation,
+  completeRevocation,
+  saveUnmanagedUsers,
+} from "./revoke-access.ts";
+import {
+  grantAccessOnExternalMaster,
+  connectToExternalServer,
+  countAdoptionKeys,
+  restoreExternalMasterSettings,
+  connectWithClusterCredentials,
+  inspectExternalMaster,
+  deleteExternalMasterRecords,
+  recordExternalMaster,
+  resolveServerAddress,
+  type AdoptionKeyCounts,
+  type ExternalCredentials,
+} from "./external-master.ts";
+import { planAccessGrant, listUsersToGrant } from "./access-grants.ts";
+import {
+  formatKeyCount,
+  formatHostPort,
+  checkAdoptionPreconditions,
+  type ExternalMasterStatus,
+} from "./adoption-preconditions.ts";
+import { sumKeyCounts } from "../backup/backup-manifest.ts";
+
+export interface AdoptRequest {
+  /**
+   * `copy`: the nodes replicate from `server`, and the Sentinels report it as master. `back`: undoes the last
+   * stage. `finish`: removes the old server permanently.
+   */
+  do: "copy" | "back" | "finish";
+  /** The server to adopt, as `HOST:PORT`. Null unless the action is `copy`. */
+  server: string | null;
+  login: ExternalCredentials;
+  /** The old server's Sentinels and replicas, as named by the operator. No other address receives a password. */
+  peers: AdoptionPeers;
+  /** Returns a context with the current secrets: ending an adoption rotates the internal passwords. */
+  reopen: () => Context;
+  /** The names given to `--accept`. */
+  accept?: readonly string[];
+}
+
+export interface AdoptResult extends AdoptionReport {
+  /** The current master: a node, or `HOST:PORT` of the old server. */
+  master: string | null;
+  server: string;
+  /** The key counts of the old server and the cluster. Null if they no longer replicate from each other. */
+  keys: AdoptionKeyCounts | null;
+  seconds: number;
+  preflight: PreflightReport | null;
+}
+
+/**
+ * Migrates an existing Redis server into the cluster without downtime.
+ *
+ * The nodes replicate from the server, and the Sentinels direct clients to it. A switchover then promotes a
+ * node, and the old server stays a replica until it is no longer needed. After an interruption, the same
+ * command resumes.
+ */
+export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
+  propose: (ctx, request) => {
+    if (request.do === "copy") return proposeCopy(ctx, request);
+    return request.do === "back" ? proposeAdoptionRollback(ctx) : proposeAdoptionFinish(ctx);
+  },
+  run: async (ctx, request, { server, isDetach, preflight = null }) => {
+    const startedAt = ctx.clock.monotonic();
+    const work = (lease: Lease) =>
+      request.do === "copy"
+        ? startAdoption(ctx, request, lease)
+        : rollBackAdoption(ctx, lease, request.login, isDetach);
+    const running =
+      request.do === "finish" ? finishAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
+    const outcome = await running.catch(async (error: unknown) => {
+      // A server that failed to join has received passwords, too.
+      const report = await completeRevocation(request.reopen).catch((cause: unknown) => ({
+        problems: [`${describeError(cause)}; run vedette rotate finish`],
+        warnings: [],
+      }));
+      throw appendAdoptionReport(error, report);
+    });
+    const revoked = await applyProxyOverrides(ctx)
+      .then(() => completeRevocation(request.reopen))
+      .catch((error: unknown) => {
+        // The old server's record may already be deleted, so no later command could report its problems.
+        throw appendAdoptionReport(error, outcome);
+      });
+    const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
+    return {
+      master: getMasterName(await observeCluster(request.reopen())),
+      server,
+      keys: outcome.keys,
+      seconds,
+      preflight,
+      problems: [...outcome.problems, ...revoked.problems],
+      warnings: [...outcome.warnings, ...revoked.warnings],
+    };
+  },
+};
+
+async function proposeCopy(ctx: Context, request: AdoptRequest): Promise<Proposal<AdoptPlan>> {
+  const server = await resolveServerAddress(request.server ?? "");
+  const snapshot = await observeCluster(ctx);
+  const inspection = await assertAdoptable(ctx, snapshot, server, request);
+  const keys = sumKeyCounts(inspection.keys);
+  const { name, security } = ctx.topology;
+  const credentialsNotice =
+    security.auth === "off" ? "" : " It is told the users and passwords of this cluster.";
+  const text = `Copy ${formatHostPort(server)} (${formatKeyCount(keys)}) into ${name}, and have the Sentinels lead there?${credentialsNotice}`;
+  const steps = await getRepointMasterSteps(ctx, snapshot, server);
+  const { preflight } = inspection;
+  return {
+    plan: {
+      server: formatHostPort(server),
+      keys,
+      bytes: inspection.bytes,
+      ...(preflight && { preflight }),
+      steps,
+    },
+    question: createImpactPrompt(preflight === null ? [] : listPreflightWarnings(preflight), text) ?? {
+      text,
+      answer: "yes",
+    },
+  };
+}
+
+/** Inspects a server and throws, without changing anything, if it cannot be adopted into this cluster now. */
+async function assertAdoptable(
+  ctx: Context,
+  snapshot: Snapshot,
+  server: Address,
+  request: AdoptRequest,
+): Promise<SourceInspection & { preflight: PreflightReport | null }> {
+  const activity = `adopting ${request.server}`;
+  const recorded = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (recorded !== null && (recorded.isSynced || formatHostPort(recorded) !== formatHostPort(server))) {
+    const old = formatHostPort(recorded);
+    const [state, next] =
+      getMasterName(snapshot) === old
+        ? ["is the master, and all nodes copy it", "vedette switchover makes a node of the cluster master"]
+        : recorded.isSynced
+          ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --finish"]
+          : ["is being adopted", "vedette adopt --back is the way back"];
+    throw createRefusalError(`${activity}: ${old} ${state}`, next);
+  }
+  // An interrupted adoption leaves the cluster degraded and with keys, so it cannot pass the usual
+  // preconditions.
+  if (recorded === null)
+    assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
+  else await assertManagedCluster(ctx, activity);
+  await assertNoRotation(ctx, activity);
+  // Ending the adoption rewrites all users, which would lock out clients that still use the previous ones.
+  if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
+    throw createRefusalError(
+      `${activity}: a migration of authentication is in progress`,
+      "vedette up --finish, then retry",
+    );
+  const namedPeers = {
+    sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
+    replicas: [...request.peers.replicas, ...(recorded?.replicas ?? [])],
+  };
+  const inspection = await inspectAdoptionSource(ctx, server, request.login, namedPeers.sentinels, activity);
+  const refusal = checkAdoptionPreconditions(ctx.topology, snapshot, server, inspection, recorded !== null);
+  if (refusal !== null) throw createRefusalError(`${activity}: ${refusal.reason}`, refusal.next);
+  const replicas = await confirmPeers(ctx, server, inspection, namedPeers, request);
+  const bytes = inspection.bytes ?? 0;
+  const highestDatabase = Math.max(
+    0,
+    ...Object.keys(inspection.keys).map((database) => Number(database.slice(2))),
+  );
+  await assertDataSetFits(
+    ctx,
+    snapshot,
+    { memoryBytes: bytes, rdbBytes: bytes, databases: highestDatabase + 1 },
+    activity,
+  );
+  // An interrupted adoption has passed this check, and a refusal now could leave the Sentinels stopped.
+  if (recorded !== null) return { ...inspection, replicas, preflight: null };
+  const redis = await connectToExternalServer(server, request.login);
+  try {
+    const preflight = await preflightAdoption(ctx, snapshot, redis, request.accept ?? []);
+    // A user that has the name of one of the cluster's users can be neither declared nor accepted, so that refusal comes first.
+    await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+    assertPreflightPassed(activity, preflight);
+    return { ...inspection, replicas, preflight };
+  } finally {
+    redis.close();
+  }
+}
+
+/**
+ * Throws unless the operator has named every Sentinel and replica. No password is sent to a Sentinel before all of them are named.
+ *
+ * @returns the old server's replicas, as it and its Sentinels report them
+ */
+async function confirmPeers(
+  ctx: Context,
+  server: Address,
+  { sentinels, replicas }: AdoptionPeers,
+  namedPeers: AdoptionPeers,
+  request: AdoptRequest,
+): Promise<Address[]> {
+  const assertNone = (refusal: OperationRefusal | null) => {
+    if (refusal !== null)
+      throw createRefusalError(`adopting ${request.server}: ${refusal.reason}`, refusal.next);
+  };
+  // Port 0 indicates a tool such as `redis-cli --rdb`, to which Sentinel never connects.
+  const filterForeign = (all: readonly Address[]) =>
+    all.filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
+  assertNone(checkPeersNamed({ sentinels, replicas: filterForeign(replicas) }, namedPeers));
+  assertNone(checkSentinelsAnnounced(sentinels, request.peers.sentinels));
+  const all = filterForeign([
+    ...replicas,
+    ...(await listMonitoredReplicas(ctx, sentinels, server, request.login)),
+  ]);
+  assertNone(checkPeersNamed({ sentinels, replicas: all }, namedPeers));
+  return [...new Map(all.map((each) => [formatHostPort(each), each])).values()];
+}
+
+/**
+ * The result of inspecting the server to adopt, including its replicas and any Sentinels that already monitor
+ * it.
+ */
+type SourceInspection = ExternalMasterStatus & { sentinels: SentinelHello[]; replicas: Address[] };
+
+async function inspectAdoptionSource(
+  ctx: Context,
+  server: Address,
+  login: ExternalCredentials,
+  namedSentinels: readonly Address[],
+  activity: string,
+): Promise<SourceInspection> {
+  try {
+    const redis = await connectToExternalServer(server, login);
+    const inspect = async () => {
+      const status = await inspectExternalMaster(redis);
+      const managedNodes = listAllNodes(ctx.topology);
+      const isManaged = ({ host, port }: Address) =>
+        managedNodes.some((node) => node.port === port && node.host === host);
+      const { replicas } = getReplicationInfo(await queryInfo(redis, "replication"));
+      const sentinels = (await discoverSentinels(ctx, redis, namedSentinels)).filter(
+        (each) => !isManaged(each),
+      );
+      const trusted = sentinels.filter((each) => hasAddress(namedSentinels, each));
+      return {
+        ...status,
+        sentinels,
+        replicas,
+        monitoredAs: trusted[0]?.master ?? null,
+        sentinelCount: trusted.length,
+      };
+    };
+    return await inspect().finally(() => redis.close());
+  } catch (cause) {
+    const isAuthError = cause instanceof RedisError && cause.kind === "auth";
+    throw new VedetteError(`${activity}: ${describeError(cause)}; nothing was touched`, {
+      cause,
+      next: isAuthError
+        ? "put its password into REDISCLI_AUTH, and the name of an administrator into --user"
+        : "see that it runs, and listens where this machine reaches it",
+    });
+  }
+}
+
+async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease): Promise<AdoptionOutcome> {
+  const server = await resolveServerAddress(request.server ?? "");
+  const snapshot = withoutOwnOperation(await observeCluster(ctx));
+  const { sentinels, replicas } = await assertAdoptable(ctx, snapshot, server, request);
+  const { store } = ctx.runtime;
+  const recorded = await store.read(EXTERNAL_MASTER_RECORD);
+  const redis = await connectToExternalServer(server, request.login);
+  let externalMaster = recorded;
+  try {
+    const peers = await readPeerStates(ctx, { sentinels, replicas }, recorded, request.login);
+    if (externalMaster === null) {
+      await saveUnmanagedUsers(ctx);
+      externalMaster = await recordExternalMaster(ctx, redis, server, peers, request.login);
+    } else {
+      externalMaster = { ...externalMaster, ...peers };
+      await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
+    }
+    try {
+      await grantAccessOnExternalMaster(ctx, redis, externalMaster);
+      await grantAccessOnOldSentinels(ctx, externalMaster.sentinels, request.login);
+      await assertNodesCanAuthenticate(ctx, externalMaster);
+    } catch (error) {
+      if (recorded !== null) throw error;
+      // Remove the settings that the server has received so far. This is best effort, because a server that
+      // refused them may refuse this too.
+      await restoreOldSentinelAuth(ctx, externalMaster, request.login).catch(() => {});
+      await restoreExternalMasterSettings(ctx, redis, externalMaster).catch(() => {});
+      const report = await beginRevocation(ctx).then(
+        (warnings) => ({ problems: [], warnings }),
+        (cause: unknown) => ({
+          problems: [`${describeError(cause)}; run vedette rotate password`],
+          warnings: [],
+        }),
+      );
+      await deleteExternalMasterRecords(ctx);
+      throw appendAdoptionReport(error, report);
+    }
+  } finally {
+    redis.close();
+  }
+  try {
+    // When two groups of Sentinels disagree, the higher config epoch wins.
+    const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
+    const baseline = await countFullResyncs(ctx, externalMaster);
+    await runSteps(
+      ctx,
+      "adopt",
+      lease,
+      await getRepointMasterSteps(ctx, snapshot, server, epoch),
+      async (step) => {
+        if (step.do === "await" && step.condition === "settled")
+          await lease.whileWaiting(() =>
+            awaitInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
+          );
+      },
+    );
+    await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });
+  } catch (error) {
+    if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
+    throw new VedetteError(describeError(error), {
+      cause: error,
+      next: "type it again, and it goes on; vedette adopt --back leaves that server as it was",
+    });
+  }
+  return { keys: await countAdoptionKeys(ctx, externalMaster), problems: [], warnings: [] };
+}
+
+/** Reads the state that a rollback restores. A peer that is already recorded keeps its record, because the adoption has changed it since. */
+async function readPeerStates(
+  ctx: Context,
+  peers: AdoptionPeers,
+  recorded: ExternalMaster | null,
+  login: ExternalCredentials,
+): Promise<Pick<ExternalMaster, "sentinels" | "replicas">> {
+  const [sentinels, replicas] = [recorded?.sentinels ?? [], recorded?.replicas ?? []];
+  const newSentinels = peers.sentinels.filter((each) => !hasAddress(sentinels, each));
+  const newReplicas = peers.replicas.filter((each) => !hasAddress(replicas, each));
+  return {
+    sentinels: [...sentinels, ...(await planSentinelAccessGrants(ctx, newSentinels, login))],
+    replicas: [...replicas, ...(await readOldReplicaStates(newReplicas, login))],
+  };
+}
+
+/** Detaches the nodes, which would otherwise request full resyncs forever. Returns the error to report. */
+async function rollBackFailedSync(
+  ctx: Context,
+  lease: Lease,
+  login: ExternalCredentials,
+  cause: InitialSyncError,
+): Promise<unknown> {
+  try {
+    const report = await rollBackAdoption(ctx, lease, login, true);
+    const message = `${cause.message}; the adoption was rolled back`;
+    return appendAdoptionReport(new VedetteError(message, { cause, next: cause.next }), report);
+  } catch (error) {
+    return new VedetteError(`${cause.message}; the rollback failed`, {
+      cause: error,
+      next: "the nodes may still request full resyncs: run vedette adopt --back, or vedette down",
+    });
+  }
+}
+
+/** Throws unless the external master accepts the credentials that the cluster's nodes use. */
+async function assertNodesCanAuthenticate(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+  try {
+    const connection = await connectWithClusterCredentials(ctx, externalMaster);
+    await connection.call("PING").finally(() => connection.close());
+  } catch (cause) {
+    const { name, security } = ctx.topology;
+    throw new VedetteError(
+      `adopting ${formatHostPort(externalMaster)}: it does not let the nodes of ${name} in`,
+      {
+        cause,
+        next:
+          security.auth === "off"
+            ? "it has a password, and the cluster has none: security.auth: acl in vedette.yaml"
+            : "with security.auth: password both need the same one (passwordFile); with acl it may keep its own",
+      },
+    );
+  }
+}

@@ -1,0 +1,36 @@
+import type { ErrorCounters } from "../../state/state-records.ts";
+
+/**
+ * Returns the reason why the old server may lack writes although its replication offset equals the master's,
+ * or null if it has applied all of them.
+ * @param baseline its counters when it was last the master
+ * @param current its current counters
+ */
+export function findRejectedWrites(
+  baseline: ErrorCounters | null,
+  current: ErrorCounters | null,
+): string | null {
+  const describeUnknown = (reason: string) =>
+    `${reason}, so it is unknown whether it has applied every replicated write`;
+  if (baseline === null || current === null || baseline.markerCalls === 0)
+    return describeUnknown("its replication error counters are not available");
+  if (current.runId !== baseline.runId) return describeUnknown("it has restarted since it was the master");
+  if (current.markerCalls < baseline.markerCalls || current.rejected < baseline.rejected)
+    return describeUnknown("its statistics were reset (CONFIG RESETSTAT)");
+  const count = current.rejected - baseline.rejected;
+  if (count === 0) return null;
+  return `it has rejected ${count} replicated ${count === 1 ? "command" : "commands"} (see its log), so a rollback would lose writes`;
+}
+
+/**
+ * Compares the key counts per database, taken at the same replication offset. Returns a description of the
+ * first mismatch, or null if they are equal.
+ */
+export function findKeyCountMismatch(
+  master: Readonly<Record<string, number>>,
+  old: Readonly<Record<string, number>>,
+): string | null {
+  const database = Object.keys({ ...master, ...old }).find((name) => master[name] !== old[name]);
+  if (database === undefined) return null;
+  return `its key count in ${database} is ${old[database] ?? 0} and the master's is ${master[database] ?? 0} at the same replication offset`;
+}

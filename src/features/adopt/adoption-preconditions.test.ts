@@ -1,0 +1,50 @@
+import { expect, it } from "vitest";
+import { createClusterBuilder } from "../../../test/support/cluster-builder.ts";
+import { checkAdoptionPreconditions, type ExternalMasterStatus } from "./adoption-preconditions.ts";
+
+const { topology, snapshot } = createClusterBuilder().master("redis-master", { keys: {} }).sentinels(3);
+const SERVER = { host: "127.0.0.1", port: 7000 };
+const STATUS: ExternalMasterStatus = {
+  isCluster: false,
+  replicaOf: null,
+  monitoredAs: null,
+  sentinelCount: 0,
+  keys: { db0: 3 },
+  bytes: 1000,
+};
+
+it("accepts an unmonitored master if the cluster is empty", () => {
+  expect(checkAdoptionPreconditions(topology, snapshot, SERVER, STATUS, false)).toBeNull();
+});
+
+it.each<[string, Partial<ExternalMasterStatus>, string]>([
+  [
+    "a replica, and suggests adopting its master",
+    { replicaOf: { host: "127.0.0.1", port: 7001 } },
+    "vedette adopt 127.0.0.1:7001",
+  ],
+  ["a Redis Cluster node", { isCluster: true }, "vedette restore"],
+  [
+    "a server that Sentinels monitor under another name",
+    { monitoredAs: "shop" },
+    "name: shop in vedette.yaml",
+  ],
+  ["a server with more Sentinels than the cluster", { sentinelCount: 5 }, "sentinel.count: 5"],
+])("refuses %s", (_, change, next) => {
+  expect(
+    checkAdoptionPreconditions(topology, snapshot, SERVER, { ...STATUS, ...change }, false)?.next,
+  ).toContain(next);
+});
+
+it("refuses a node of the cluster, a server that cannot reach the nodes, and a cluster that holds keys", () => {
+  const getRefusalReason = (server: typeof SERVER, observed = snapshot, isResumed = false) =>
+    checkAdoptionPreconditions(topology, observed, server, STATUS, isResumed)?.reason ?? null;
+  expect(getRefusalReason(topology.redis.nodes[0])).toContain("is a node of");
+  expect(getRefusalReason({ host: "10.0.0.5", port: 6379 })).toContain("loopback");
+  const populated = createClusterBuilder()
+    .master("redis-master", { keys: { db0: 7 } })
+    .sentinels(3).snapshot;
+  expect(getRefusalReason(SERVER, populated)).toContain("holds 7 keys");
+  // When the adoption is resumed, the keys came from the external master.
+  expect(getRefusalReason(SERVER, populated, true)).toBeNull();
+});

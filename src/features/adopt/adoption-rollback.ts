@@ -1,0 +1,392 @@
+import { pollUntil } from "../../base/clock.ts";
+import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import { isExternalMaster } from "../../cluster/external-master.ts";
+import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import { NO_CREDENTIALS } from "../../redis/access.ts";
+import { queryInfo, type RedisConnection } from "../../redis/connection.ts";
+import { getKeyspaceInfo, parseInfo, getReplicationInfo, type ParsedInfo } from "../../redis/info.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+import {
+  EXTERNAL_MASTER_RECORD,
+  EXTERNAL_MASTER_LOGIN_RECORD,
+  type ExternalMaster,
+} from "../../state/state-records.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { rewriteConfigFile } from "../../engine/actions/config-rewrite.ts";
+import { parseErrorCounters } from "../../engine/actions/replication-errors.ts";
+import { requireNode, withLease, withNode, queryNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { planMasterReassignment, type AdoptPlan } from "./plan-adopt.ts";
+import { computeRestoreEpoch } from "../backup/restore/plan-restore.ts";
+import {
+  assertOperationAllowed,
+  assertManagedCluster,
+  withoutOwnOperation,
+} from "../../engine/preconditions.ts";
+import { resetSentinels } from "../failover/reset-sentinels.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import { createImpactPrompt, type Proposal } from "../../engine/operation.ts";
+import { findKeyCountMismatch, findRejectedWrites } from "./adoption-divergence.ts";
+import type { AdoptionReport } from "./adoption-report.ts";
+import { restoreOldReplicas } from "./old-replicas.ts";
+import {
+  waitForOldMaster,
+  retireOldSentinels,
+  resetOldSentinels,
+  restoreOldSentinelAuth,
+} from "./old-sentinels.ts";
+import { assertNoRotation, beginRevocation, previewUserReset } from "./revoke-access.ts";
+import {
+  connectToExternalServer,
+  countAdoptionKeys,
+  restoreExternalMasterSettings,
+  connectWithClusterCredentials,
+  deleteExternalMasterRecords,
+  type AdoptionKeyCounts,
+  type ExternalCredentials,
+} from "./external-master.ts";
+import { formatHostPort } from "./adoption-preconditions.ts";
+
+/** The duration of the write pause during a rollback, after which Redis ends it by itself. */
+const WRITE_PAUSE_MS = 30_000;
+const CATCH_UP_TIMEOUT_MS = 5_000;
+
+/** The result of one stage of an adoption. */
+export interface AdoptionOutcome extends AdoptionReport {
+  keys: AdoptionKeyCounts | null;
+}
+
+/**
+ * Plans the rollback of one adoption stage. If the old server is a replica of the cluster, it becomes master
+ * again. If it is the master, the cluster detaches and the server's original state is restored.
+ */
+export async function proposeAdoptionRollback(ctx: Context): Promise<Proposal<AdoptPlan>> {
+  const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
+  const server = formatHostPort(externalMaster);
+  const text = detaches
+    ? `Leave ${server} as it was? ${ctx.topology.name} goes on alone with what it has copied.`
+    : `Make ${server} master again? Writes wait for some seconds.`;
+  const steps = await getRepointMasterSteps(
+    ctx,
+    snapshot,
+    detaches ? selectMasterAfterDetach(ctx, snapshot) : externalMaster,
+  );
+  const question = createImpactPrompt(detaches ? await previewUserReset(ctx) : [], text) ?? {
+    text,
+    answer: "yes",
+  };
+  return { plan: { server, keys: null, bytes: null, isDetach: detaches, steps }, question };
+}
+
+/**
+ * Rolls back one stage of an adoption.
+ * @param confirmedDetach whether the confirmed plan detaches the cluster from the old server. Throws if the
+ *   other stage now applies, because that is the opposite of what the user confirmed.
+ */
+export async function rollBackAdoption(
+  ctx: Context,
+  lease: Lease,
+  providedLogin: ExternalCredentials,
+  confirmedDetach?: boolean,
+): Promise<AdoptionOutcome> {
+  const { externalMaster, snapshot, detaches } = await determineRollbackStage(ctx);
+  if (detaches !== (confirmedDetach ?? detaches))
+    throw createRefusalError(
+      `going back to ${formatHostPort(externalMaster)}: it has become ${detaches ? "the master" : "a replica"} meanwhile`,
+      "vedette adopt --back again tells what a step back is now",
+    );
+  const login = await resolveLogin(ctx, providedLogin);
+  if (!detaches) {
+    await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
+    const problems = await promoteOldServer(ctx, snapshot, externalMaster);
+    await runSteps(ctx, "adopt --back", lease, await getRepointMasterSteps(ctx, snapshot, externalMaster));
+    // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
+    // to it again.
+    problems.push(
+      ...(await waitForOldMaster(ctx, externalMaster, login)),
+      ...(await restoreOldReplicas(externalMaster, login, false)),
+    );
+    return { keys: await countAdoptionKeys(ctx, externalMaster), problems, warnings: [] };
+  }
+  const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
+  const detachedIndex = steps.findIndex((step) => step.do === "appoint");
+  const problems = await waitForOldMaster(ctx, externalMaster, login);
+  // this is the first change, because it may be refused
+  problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login)));
+  await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: true });
+  // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
+  // as would the Sentinels that monitor it.
+  problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
+  await runSteps(ctx, "adopt --back", lease, steps.slice(0, detachedIndex));
+  const redis = await connectUnlessDetached(ctx, externalMaster);
+  if (redis !== null)
+    await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close());
+  problems.push(...(await saveOriginalConfig(externalMaster, login)));
+  // Separate the old Sentinels before the cluster's Sentinels announce their own master. Those still
+  // subscribed to the cluster's nodes would adopt it.
+  problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
+  await runSteps(ctx, "adopt --back", lease, steps.slice(detachedIndex));
+  const warnings = await beginRevocation(ctx);
+  if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
+    warnings.push(
+      "the old Sentinels now use the login that was given to adopt, because Sentinel does not reveal its auth-pass: if they had another one, restore it with SENTINEL SET",
+    );
+  await deleteExternalMasterRecords(ctx);
+  return { keys: null, problems, warnings };
+}
+
+/**
+ * Rewrites the old server's configuration file, and returns a message if that fails. Uses the operator's
+ * login, because deleting the cluster's users closes their connections.
+ */
+async function saveOriginalConfig(
+  externalMaster: ExternalMaster,
+  login: ExternalCredentials,
+): Promise<string[]> {
+  try {
+    const redis = await connectToExternalServer(externalMaster, login);
+    await rewriteConfigFile(redis).finally(() => redis.close());
+    return [];
+  } catch (error) {
+    return [describeUnsavedConfig(externalMaster, error)];
+  }
+}
+
+function describeUnsavedConfig(externalMaster: ExternalMaster, error: unknown): string {
+  return `the configuration file of ${formatHostPort(externalMaster)} was not rewritten (${describeError(error)}): before that server restarts, run CONFIG REWRITE there or check that the file has no replicaof, or it will discard its data`;
+}
+
+/**
+ * Returns the steps that make `to` the master of all nodes and Sentinels, at a config epoch above any that
+ * they have recorded.
+ * @param knownEpoch the highest epoch known from elsewhere, such as the old server's Sentinels
+ */
+export async function getRepointMasterSteps(
+  ctx: Context,
+  snapshot: Snapshot,
+  to: Address | NodeId,
+  knownEpoch = 0,
+): Promise<Step[]> {
+  const epoch = Math.max(computeRestoreEpoch(snapshot, await ctx.runtime.readRecords()), knownEpoch + 1);
+  return planMasterReassignment(ctx.topology, to, epoch);
+}
+
+/**
+ * Determines which rollback stage applies and checks its preconditions. It uses the old server's own role,
+ * because the Sentinels are unreliable after an interrupted command.
+ */
+async function determineRollbackStage(
+  ctx: Context,
+): Promise<{ externalMaster: ExternalMaster; snapshot: Snapshot; detaches: boolean }> {
+  const externalMaster = await requireExternalMaster(ctx);
+  const activity = `going back to ${formatHostPort(externalMaster)}`;
+  const redis = await connectUnlessDetached(ctx, externalMaster);
+  const role = await redis?.call("ROLE").finally(() => redis.close());
+  const leaves = redis === null || (Array.isArray(role) && String(role[0]) === "master");
+  const snapshot = withoutOwnOperation(await observeCluster(ctx));
+  const masterNode = snapshot.master?.node ?? null;
+  if (leaves && externalMaster.isSynced && masterNode !== null && externalMaster.isRollingBack !== true)
+    throw createRefusalError(
+      `${activity}: ${masterNode} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
+      "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
+    );
+  if (leaves) {
+    await assertManagedCluster(ctx, activity);
+    await assertNoRotation(ctx, activity);
+  } else {
+    await assertNoRejectedWrites(ctx, externalMaster);
+    assertOperationAllowed(ctx, snapshot, { operation: "switchover", to: null, lastMoveAt: null }, activity);
+  }
+  return { externalMaster, snapshot, detaches: leaves };
+}
+
+/**
+ * Throws if the old server has rejected replicated writes. The check is repeated while writes are paused;
+ * this early one refuses without pausing them, and also serves `--dry-run`.
+ */
+async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const info = await queryInfo(redis, "everything").finally(() => redis.close());
+  const reason = findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info));
+  if (reason !== null) throw createDivergedError(externalMaster, reason);
+}
+
+function createDivergedError(externalMaster: ExternalMaster, reason: string): VedetteError {
+  return createRefusalError(
+    `rolling back to ${formatHostPort(externalMaster)}: ${reason}`,
+    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --finish; to return to the old server, load a backup there: see "Roll back an adoption" in docs/operations.md',
+  );
+}
+
+/**
+ * Connects to the old server with the cluster's credentials. Returns null if an interrupted rollback has
+ * already removed the cluster's users from it.
+ */
+async function connectUnlessDetached(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<RedisConnection | null> {
+  try {
+    return await connectWithClusterCredentials(ctx, externalMaster);
+  } catch (error) {
+    if (externalMaster.isRollingBack === true && error instanceof RedisError && error.kind === "auth")
+      return null;
+    throw error;
+  }
+}
+
+/**
+ * Returns the node that becomes master when the cluster detaches. All nodes have the same data, so any
+ * connected replica will do, unless an interrupted rollback has already promoted one.
+ */
+function selectMasterAfterDetach({ topology }: Context, { master, nodes }: Snapshot): string {
+  const up = nodes.filter(({ state }) => state === "up");
+  const best = up.find(({ role }) => role === "master") ?? up.find(({ link }) => link === "up");
+  return master?.node ?? best?.node ?? topology.redis.nodes[0].id;
+}
+
+/**
+ * Makes the old server the master again, once it has every write that the cluster has accepted. The write
+ * pause ends when the nodes become its replicas.
+ * @returns a message if its configuration file could not be rewritten
+ */
+async function promoteOldServer(
+  ctx: Context,
+  { master }: Snapshot,
+  externalMaster: ExternalMaster,
+): Promise<string[]> {
+  const node = requireNode(ctx.topology, master?.node ?? "");
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  try {
+    const [paused, info] = await withNode(ctx, node, (connection) =>
+      connection.callPipelined([["CLIENT", "PAUSE", WRITE_PAUSE_MS, "WRITE"], ["INFO"]]),
+    );
+    if (paused !== "OK") throw paused;
+    try {
+      await assertSameData(ctx, redis, externalMaster, node, parseInfo(String(info)));
+    } catch (error) {
+      await queryNode(ctx, node, "CLIENT", "UNPAUSE");
+      throw error;
+    }
+    await redis.call("REPLICAOF", "NO", "ONE");
+    // The Sentinels have written `replicaof` into its file. With that line a restart would discard all later writes.
+    return await rewriteConfigFile(redis).then(
+      () => [],
+      (error: unknown) => [describeUnsavedConfig(externalMaster, error)],
+    );
+  } finally {
+    redis.close();
+  }
+}
+
+/**
+ * Waits for the old server to reach the paused master's offset, and throws if it lags or its data differs.
+ * @param pausedInfo the `INFO` of the master `node` after its writes were paused
+ */
+async function assertSameData(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+  node: Address & { id: NodeId },
+  pausedInfo: ParsedInfo,
+): Promise<void> {
+  const pausedOffset = getReplicationInfo(pausedInfo).masterOffset ?? Infinity;
+  if (
+    !(await pollUntil(() => hasReachedOffset(redis, pausedOffset), {
+      timeoutMs: CATCH_UP_TIMEOUT_MS,
+      intervalMs: 2,
+      clock: ctx.clock,
+    }))
+  )
+    throw new VedetteError(
+      `${formatHostPort(externalMaster)} lacks writes that ${node.id} has taken; everything is as it was`,
+      {
+        next: `see why it does not copy ${node.host}:${node.port}: redis-cli -h ${externalMaster.host} -p ${externalMaster.port} INFO replication`,
+      },
+    );
+  const info = await queryInfo(redis, "everything");
+  const reason =
+    findRejectedWrites(externalMaster.errorBaseline ?? null, parseErrorCounters(info)) ??
+    findKeyCountMismatch(getKeyspaceInfo(pausedInfo), getKeyspaceInfo(info));
+  if (reason !== null) throw createDivergedError(externalMaster, reason);
+}
+
+async function hasReachedOffset(redis: RedisConnection, offset: number): Promise<boolean> {
+  const { replicaOffset, linkUp } = getReplicationInfo(await queryInfo(redis, "replication"));
+  return linkUp === true && (replicaOffset ?? 0) >= offset;
+}
+
+/**
+ * Plans `adopt --finish`. Throws if the old server is still running or a password rotation is in progress.
+ */
+export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<AdoptPlan>> {
+  const externalMaster = await requireExternalMaster(ctx);
+  await assertOldServerStopped(ctx, externalMaster);
+  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  const question = createImpactPrompt(await previewUserReset(ctx), "Finish the adoption?");
+  return { plan: { server: formatHostPort(externalMaster), keys: null, bytes: null, steps: [] }, question };
+}
+
+/**
+ * Finishes an adoption: resets the Sentinels one at a time so that they forget the old server, starts
+ * revoking the shared passwords, and deletes the server's record.
+ */
+export async function finishAdoption(
+  ctx: Context,
+  providedLogin: ExternalCredentials,
+): Promise<AdoptionOutcome> {
+  const externalMaster = await requireExternalMaster(ctx);
+  await assertOldServerStopped(ctx, externalMaster);
+  await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
+  await retireOldSentinels(ctx, externalMaster, await resolveLogin(ctx, providedLogin));
+  // A reset may be refused, so the record is deleted only afterwards and the command can be repeated.
+  // Reset each Sentinel as soon as the previous one has rediscovered its peers: until then, entries for
+  // stopped old Sentinels may prevent a failover majority.
+  // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
+  await resetSentinels(ctx, { all: true, spacingMs: 0 });
+  const warnings = await withLease(ctx, "adopt --finish", "change", () => beginRevocation(ctx));
+  await deleteExternalMasterRecords(ctx);
+  return { keys: null, problems: [], warnings };
+}
+
+/**
+ * Throws if the old server is still running, because the Sentinels would rediscover it and clients may still
+ * read from it.
+ */
+async function assertOldServerStopped(ctx: Context, externalMaster: ExternalMaster): Promise<void> {
+  // Connect without credentials, because another process may own the port now.
+  const redis = await connectToExternalServer(externalMaster, NO_CREDENTIALS).catch(() => null);
+  if (redis === null) return;
+  redis.close();
+  const { master } = await observeCluster(ctx);
+  if (master !== null && isExternalMaster({ externalMaster }, master))
+    throw createRefusalError(
+      `forgetting ${formatHostPort(externalMaster)}: it is the master`,
+      "vedette switchover has a node of the cluster take over first",
+    );
+  throw createRefusalError(
+    `forgetting ${formatHostPort(externalMaster)}: it runs`,
+    "stop it once no client is there any more, then type this again",
+  );
+}
+
+/**
+ * Returns the login that the user provided or, if it has no password, the one saved when the server was
+ * adopted.
+ */
+async function resolveLogin(
+  { runtime }: Context,
+  providedLogin: ExternalCredentials,
+): Promise<ExternalCredentials> {
+  return providedLogin.password === null
+    ? ((await runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD)) ?? providedLogin)
+    : providedLogin;
+}
+
+async function requireExternalMaster({ runtime, topology }: Context): Promise<ExternalMaster> {
+  const externalMaster = await runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster !== null) return externalMaster;
+  throw createRefusalError(`no server is being adopted into ${topology.name}`, "vedette adopt HOST:PORT");
+}

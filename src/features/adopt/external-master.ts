@@ -1,0 +1,207 @@
+import { lookup } from "node:dns/promises";
+import type { Address } from "../../cluster/snapshot.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
+import { getKeyspaceInfo, getMemoryInfo, getReplicationInfo } from "../../redis/info.ts";
+import { findServerUid } from "../../redis/socket-owner.ts";
+import { renderAuthLines } from "../../runtimes/auth-config.ts";
+import {
+  EXTERNAL_MASTER_RECORD,
+  EXTERNAL_MASTER_LOGIN_RECORD,
+  type ExternalMaster,
+} from "../../state/state-records.ts";
+import { isIpAddress } from "../../config/names-and-addresses.ts";
+import { readErrorBaseline } from "../../engine/actions/replication-errors.ts";
+import { QUERY_TIMEOUT_MS, withExternalMasterOwner, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  planAccessGrant,
+  buildGrantCommands,
+  buildRevokeCommands,
+  callAllOrThrow,
+  listUsersToGrant,
+} from "./access-grants.ts";
+import { formatHostPort, type ExternalMasterStatus } from "./adoption-preconditions.ts";
+import { sumKeyCounts } from "../backup/backup-manifest.ts";
+
+/** The credentials for the external master. */
+export type ExternalCredentials = Pick<ConnectionCredentials, "username" | "password">;
+
+/**
+ * Parses `HOST:PORT` and resolves a host name to an IPv4 address, because replicas and Sentinels report IP
+ * addresses.
+ *
+ * @throws VedetteError if the text is malformed or the name does not resolve
+ */
+export async function resolveServerAddress(text: string): Promise<Address> {
+  const [, name = "", port = ""] = /^\[?([^\]]+)\]?:(\d+)$/.exec(text) ?? [];
+  if (name === "" || Number(port) < 1 || Number(port) > 65_535)
+    throw new VedetteError(`adopting ${text}: that is no HOST:PORT`, { next: "vedette adopt 10.0.0.5:6379" });
+  if (isIpAddress(name)) return { host: name, port: Number(port) };
+  try {
+    return { host: (await lookup(name, { family: 4 })).address, port: Number(port) };
+  } catch (cause) {
+    throw new VedetteError(`adopting ${text}: nobody knows the name ${name}`, { cause });
+  }
+}
+
+/**
+ * Returns true if the host (name or IP address) and port that a replica or Sentinel reports refer to
+ * `server`.
+ */
+export async function isAddressOf(
+  server: Address,
+  host: string | null,
+  port: number | null,
+): Promise<boolean> {
+  if (host === null || port !== server.port) return false;
+  if (host === server.host) return true;
+  const resolved = await lookup(host, { all: true }).catch(() => []);
+  return resolved.some(({ address }) => address === server.host);
+}
+
+/**
+ * Connects and authenticates to an external server. If an `owner` is recorded, the password is not sent when
+ * another local user has since taken the port.
+ *
+ * @throws RedisError if the server is unreachable, rejects the credentials, or has another owner
+ */
+export function connectToExternalServer(
+  { host, port, owner }: Address & { owner?: number | null | undefined },
+  { username, password }: ExternalCredentials,
+): Promise<RedisConnection> {
+  const owners = owner == null ? {} : { trustedUids: [owner] };
+  return connect({ host, port, username, password, ...owners, timeoutMs: 3 * QUERY_TIMEOUT_MS });
+}
+
+/**
+ * Connects to the external master with the cluster's own credentials. Verifies the owner of the port, because
+ * another local user may have taken it.
+ */
+export async function connectWithClusterCredentials(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<RedisConnection> {
+  const { access } = await withExternalMasterOwner(ctx);
+  return connect({
+    ...access,
+    host: externalMaster.host,
+    port: externalMaster.port,
+    timeoutMs: 3 * QUERY_TIMEOUT_MS,
+  });
+}
+
+/** Reads the external master's cluster mode, replication source, key counts and memory usage from `INFO`. */
+export async function inspectExternalMaster(
+  redis: RedisConnection,
+): Promise<Omit<ExternalMasterStatus, "monitoredAs" | "sentinelCount">> {
+  const info = await queryInfo(redis, "everything");
+  const { masterHost, masterPort } = getReplicationInfo(info);
+  return {
+    isCluster: info.get("cluster")?.get("cluster_enabled") === "1",
+    replicaOf: masterHost === null || masterPort === null ? null : { host: masterHost, port: masterPort },
+    keys: getKeyspaceInfo(info),
+    bytes: getMemoryInfo(info).usedBytes,
+  };
+}
+
+/**
+ * Records the external master's original settings before any of them are changed, so that they can be
+ * restored.
+ *
+ * @throws VedetteError if the cluster's ACL users cannot be created on that server
+ */
+export async function recordExternalMaster(
+  ctx: Context,
+  redis: RedisConnection,
+  server: Address,
+  peers: Pick<ExternalMaster, "sentinels" | "replicas">,
+  login: ExternalCredentials,
+): Promise<ExternalMaster> {
+  const grant = await planAccessGrant(redis, formatHostPort(server), listUsersToGrant(ctx, "redis"));
+  const externalMaster: ExternalMaster = {
+    ...server,
+    ...grant,
+    since: ctx.clock.now(),
+    priority: (await getConfigValue(redis, "replica-priority")) ?? "100",
+    owner: await findServerUid(server),
+    isSynced: false,
+    ...peers,
+    errorBaseline: await readErrorBaseline(redis),
+  };
+  const { store } = ctx.runtime;
+  const masteruser = (await getConfigValue(redis, "masteruser")) ?? "";
+  const masterauth = (await getConfigValue(redis, "masterauth")) ?? "";
+  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, { masteruser, masterauth, ...login });
+  await store.write(EXTERNAL_MASTER_RECORD, externalMaster);
+  return externalMaster;
+}
+
+/** Deletes the state records of the external master, including its credentials. */
+export async function deleteExternalMasterRecords({ runtime: { store } }: Context): Promise<void> {
+  await store.write(EXTERNAL_MASTER_RECORD, null);
+  await store.write(EXTERNAL_MASTER_LOGIN_RECORD, null);
+}
+
+async function getConfigValue(redis: RedisConnection, name: string): Promise<string | null> {
+  const reply = await redis.call("CONFIG", "GET", name);
+  return Array.isArray(reply) && reply[1] !== undefined ? String(reply[1]) : null;
+}
+
+/**
+ * Configures the external master to accept the cluster's nodes and Sentinels, and to authenticate to the
+ * nodes once it replicates from them.
+ *
+ * Adds the users of `vedette.yaml` by their password hashes. The server's existing users and clients are not
+ * affected.
+ */
+export async function grantAccessOnExternalMaster(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+): Promise<void> {
+  const lines = renderAuthLines(ctx.topology, ctx.topology.redis.nodes[0], ctx.secrets);
+  const settings = lines.filter(({ name }) => name === "masteruser" || name === "masterauth");
+  await callAllOrThrow(redis, [
+    ...buildGrantCommands(listUsersToGrant(ctx, "redis"), externalMaster),
+    ...settings.map(({ name, args: [value = ""] }) => ["CONFIG", "SET", name, value]),
+    // The server is kept only for rollback, so Sentinel must never promote it.
+    ["CONFIG", "SET", "replica-priority", "0"],
+  ]);
+}
+
+/** Restores the settings and ACL users that `grantAccessOnExternalMaster` has changed. */
+export async function restoreExternalMasterSettings(
+  ctx: Context,
+  redis: RedisConnection,
+  externalMaster: ExternalMaster,
+): Promise<void> {
+  const original = await ctx.runtime.store.read(EXTERNAL_MASTER_LOGIN_RECORD);
+  await callAllOrThrow(redis, [
+    ["CONFIG", "SET", "replica-priority", externalMaster.priority],
+    ["CONFIG", "SET", "masteruser", original?.masteruser ?? ""],
+    ["CONFIG", "SET", "masterauth", original?.masterauth ?? ""],
+    ...buildRevokeCommands(listUsersToGrant(ctx, "redis"), externalMaster),
+  ]);
+}
+
+/**
+ * The key counts of the external master and the cluster. They are only shown to the operator, because ongoing
+ * writes can make them differ.
+ */
+export interface AdoptionKeyCounts {
+  external: number;
+  cluster: number;
+}
+
+/** Counts the keys on the external master and on the cluster's first node. */
+export async function countAdoptionKeys(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<AdoptionKeyCounts> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const externalStatus = await inspectExternalMaster(redis).finally(() => redis.close());
+  const [first] = (await observeCluster(ctx)).nodes;
+  return { external: sumKeyCounts(externalStatus.keys), cluster: sumKeyCounts(first?.keys ?? {}) };
+}

@@ -1,0 +1,98 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { queryInfo } from "../../redis/connection.ts";
+import { getReplicationInfo, getStatsInfo } from "../../redis/info.ts";
+import type { ExternalMaster } from "../../state/state-records.ts";
+import { awaitCluster } from "../../engine/actions/await-cluster.ts";
+import type { Context } from "../../engine/context.ts";
+import { connectWithClusterCredentials } from "./external-master.ts";
+import { formatHostPort } from "./adoption-preconditions.ts";
+
+/**
+ * The number of full resyncs per node after which the initial sync fails. Each one can fork the source and
+ * transfers all its data.
+ */
+const MAX_FULL_RESYNCS_PER_NODE = 3;
+const POLL_INTERVAL_MS = 500;
+
+/**
+ * Thrown when the nodes cannot synchronize with the adopted server. They keep retrying until they are
+ * detached from it.
+ */
+export class InitialSyncError extends VedetteError {}
+
+/** Returns how many full resyncs the adopted server has served since it started. */
+export async function countFullResyncs(ctx: Context, externalMaster: ExternalMaster): Promise<number> {
+  return (await readSourceSyncStatus(ctx, externalMaster)).fullResyncs;
+}
+
+/**
+ * Reads the adopted server's sync status. `isSaving` is true while a replica waits for the RDB that the
+ * server is writing.
+ */
+async function readSourceSyncStatus(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+): Promise<{ fullResyncs: number; isSaving: boolean }> {
+  const redis = await connectWithClusterCredentials(ctx, externalMaster);
+  const info = await queryInfo(redis, "default").finally(() => redis.close());
+  return {
+    fullResyncs: getStatsInfo(info).fullResyncs ?? 0,
+    isSaving: getReplicationInfo(info).replicas.some(({ state }) => state === "wait_bgsave"),
+  };
+}
+
+/**
+ * Waits until every node replicates from the adopted server.
+ * @param baseline the result of `countFullResyncs` before the nodes were attached
+ * @param timeoutMs how long the synchronization may make no progress
+ * @throws {InitialSyncError} after the timeout, or after three full resyncs per node
+ */
+export async function awaitInitialSync(
+  ctx: Context,
+  externalMaster: ExternalMaster,
+  baseline: number,
+  timeoutMs: number,
+): Promise<void> {
+  const limit = MAX_FULL_RESYNCS_PER_NODE * ctx.topology.redis.nodes.length;
+  const done = new AbortController();
+  let resyncs = 0;
+  let pollsWhileSaving = 0;
+  const poll = async () => {
+    while (!done.signal.aborted) {
+      // A source that is too busy to answer is covered by the timeout.
+      const source = await readSourceSyncStatus(ctx, externalMaster).catch(() => null);
+      if (source !== null) resyncs = source.fullResyncs - baseline;
+      if (source?.isSaving === true) pollsWhileSaving++;
+      await ctx.clock.sleep(POLL_INTERVAL_MS, done.signal);
+    }
+  };
+  const polling = poll();
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (observed) => listUnsynchronized(observed).map((node) => `${node} is not in sync`),
+    stallTimeoutMs: timeoutMs,
+    // Without diskless replication the nodes receive nothing until the RDB is complete, which takes minutes for a large data set.
+    progress: () => pollsWhileSaving,
+    shouldGiveUp: () => resyncs > limit,
+    reportProgress: true,
+  }).finally(() => done.abort());
+  await polling;
+  if (missing.length === 0) return;
+  const nodes = listUnsynchronized(snapshot);
+  throw new InitialSyncError(
+    `${nodes.join(", ")} did not synchronize with ${formatHostPort(externalMaster)} in ${resyncs} full resyncs (limit: ${limit})`,
+    {
+      next: `find the cause with vedette logs ${nodes[0]} and in the server's log, then run vedette adopt again`,
+    },
+  );
+}
+
+/**
+ * Returns the nodes that are not in sync yet. Excludes nodes that the operator stopped, which cause no
+ * resyncs, and a node that the Sentinels promoted, which needs none.
+ */
+function listUnsynchronized({ nodes }: Snapshot): string[] {
+  return nodes
+    .filter(({ shouldRun, role, link }) => shouldRun && role !== "master" && link !== "up")
+    .map(({ node }) => node);
+}

@@ -1,0 +1,55 @@
+import type { Address } from "../../cluster/snapshot.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { PreflightReport } from "../upgrade/preflight/preflight-report.ts";
+
+export interface AdoptPlan {
+  server: string;
+  /**
+   * The number of keys in all databases of the external server; `bytes` is its memory usage. Both are null if
+   * the server was not queried.
+   */
+  keys: number | null;
+  bytes: number | null;
+  /**
+   * Set only for a rollback: true if the cluster detaches from the external server, false if that server
+   * becomes master again.
+   */
+  isDetach?: boolean;
+  /** Set only when an adoption starts. */
+  preflight?: PreflightReport;
+  steps: Step[];
+}
+
+/** How long a sync may make no progress before the wait fails. */
+const SYNC_STALL_TIMEOUT_MS = 120_000;
+const STOP_TIMEOUT_MS = 5_000;
+
+/**
+ * Plans the steps that make all Sentinels monitor a different master and all nodes replicate from it.
+ *
+ * The Sentinels are restarted with the new master and an epoch above all known epochs. `SENTINEL MONITOR`
+ * would start at epoch 0, which no node trusts.
+ *
+ * @param to an external server, or the managed node that becomes master without it
+ */
+export function planMasterReassignment(topology: Topology, to: Address | NodeId, epoch: number): Step[] {
+  const { redis, sentinel } = topology;
+  const managedMaster = redis.nodes.find(({ id }) => id === to) ?? null;
+  const master = typeof to === "string" ? (managedMaster ?? redis.nodes[0]) : to;
+  const address = { host: master.host, port: master.port };
+  const replicas = redis.nodes.filter((node) => node !== managedMaster);
+  const sentinels = sentinel.nodes.map(({ id }) => id);
+  return [
+    // Stop the Sentinels first: while they monitor the old master, they would point the nodes back to it.
+    ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", timeoutMs: STOP_TIMEOUT_MS })),
+    ...(managedMaster === null ? [] : [{ do: "follow", node: managedMaster.id, master: null } as const]),
+    ...replicas.map(({ id }): Step => ({ do: "follow", node: id, master: address })),
+    ...sentinels.map((node): Step => ({ do: "appoint", node, initialMaster: { master: address, epoch } })),
+    ...sentinels.map((node): Step => ({ do: "start", node, force: false })),
+    { do: "await", condition: "sentinels-answer", stallTimeoutMs: STOP_TIMEOUT_MS },
+    { do: "hurry-sentinels" },
+    { do: "await", condition: "settled", stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
+    { do: "set-periods" },
+  ];
+}

@@ -1,0 +1,243 @@
+import * as z from "zod";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { listTopologyUsers, formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import type { Lease, StateRecord } from "../../state/cluster-store.ts";
+import { EXTERNAL_MASTER_RECORD } from "../../state/state-records.ts";
+import { ROTATION_RECORD, type RotationRecord } from "../../state/rotation-record.ts";
+import { listAllNodes, findNodeByAddress, type ClusterNode } from "../../config/topology.ts";
+import type { AclUser } from "../../config/acl-users.ts";
+import { setNodeUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
+import { queryNode, withNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { SETTLE_TIMEOUT_MS } from "../lifecycle/plan-up.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import {
+  beginInternalRotation,
+  completeInternalRotation,
+  finishRotationOperation,
+  type RotationOptions,
+  type RotationState,
+} from "../security/password-rotation.ts";
+import { createImpactPrompt, type Operation } from "../../engine/operation.ts";
+import type { AdoptionReport } from "./adoption-report.ts";
+import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
+import { formatHostPort } from "./adoption-preconditions.ts";
+
+// A replica runs every command in its master's stream without an ACL check, and the external master receives
+// the cluster's internal passwords. This module revokes that access when the adoption ends.
+
+/**
+ * The ACL users of each node that existed before the adoption and are not defined in the topology. Stored as
+ * a secret because it contains password hashes.
+ */
+const SAVED_USERS_RECORD: StateRecord<Record<string, string[][]>> = {
+  name: "secrets/users-before-adoption",
+  schema: z.record(z.string(), z.array(z.array(z.string()))),
+};
+
+/**
+ * The users whose connections are closed after the rotation. Excludes `replication`: closing the replication
+ * links could make the master refuse writes (`min-replicas-to-write`).
+ */
+const USERS_TO_DISCONNECT: readonly AclUser[] = ["operator", "sentinel", "backup"];
+
+/** Throws if a password rotation is in progress, because ending an adoption starts another rotation. */
+export async function assertNoRotation({ runtime }: Context, action: string): Promise<void> {
+  if ((await runtime.store.read(ROTATION_RECORD)) !== null)
+    throw createRefusalError(
+      `${action}: a password rotation is in progress`,
+      "vedette rotate finish, then retry",
+    );
+}
+
+/**
+ * Records the ACL users that the operator has created manually. Call it before any node replicates from the
+ * external master.
+ */
+export async function saveUnmanagedUsers(ctx: Context): Promise<void> {
+  const saved: Record<string, string[][]> = {};
+  for (const node of listAllNodes(ctx.topology)) {
+    // The topology determines the password of `default`, unless an ACL file defines that user.
+    const hasAclFile = node.directives.some(({ name }) => name === "aclfile");
+    const managed = [...(hasAclFile ? [] : ["default"]), ...listManagedUsers(ctx, node)];
+    const users = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
+    saved[node.id] = users.filter(([name = ""]) => !managed.includes(name));
+  }
+  await ctx.runtime.store.write(SAVED_USERS_RECORD, saved);
+}
+
+/**
+ * Resets the ACL users of all nodes and records a rotation of the internal passwords.
+ *
+ * Call it after the nodes are detached from the external master and before its state record is deleted: after
+ * a crash, either the adoption or the rotation is then reported as unfinished.
+ * @returns warnings for the operator
+ */
+export async function beginRevocation(ctx: Context): Promise<string[]> {
+  const { auth, application } = ctx.topology.security;
+  const warnings = await resetUsers(ctx);
+  if (auth === "acl") {
+    await beginInternalRotation(ctx);
+    const command = `vedette rotate password --user ${application.name}`;
+    return [
+      ...warnings,
+      `if clients have logged in to the old server as ${application.name}, run ${command}`,
+    ];
+  }
+  if (auth === "off") return warnings;
+  return [...warnings, "the old server knows the cluster's password: run vedette rotate password"];
+}
+
+/**
+ * Runs the password rotation that `beginRevocation` has recorded, if any.
+ *
+ * Call it without holding the lease, and after the proxy has stopped health-checking the external master,
+ * which would otherwise receive a new password.
+ * @param reopen returns a context with the current secrets
+ */
+export async function completeRevocation(reopen: () => Context): Promise<AdoptionReport> {
+  const initial = reopen();
+  const { store } = initial.runtime;
+  const report: AdoptionReport = { problems: [], warnings: [] };
+  if (!(await isRevocationDue(initial))) return report;
+  const rotation = await store.read(ROTATION_RECORD);
+  const afterRetire = async (lease: Lease) => {
+    const ctx = reopen();
+    // The old passwords were valid until now, and revoking a password does not close the connections that
+    // used it.
+    for (const node of listAllNodes(ctx.topology)) await disconnectInternalUsers(ctx, node);
+    report.warnings = await resetUsers(ctx);
+    await runSteps(ctx, "adopt", lease, [
+      { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+    ]);
+    report.problems = await findForeignAddresses(ctx);
+  };
+  if (rotation?.endsAdoption === true)
+    await completeInternalRotation(rotation, { reloadContext: reopen, afterRetire });
+  await store.write(SAVED_USERS_RECORD, null);
+  return report;
+}
+
+/**
+ * Implements `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the
+ * external master's remaining access.
+ */
+export const finishRotationOrRevocationOperation: Operation<
+  RotationOptions,
+  RotationRecord,
+  { state: RotationState } & AdoptionReport
+> = {
+  propose: async (ctx, request, isShown) => {
+    const { plan } = await finishRotationOperation.propose(ctx, request, isShown);
+    const isRevocation = plan.endsAdoption === true && (await isRevocationDue(ctx));
+    return {
+      plan,
+      question: createImpactPrompt(isRevocation ? await previewUserReset(ctx) : [], "Finish the rotation?"),
+    };
+  },
+  run: async (ctx, request, record, signal) => {
+    if (record.endsAdoption === true && (await isRevocationDue(ctx)))
+      return { state: "finished", ...(await completeRevocation(request.reloadContext)) };
+    return {
+      ...(await finishRotationOperation.run(ctx, request, record, signal)),
+      problems: [],
+      warnings: [],
+    };
+  },
+};
+
+/**
+ * Returns true if an adoption has ended and its revocation is unfinished. While the external master is still
+ * recorded, the command that ends the adoption starts the revocation.
+ */
+async function isRevocationDue({ runtime: { store } }: Context): Promise<boolean> {
+  return (
+    (await store.read(EXTERNAL_MASTER_RECORD)) === null && (await store.read(SAVED_USERS_RECORD)) !== null
+  );
+}
+
+function listManagedUsers({ topology, secrets }: Context, node: ClusterNode): string[] {
+  return listTopologyUsers(topology, node, secrets).map(([name = ""]) => name);
+}
+
+/**
+ * Describes the users that ending the adoption would remove or restore, for the confirmation prompt. Skips
+ * unreachable nodes.
+ */
+export async function previewUserReset(ctx: Context): Promise<string[]> {
+  const resets = await Promise.all(
+    listAllNodes(ctx.topology).map((node) => readUserReset(ctx, node).catch(() => null)),
+  );
+  const names = resets.flatMap((reset) => [
+    ...(reset?.remove ?? []),
+    ...(reset?.restore ?? []).map(([name]) => name),
+  ]);
+  if (names.length === 0) return [];
+  return [
+    `this removes or resets users that were created or changed during the adoption: ${[...new Set(names)].join(", ")} (to keep one, define it in redis.config.user first)`,
+  ];
+}
+
+async function readUserReset(ctx: Context, node: ClusterNode): Promise<UserReset> {
+  const saved = (await ctx.runtime.store.read(SAVED_USERS_RECORD))?.[node.id] ?? [];
+  const password = ctx.secrets.passwords?.application;
+  // Without `auth: acl`, Vedette authenticates as `default`, and the topology has no `user` directive for it.
+  const defaultUser = [
+    "default",
+    "on",
+    password === undefined ? "nopass" : formatPasswordHashRule(password),
+    "~*",
+    "&*",
+    "+@all",
+  ];
+  const current = parseAclList(await queryNode(ctx, node, "ACL", "LIST"));
+  return planUserReset(current, listManagedUsers(ctx, node), [...saved, defaultUser]);
+}
+
+/**
+ * Resets the ACL users of all nodes. Returns one warning for each unmanaged user that was removed or
+ * restored.
+ */
+async function resetUsers(ctx: Context): Promise<string[]> {
+  const warnings = new Set<string>();
+  for (const node of listAllNodes(ctx.topology)) {
+    try {
+      const { remove, restore } = await readUserReset(ctx, node);
+      if (remove.length > 0) await queryNode(ctx, node, "ACL", "DELUSER", ...remove);
+      for (const user of restore) await queryNode(ctx, node, ...buildSetUserCommand(user));
+      await setNodeUsers(ctx, node.id);
+      for (const name of remove)
+        warnings.add(`removed the user ${name}, which was created during the adoption`);
+      for (const [name] of restore)
+        warnings.add(`restored the user ${name}, which was changed during the adoption`);
+    } catch (cause) {
+      throw new VedetteError(`rewriting the users of ${node.id} after the adoption`, {
+        cause,
+        next: "vedette up, then retry; vedette doctor lists users that differ from vedette.yaml",
+      });
+    }
+  }
+  return [...warnings];
+}
+
+async function disconnectInternalUsers(ctx: Context, node: ClusterNode): Promise<void> {
+  const users = USERS_TO_DISCONNECT.filter((user) => listManagedUsers(ctx, node).includes(user));
+  await withNode(ctx, node, async (redis) => {
+    for (const user of users) await redis.call("CLIENT", "KILL", "USER", user);
+  });
+}
+
+/**
+ * Returns a problem message for each peer or replica outside the cluster that the Sentinels know. Sentinels
+ * authenticate to all of them, so such an address has received the new `sentinel` password.
+ */
+async function findForeignAddresses(ctx: Context): Promise<string[]> {
+  const { sentinels } = await observeCluster(ctx);
+  const foreign = sentinels
+    .flatMap(({ peers, replicas }) => [...peers, ...replicas])
+    .filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
+  return [...new Set(foreign.map(formatHostPort))].map(
+    (address) =>
+      `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette reset --all and vedette rotate password`,
+  );
+}

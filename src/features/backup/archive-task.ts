@@ -1,0 +1,52 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { ManagedRuntime } from "../../terminal/open-runtime.ts";
+import { runDetachedCliCommand } from "../../engine/cli-subprocess.ts";
+import { ARCHIVE_RECORD } from "../../state/state-records.ts";
+import { BackgroundTask } from "../../engine/background-task.ts";
+
+/**
+ * A supervisor task that runs `vedette backup archive` at the configured interval. The command runs in a
+ * detached process, so it continues if the supervisor exits.
+ */
+export class ArchiveTask {
+  private readonly archiveJob = new BackgroundTask((reason) =>
+    this.log(`could not add to the archive: ${reason}`),
+  );
+  /** When the last run started, in ms since the Unix epoch. */
+  private lastStartedAt = 0;
+  /** The last failure that was logged, so that a persistent failure is logged only once. */
+  private lastFailure: string | null = null;
+
+  constructor(
+    private readonly topology: Topology,
+    private readonly runtime: ManagedRuntime,
+    private readonly log: (line: string) => void,
+  ) {}
+
+  onObservation({ observedAt, archive }: Snapshot): void {
+    if (this.archiveJob.isRunning) return;
+    const { pointInTime, archiveEveryMs } = this.topology.backup;
+    if (pointInTime ? observedAt - this.lastStartedAt < archiveEveryMs : !archive) return;
+    this.lastStartedAt = observedAt;
+    void this.archiveJob.run(() => (pointInTime ? this.archive() : this.disableArchive()));
+  }
+
+  private async archive(): Promise<void> {
+    const logFile = `${this.runtime.paths.logs}/archive.log`;
+    const failure = await runDetachedCliCommand(this.topology, logFile, "backup", "archive");
+    if (failure !== this.lastFailure)
+      this.log(failure === null ? "the archive grows again" : `the archive: ${failure}`);
+    this.lastFailure = failure;
+  }
+
+  /**
+   * Releases the files held for the archive after point-in-time recovery is disabled. Otherwise they would
+   * stay on the nodes' disks.
+   */
+  private async disableArchive(): Promise<void> {
+    for (const { id } of this.topology.redis.nodes)
+      await this.runtime.data.unpinFiles(id, "archive", null).catch(() => {});
+    await this.runtime.store.write(ARCHIVE_RECORD, null);
+  }
+}

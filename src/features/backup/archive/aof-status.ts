@@ -1,0 +1,117 @@
+import { buffer } from "node:stream/consumers";
+import { VedetteError } from "../../../base/errors.ts";
+import {
+  getPersistenceInfo,
+  getReplicationInfo,
+  getServerInfo,
+  type ParsedInfo,
+} from "../../../redis/info.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import type { RedisNode } from "../../../config/topology.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../../engine/context.ts";
+import { parseAofManifest } from "../../../redis/aof-format.ts";
+import type { ArchivePosition } from "../../../state/state-records.ts";
+import type { AofStatus } from "./chain-continuity.ts";
+
+/** The configured directory and manifest name of a node's append-only files. */
+export interface AofLocation {
+  node: RedisNode;
+  dir: string;
+  manifest: string;
+}
+
+/**
+ * Reads the location of a node's append-only files. Throws if the node is older than Redis 7, or if the AOF
+ * or its timestamps are disabled.
+ */
+export async function readAofLocation(ctx: Context, node: RedisNode, action: string): Promise<AofLocation> {
+  return withNode(ctx, node, async (redis) => {
+    const getConfigValue = async (name: string) =>
+      ((await redis.call("CONFIG", "GET", name)) as string[])[1] ?? null;
+    const dir = await getConfigValue("appenddirname");
+    if (dir === null)
+      throw new VedetteError(
+        `${action}: ${node.id} is older than Redis 7, whose append-only files tell no time`,
+      );
+    if (
+      (await getConfigValue("aof-timestamp-enabled")) !== "yes" ||
+      (await getConfigValue("appendonly")) !== "yes"
+    )
+      throw new VedetteError(
+        `${action}: ${node.id} was not told yet to write an append-only file with times`,
+        {
+          next: "vedette up tells it",
+        },
+      );
+    return {
+      node,
+      dir,
+      manifest: `${(await getConfigValue("appendfilename")) ?? "appendonly.aof"}.manifest`,
+    };
+  });
+}
+
+/**
+ * Reads a node's AOF manifest and replication position. Returns null while the AOF is incomplete or is being
+ * replaced.
+ */
+export async function readAofStatus(
+  ctx: Context,
+  { node, dir, manifest }: AofLocation,
+): Promise<AofStatus | null> {
+  const listed = await ctx.runtime.data.list(node.id, dir);
+  if (!listed.some(({ name }) => name === manifest)) return null;
+  const text = await buffer(await ctx.runtime.data.read(node.id, `${dir}/${manifest}`, 0));
+  const files = parseAofManifest(text.toString("utf8"));
+  const base = listed.find(({ name }) => name === files?.base);
+  if (files === null || base === undefined) return null;
+  // Read the position after the files, so that a full resync in between is detected.
+  const { runId, version, position } = await withNode(ctx, node, readReplicationPosition);
+  return { runId, version, files, base, position };
+}
+
+async function readReplicationPosition(
+  redis: RedisConnection,
+): Promise<Pick<AofStatus, "runId" | "version" | "position">> {
+  const info = await queryInfo(redis);
+  const getField = (section: string, name: string) => info.get(section)?.get(name) ?? null;
+  const { replId } = getReplicationInfo(info);
+  const offset = getField("replication", "slave_read_repl_offset");
+  const position: ArchivePosition = {
+    replId,
+    receivedBytes: Number(getField("stats", "total_net_repl_input_bytes") ?? 0),
+    offset: offset === null ? null : Number(offset),
+    before: getPreviousHistory(info),
+  };
+  return { runId: getField("server", "run_id") ?? "", version: getServerInfo(info).version, position };
+}
+
+/**
+ * Returns the previous replication ID and its last offset. `second_repl_offset` is the offset of the first
+ * byte after that history (replication.c, shiftReplicationId).
+ */
+function getPreviousHistory(info: ParsedInfo): ArchivePosition["before"] {
+  const { replId2 } = getReplicationInfo(info);
+  const first = Number(info.get("replication")?.get("second_repl_offset") ?? -1);
+  return replId2 === null || first < 0 ? null : { replId: replId2, offset: first - 1 };
+}
+
+/** Sends `BGREWRITEAOF` to a node. Returns false if another save or rewrite prevents it. */
+export async function requestAofRewrite(ctx: Context, node: RedisNode, action: string): Promise<boolean> {
+  return withNode(ctx, node, async (redis) => {
+    try {
+      await redis.call("BGREWRITEAOF");
+      return true;
+    } catch (cause) {
+      if (cause instanceof Error && /in progress/i.test(cause.message)) return false;
+      throw new VedetteError(`${action}: asking ${node.id} for a new append-only file`, { cause });
+    }
+  });
+}
+
+/** Returns whether an AOF rewrite is running or scheduled on the node. Throws if the node is unreachable. */
+export async function isRewritePending(ctx: Context, node: RedisNode): Promise<boolean> {
+  const info = await withNode(ctx, node, (redis) => queryInfo(redis, "persistence"), SLOW_QUERY_TIMEOUT_MS);
+  const { aofRewriteInProgress, aofRewriteScheduled } = getPersistenceInfo(info);
+  return aofRewriteInProgress === true || aofRewriteScheduled === true;
+}

@@ -1,0 +1,286 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import type { ArchivePosition } from "../../../state/state-records.ts";
+import {
+  selectNextIncrements,
+  findChainsCovering,
+  findExpiredChains,
+  parseChain,
+  selectSegmentsUpTo,
+  listRecoveryWindows,
+  type ArchiveChain,
+  type ChainSegment,
+} from "./archive-chain.ts";
+import {
+  isNextBase,
+  isAofRewritten,
+  getRecoverableUntil,
+  findReasonToCloseChain,
+  findReasonToSwitchSource,
+  type AofStatus,
+} from "./chain-continuity.ts";
+
+const createSegment = (change: Partial<ChainSegment> = {}): ChainSegment => ({
+  file: "chain-1.000001.aof.gz",
+  aof: "appendonly.aof.1.incr.aof",
+  start: 0,
+  end: 10,
+  bytes: 5,
+  sha256: "",
+  firstTime: null,
+  lastTime: null,
+  startsWithTime: true,
+  ...change,
+});
+
+const createChain = (change: Partial<ArchiveChain> = {}): ArchiveChain => ({
+  schema: 1,
+  id: "chain-1",
+  cluster: "mymaster",
+  origin: null,
+  node: "redis-slave-1",
+  runId: "r1",
+  redisVersion: "7.0.15",
+  compression: "gzip",
+  encryption: null,
+  base: { aof: "b", changedMs: 1, file: "chain-1.base.rdb.gz", bytes: 7, sha256: "", plainBytes: 9 },
+  first: "appendonly.aof.1.incr.aof",
+  from: 100_000,
+  until: 200_000,
+  segments: [],
+  ended: null,
+  ...change,
+});
+
+describe("archive chains", () => {
+  it("parses a valid chain manifest and rejects damaged or newer ones", () => {
+    expect(parseChain(JSON.stringify(createChain()))).toEqual(createChain());
+    for (const text of ["", "{}", "null", "[1]", JSON.stringify({ ...createChain(), schema: 2 })])
+      expect(() => parseChain(text)).toThrow(/its manifest is damaged|it is of a newer Vedette/);
+  });
+
+  it("rejects a manifest that names files outside the chain, which would be deleted with it", () => {
+    const { base } = createChain();
+    const foreignFiles = [
+      "../x",
+      "/etc/x",
+      "chain-2.base.rdb",
+      "dump-1.rdb",
+      "chain-1.json",
+      "chain-1.base.rdb/../x",
+    ];
+    for (const file of foreignFiles) {
+      const message = "names a file that is not its own";
+      expect(() => parseChain(JSON.stringify(createChain({ base: { ...base, file } })))).toThrow(message);
+      expect(() => parseChain(JSON.stringify(createChain({ segments: [createSegment({ file })] })))).toThrow(
+        message,
+      );
+    }
+    expect(() => parseChain(JSON.stringify(createChain({ until: 1e300 })))).toThrow("damaged");
+  });
+
+  it("lists the chains that cover a time, with the most recent base first", () => {
+    const [a, b] = [createChain({ id: "a" }), createChain({ id: "b", from: 150_000, until: 300_000 })];
+    const found = [99_999, 100_000, 149_999, 160_000, 300_000, 300_001].map((time) =>
+      findChainsCovering([a, b], time).map(({ id }) => id),
+    );
+    expect(found).toEqual([[], ["a"], ["a"], ["b", "a"], ["b"], []]);
+  });
+
+  it("selects only the segments that the target time needs", () => {
+    const segments = [
+      createSegment({ firstTime: 100, lastTime: 110 }),
+      createSegment({ firstTime: null, lastTime: null }),
+      createSegment({ firstTime: 120, lastTime: 130 }),
+    ];
+    const countNeeded = (time: number) => selectSegmentsUpTo(createChain({ segments }), time).length;
+    expect([99_000, 105_000, 110_999, 119_000, 120_000, 131_000].map(countNeeded)).toEqual([
+      0, 1, 2, 2, 3, 3,
+    ]);
+  });
+
+  it.each([false, undefined])(
+    "includes a later segment that may start with earlier commands (startsWithTime: %s)",
+    (startsWithTime) => {
+      const segments = [
+        createSegment({ firstTime: 100, lastTime: 100 }),
+        createSegment({ firstTime: 120, lastTime: 130, startsWithTime }),
+        createSegment({ firstTime: 140, lastTime: 150, startsWithTime }),
+      ];
+      expect(selectSegmentsUpTo(createChain({ segments }), 110_000)).toEqual(segments.slice(0, 2));
+    },
+  );
+
+  it("continues from the last archived incremental file and stops at a missing one", () => {
+    const toIncrementNames = (...numbers: number[]) =>
+      numbers.map((number) => `appendonly.aof.${number}.incr.aof`);
+    const createChainEndingAt = (number: number) =>
+      createChain({ segments: [createSegment({ aof: toIncrementNames(number)[0] ?? "" })] });
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(10, 9, 8, 11, 9))).toEqual(
+      toIncrementNames(9, 10, 11),
+    );
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(9, 11))).toEqual(
+      toIncrementNames(9),
+    );
+    expect(selectNextIncrements(createChainEndingAt(9), toIncrementNames(11))).toEqual([]);
+    expect(selectNextIncrements(createChain(), toIncrementNames(1, 2))).toEqual(toIncrementNames(1, 2));
+    expect(selectNextIncrements(createChain(), toIncrementNames(3))).toEqual([]);
+    expect(selectNextIncrements(createChain({ first: null }), toIncrementNames(7, 8))).toEqual(
+      toIncrementNames(7, 8),
+    );
+    expect(selectNextIncrements(createChain({ first: null }), [])).toEqual([]);
+  });
+
+  it("reports gaps between chains and merges chains in consecutive seconds", () => {
+    const spans = listRecoveryWindows([
+      createChain({ from: 300_000, until: 400_000 }),
+      createChain({ from: 100_000, until: 200_000 }),
+      createChain({ from: 201_000, until: 250_000 }),
+      createChain({ from: 210_000, until: 220_000 }),
+    ]);
+    expect(spans).toEqual([
+      { from: 100_000, until: 250_000 },
+      { from: 300_000, until: 400_000 },
+    ]);
+  });
+
+  it("expires old chains once newer ones cover the retention period, but never the active or last one", () => {
+    const listExpiredIds = (chains: ArchiveChain[], keepMs: number, now: number) =>
+      findExpiredChains(chains, keepMs, now).map(({ id }) => id);
+    const old = createChain({ id: "old", ended: "x", from: 0, until: 10 });
+    const last = createChain({ id: "last", ended: "x", from: 10, until: 20 });
+    expect(listExpiredIds([old, last], 5, 1_000)).toEqual(["old"]);
+    expect(listExpiredIds([old, last], 5_000, 1_000)).toEqual([]);
+    expect(listExpiredIds([{ ...old, ended: null }, last], 5, 1_000)).toEqual([]);
+  });
+
+  it("keeps recent chains when the clock is years ahead or a chain has a future timestamp", () => {
+    const day = 86_400_000;
+    const days = [1, 2, 3, 4].map((n) =>
+      createChain({ id: String(n), ended: n === 4 ? null : "x", from: n * day, until: (n + 1) * day }),
+    );
+    const getIds = (chains: ArchiveChain[]) => chains.map(({ id }) => id);
+    expect(getIds(findExpiredChains(days, 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredChains(days, 2 * day, 9_999 * day))).toEqual(["2", "1"]);
+    const future = createChain({ id: "x", ended: "x", from: day, until: 9_999 * day });
+    expect(getIds(findExpiredChains([...days, future], 2 * day, 5 * day))).toEqual(["1"]);
+    expect(getIds(findExpiredChains([future, ...days.slice(0, 1)], 0, 9_000 * day))).toEqual([]);
+  });
+});
+
+describe("archive source checks", () => {
+  const createPosition = (change: Partial<ArchivePosition> = {}): ArchivePosition => ({
+    replId: "h1",
+    receivedBytes: 1_000,
+    offset: 500,
+    before: null,
+    ...change,
+  });
+  const createAofStatus = (position: ArchivePosition, change: Partial<AofStatus> = {}): AofStatus => ({
+    runId: "r1",
+    version: null,
+    files: { base: "b", increments: ["i"] },
+    base: { name: "b", bytes: 9, modifiedAtMs: 1 },
+    position,
+    ...change,
+  });
+  const getEndReason = (now: ArchivePosition, last = createPosition()) =>
+    findReasonToCloseChain(createChain(), last, createAofStatus(now));
+
+  it("continues the chain while the received bytes match the increase in replication offset", () => {
+    expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 600 }))).toBeNull();
+    expect(getEndReason(createPosition({ receivedBytes: 9_100, offset: 600 }))).toMatch(
+      /copied its master anew/,
+    );
+    expect(getEndReason(createPosition({ receivedBytes: 1_100, offset: 9_600 }))).toMatch(
+      /copied its master anew/,
+    );
+  });
+
+  it("continues the chain after a promotion only if no data bypassed the AOF", () => {
+    const promoted = createPosition({
+      replId: "h2",
+      offset: null,
+      receivedBytes: 1_050,
+      before: { replId: "h1", offset: 550 },
+    });
+    expect(getEndReason(promoted)).toBeNull();
+    expect(getEndReason({ ...promoted, receivedBytes: 1_500 })).toMatch(/anew/);
+    expect(getEndReason({ ...promoted, before: { replId: "h0", offset: 550 } })).toMatch(/anew/);
+    const master = createPosition({ offset: null });
+    expect(getEndReason(master, master)).toBeNull();
+    expect(getEndReason(createPosition({ offset: null, replId: "h3" }), master)).toMatch(/anew/);
+    expect(getEndReason(createPosition(), master)).toMatch(/anew/);
+  });
+
+  it("closes the chain when the server restarts, and detects an AOF rewrite", () => {
+    expect(
+      findReasonToCloseChain(
+        createChain(),
+        createPosition(),
+        createAofStatus(createPosition(), { runId: "r2" }),
+      ),
+    ).toMatch(/started again/);
+    expect(isAofRewritten(createChain(), createAofStatus(createPosition()))).toBe(false);
+    expect(
+      isAofRewritten(
+        createChain(),
+        createAofStatus(createPosition(), { base: { name: "b", bytes: 9, modifiedAtMs: 2 } }),
+      ),
+    ).toBe(true);
+    expect(
+      isAofRewritten(
+        createChain(),
+        createAofStatus(createPosition(), { files: { base: "c", increments: [] } }),
+      ),
+    ).toBe(true);
+  });
+
+  it("distinguishes the next base from a later one whose preceding files were missed", () => {
+    const old = createChain({ base: { ...createChain().base, aof: "appendonly.aof.9.base.rdb" } });
+    const isNext = (name: string) =>
+      isNextBase(old, createAofStatus(createPosition(), { base: { name, bytes: 9, modifiedAtMs: 2 } }));
+    expect(["9", "10", "11"].map((number) => isNext(`appendonly.aof.${number}.base.rdb`))).toEqual([
+      false,
+      true,
+      false,
+    ]);
+    expect(isNext("base")).toBe(false);
+  });
+
+  it("switches to another node when the source is the master, is down or has lost its link", () => {
+    const { snapshot } = buildDefaultCluster();
+    const withNodeChanges = (id: string, changes: object) => ({
+      ...snapshot,
+      nodes: snapshot.nodes.map((each) => (each.node === id ? { ...each, ...changes } : each)),
+    });
+    expect(findReasonToSwitchSource(snapshot, "redis-slave-1")).toBeNull();
+    expect(findReasonToSwitchSource(snapshot, "redis-master")).toMatch(/is the master now/);
+    expect(findReasonToSwitchSource(snapshot, "redis-slave-9")).toMatch(/no node/);
+    expect(
+      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { state: "down" }), "redis-slave-1"),
+    ).toMatch(/not answer/);
+    expect(
+      findReasonToSwitchSource(withNodeChanges("redis-slave-1", { link: "down" }), "redis-slave-1"),
+    ).toMatch(/lost its/);
+    const allLinksDown = {
+      ...snapshot,
+      nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
+    };
+    expect(findReasonToSwitchSource(allLinksDown, "redis-slave-1")).toBeNull();
+  });
+
+  it("covers up to the observation time on a connected node, otherwise up to its last command", () => {
+    const { snapshot } = buildDefaultCluster();
+    const node = { ...createChain(), segments: [createSegment({ lastTime: 100 })] };
+    const { observedAt } = snapshot;
+    const lag = snapshot.nodes.find((each) => each.node === "redis-slave-1")?.lagSeconds ?? 0;
+    expect(getRecoverableUntil(snapshot, node)).toBe(observedAt - 2_000 - lag * 1000);
+    const allLinksDown = {
+      ...snapshot,
+      nodes: snapshot.nodes.map((each) => ({ ...each, link: "down" as const })),
+    };
+    expect(getRecoverableUntil(allLinksDown, node)).toBe(100_000);
+    expect(getRecoverableUntil(snapshot, { ...node, node: "redis-master" })).toBe(observedAt - 2_000);
+  });
+});

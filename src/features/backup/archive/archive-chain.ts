@@ -1,0 +1,220 @@
+import * as z from "zod";
+import { BackupOrigin } from "../../../state/backup-origin.ts";
+import { BACKUP_COMPRESSIONS } from "../../../config/settings/backup-settings.ts";
+import { CLUSTER_NAME_PATTERN } from "../../../config/names-and-addresses.ts";
+import { isFutureTimestamp } from "../catalog/future-timestamp.ts";
+import { parseVersionedManifest, countSchema, displayTextSchema } from "../backup-manifest.ts";
+
+/** Unix time in ms, limited to the range of `Date` because manifests are untrusted. */
+const timestampSchema = z.number().nonnegative().max(8.64e15);
+
+/** A stored part of a node's append-only file. */
+const ChainSegment = z.object({
+  file: z.string(),
+  /** The name of the AOF file on the node. The segment holds its bytes from `start` up to `end`. */
+  aof: z.string(),
+  start: countSchema,
+  end: countSchema,
+  /** The size of the stored file, after compression and encryption. */
+  bytes: countSchema,
+  sha256: z.string(),
+  /** The first and last timestamps in the segment (Unix time in seconds); null if it has no annotation. */
+  firstTime: z.number().nullable(),
+  lastTime: z.number().nullable(),
+  /** True if no command precedes the annotation of `firstTime`. Absent in archives of earlier versions. */
+  startsWithTime: z.boolean().optional(),
+});
+export type ChainSegment = z.infer<typeof ChainSegment>;
+
+const CHAIN_SCHEMA_VERSION = 1;
+
+/**
+ * An archive chain: an AOF base and all later commands of its node, without gaps. It can recover the data of
+ * any second between `from` and `until`.
+ *
+ * A chain belongs to one node, one run of its server process, and one base.
+ */
+const chainFieldsSchema = z.object({
+  schema: z.literal(CHAIN_SCHEMA_VERSION),
+  id: z.string().regex(/^chain-[\w-]+$/),
+  cluster: z.string().regex(CLUSTER_NAME_PATTERN),
+  /** The cluster that created the chain; null for chains from versions that did not record it. */
+  origin: BackupOrigin.nullable().default(null),
+  node: displayTextSchema,
+  runId: z.string(),
+  redisVersion: z.string().nullable(),
+  compression: z.enum(BACKUP_COMPRESSIONS),
+  encryption: z.literal("age").nullable(),
+  base: z.object({
+    /** The name of the base file on the node, and its modification time (Unix time in ms). */
+    aof: z.string(),
+    changedMs: z.number(),
+    file: z.string(),
+    bytes: countSchema,
+    sha256: z.string(),
+    plainBytes: countSchema,
+  }),
+  /** The first incremental file after the base; null if none existed when the chain started. */
+  first: z.string().nullable(),
+  /** The recoverable time range (Unix time in ms). */
+  from: timestampSchema,
+  until: timestampSchema,
+  segments: z.array(ChainSegment),
+  /** Why the chain was closed; null while it is active. */
+  ended: z.string().nullable(),
+});
+/**
+ * Rejects a manifest that names files outside the chain, because all named files are deleted with the chain.
+ */
+const ArchiveChain = chainFieldsSchema
+  .refine(
+    ({ id, base, segments }) =>
+      isChainFile(id, "base\\.rdb", base.file) &&
+      segments.every(({ file }) => isChainFile(id, "\\d+\\.aof", file)),
+    "its manifest names a file that is not its own",
+  )
+  .refine(({ from, until }) => from <= until, "its manifest ends before it begins");
+export type ArchiveChain = z.infer<typeof ArchiveChain>;
+
+/** The name, sizes and checksum of a stored file of a chain. */
+export type StoredChainFile = Pick<ArchiveChain["base"], "file" | "bytes" | "sha256" | "plainBytes">;
+
+function isChainFile(id: string, pattern: string, file: string): boolean {
+  return (
+    file.startsWith(`${id}.`) &&
+    new RegExp(`^${pattern}(?:\\.gz)?(?:\\.age)?$`).test(file.slice(id.length + 1))
+  );
+}
+
+/** Parses a chain manifest. Throws an error with the reason if the text is not a valid manifest. */
+export function parseChain(text: string): ArchiveChain {
+  return parseVersionedManifest(ArchiveChain, CHAIN_SCHEMA_VERSION, text);
+}
+
+/**
+ * Returns the available incremental files that continue a chain without a gap, starting with the last
+ * archived file.
+ *
+ * Redis numbers these files. If one was created and deleted between two runs, no later file may be appended.
+ */
+export function selectNextIncrements(
+  { segments, first }: ArchiveChain,
+  available: readonly string[],
+): string[] {
+  const last = segments.at(-1)?.aof ?? first;
+  const sorted = [...new Set(available)].toSorted(
+    (a, b) => parseIncrementNumber(a) - parseIncrementNumber(b),
+  );
+  let number = last === null ? parseIncrementNumber(sorted[0] ?? "") : parseIncrementNumber(last);
+  const next: string[] = [];
+  for (const name of sorted) {
+    const sequence = parseIncrementNumber(name);
+    if (sequence < number) continue;
+    if (sequence > number + 1) break;
+    next.push(name);
+    number = sequence;
+  }
+  return next;
+}
+
+function parseIncrementNumber(name: string): number {
+  return Number(/\.(\d+)\.incr\.aof$/.exec(name)?.[1] ?? 0);
+}
+
+/** Returns the names of all stored files of a chain, with the manifest last. */
+export function listChainFiles(chain: ArchiveChain): string[] {
+  return [...chain.segments.map(({ file }) => file), chain.base.file, `${chain.id}.json`];
+}
+
+/** Returns the stored size of a chain's base and segments, in bytes. */
+export function getChainBytes({ base, segments }: ArchiveChain): number {
+  return segments.reduce((sum, { bytes }) => sum + bytes, base.bytes);
+}
+
+/**
+ * Returns the chains that cover `time` (Unix time in ms). The chain with the most recent base comes first,
+ * because it replays fastest.
+ */
+export function findChainsCovering(chains: readonly ArchiveChain[], time: number): ArchiveChain[] {
+  const covering = chains.filter(({ from, until }) => from <= time && time <= until);
+  return covering.toSorted((a, b) => b.from - a.from);
+}
+
+/**
+ * Returns the segments that are needed to recover to `time` (Unix time in ms). The last one may also contain
+ * later commands.
+ *
+ * Redis writes one timestamp annotation per second, so a segment can start with commands from the last second
+ * of the previous segment, however much later its own first annotation is.
+ */
+export function selectSegmentsUpTo({ segments }: ArchiveChain, time: number): ChainSegment[] {
+  const second = Math.floor(time / 1000);
+  const last = segments.find(({ lastTime }) => lastTime !== null && lastTime > second);
+  if (last === undefined) return segments;
+  const isEntirelyLater = last.startsWithTime === true && last.firstTime !== null && last.firstTime > second;
+  return segments.slice(0, segments.indexOf(last) + (isEntirelyLater ? 0 : 1));
+}
+
+export interface RecoveryWindow {
+  from: number;
+  until: number;
+}
+
+/** Returns the recoverable time ranges, earliest first. Overlapping and adjacent chains are merged. */
+export function listRecoveryWindows(chains: readonly ArchiveChain[]): RecoveryWindow[] {
+  const spans: RecoveryWindow[] = [];
+  for (const { from, until } of chains.toSorted((a, b) => a.from - b.from)) {
+    const last = spans.at(-1);
+    // Timestamps have a resolution of one second, so a chain that starts in the next second leaves no gap.
+    if (last !== undefined && from <= last.until + 1_000) last.until = Math.max(last.until, until);
+    else spans.push({ from, until });
+  }
+  return spans;
+}
+
+/**
+ * Formats an archive time in UTC, rounded down to the second, in a format that `restore --to-time` accepts.
+ */
+export function formatArchiveTime(time: number): string {
+  return `${new Date(Math.floor(time / 1000) * 1000).toISOString().slice(0, 19)}Z`;
+}
+
+/**
+ * The maximum time that one chain covers, in ms. A restore replays the chain from its start, so a longer
+ * chain would be too slow.
+ */
+export const MAX_CHAIN_DURATION_MS = 86_400_000;
+
+/**
+ * Returns the chains that may be deleted: their range is more than `keepMs` in the past, and newer chains
+ * together cover at least `keepMs`.
+ *
+ * The second condition prevents a wrong clock or planted chains from causing the deletion of the entire
+ * archive. Active chains, the newest chain and chains with a future timestamp are always kept.
+ */
+export function findExpiredChains(
+  chains: readonly ArchiveChain[],
+  keepMs: number,
+  now: number,
+): ArchiveChain[] {
+  const newestFirst = chains
+    .filter(({ until }) => !isFutureTimestamp(until, now))
+    .toSorted((a, b) => b.until - a.until);
+  let coveredMs = 0;
+  return newestFirst.filter(({ from, until, ended }, index) => {
+    const isSuperseded = index > 0 && coveredMs >= keepMs;
+    coveredMs += Math.min(until - from, MAX_CHAIN_DURATION_MS);
+    return isSuperseded && ended !== null && until < now - keepMs;
+  });
+}
+
+/** Returns the archive's total size and recoverable time ranges for JSON output. */
+export function toArchiveJson(chains: readonly ArchiveChain[]) {
+  return {
+    bytes: chains.reduce((sum, chain) => sum + getChainBytes(chain), 0),
+    spans: listRecoveryWindows(chains).map(({ from, until }) => ({
+      from: new Date(from).toISOString(),
+      until: new Date(until).toISOString(),
+    })),
+  };
+}

@@ -1,0 +1,74 @@
+import type { BackupStore } from "../store/backup-store.ts";
+import { readManifests, type UnreadableManifest } from "../catalog/read-manifests.ts";
+import {
+  isOwnedBy,
+  formatOriginName,
+  type StoredItemSummary,
+  type BackupOwner,
+} from "../catalog/backup-ownership.ts";
+import { getChainBytes, listChainFiles, parseChain, type ArchiveChain } from "./archive-chain.ts";
+
+/**
+ * The maximum size of a chain manifest, like `MAX_MANIFEST_BYTES` for backups. A one-day chain that is
+ * extended every second has 86,400 segments.
+ */
+const MAX_CHAIN_MANIFEST_BYTES = 64 * 1024 * 1024;
+
+export interface ChainCatalog {
+  own: ArchiveChain[];
+  /** Chains that belong to other clusters or have an unknown owner. */
+  others: ArchiveChain[];
+  /** Chains whose manifest cannot be read, so their owner is unknown. */
+  unreadable: UnreadableManifest[];
+  /** IDs of the chains with a file behind a delete marker. Empty unless the store is from `includeHidden`. */
+  hidden: Set<string>;
+}
+
+/** Reads all chain manifests in a store and groups them by ownership. */
+export async function readChainCatalog(store: BackupStore, owner: BackupOwner): Promise<ChainCatalog> {
+  const kind = { name: "chain", maxBytes: MAX_CHAIN_MANIFEST_BYTES, parse: parseChain };
+  const files = await store.list();
+  const { found, unreadable } = await readManifests(store, files, kind);
+  const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
+  const hidden = found.filter((chain) => listChainFiles(chain).some((file) => hiddenFiles.has(file)));
+  const own = new Set(found.filter((chain) => isOwnedBy(owner, summarizeChain(chain))));
+  return {
+    own: [...own],
+    others: found.filter((chain) => !own.has(chain)),
+    unreadable,
+    hidden: new Set(hidden.map(({ id }) => id)),
+  };
+}
+
+/** Returns the summary of a chain that is used to determine its owner. */
+export function summarizeChain(chain: ArchiveChain): StoredItemSummary {
+  const { id, cluster, origin, from } = chain;
+  return { id, cluster, origin, time: from, bytes: getChainBytes(chain) };
+}
+
+/** Reads a chain's manifest. Returns null if it does not exist, and throws if it is unreadable. */
+export async function readChain(store: BackupStore, id: string): Promise<ArchiveChain | null> {
+  const text = await store.read(`${id}.json`, MAX_CHAIN_MANIFEST_BYTES);
+  return text === null ? null : parseChain(text);
+}
+
+/** Creates or replaces a chain's manifest in the store. */
+export async function writeChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
+  await store.replace(`${chain.id}.json`, `${JSON.stringify(chain)}\n`);
+}
+
+/**
+ * Deletes all files of a chain. The manifest is deleted last, so that an interrupted deletion stays visible
+ * and is retried.
+ */
+export async function deleteChain(store: BackupStore, chain: ArchiveChain): Promise<void> {
+  for (const file of listChainFiles(chain)) await store.delete(file);
+}
+
+/**
+ * Returns the owner name for the archive's partial uploads. It differs from the name that backups use,
+ * because a concurrent backup deletes the partial uploads under its own name.
+ */
+export function getArchiveUploadOwner(chain: Pick<ArchiveChain, "cluster" | "origin">): string {
+  return `${formatOriginName(chain)}+archive`;
+}

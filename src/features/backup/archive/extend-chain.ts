@@ -1,0 +1,256 @@
+import { join, dirname } from "node:path";
+import { createReadStream } from "node:fs";
+import type { Readable } from "node:stream";
+import { getPinnedFilesDir } from "../../../runtimes/node-data.ts";
+import type { BackupOrigin } from "../../../state/backup-origin.ts";
+import { VedetteError, getErrorCode } from "../../../base/errors.ts";
+import { isStoreNameTaken, type BackupStore } from "../store/backup-store.ts";
+import type { Context } from "../../../engine/context.ts";
+import { AofScanner } from "../../../redis/aof-format.ts";
+import {
+  selectNextIncrements,
+  type ArchiveChain,
+  type ChainSegment,
+  type StoredChainFile,
+} from "./archive-chain.ts";
+import { getArchiveUploadOwner, writeChain } from "./chain-store.ts";
+import { getRecoverableUntil, findReasonToCloseChain, type AofStatus } from "./chain-continuity.ts";
+import { requestAofRewrite, isRewritePending, readAofStatus, type AofLocation } from "./aof-status.ts";
+import { pollUntil } from "../../../base/clock.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { RedisNode } from "../../../config/topology.ts";
+import { formatTimestampedId } from "../backup-manifest.ts";
+import { parseRdbCreationTime, isRdbCheckOk } from "../verification/check-rdb.ts";
+import { withWorkDir } from "../../../runtimes/work-dir.ts";
+import { runBinary } from "../../../engine/run-binary.ts";
+import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
+import { encodeBackupStream, getEncodingSuffix } from "../encoding/backup-encoding.ts";
+
+/** The maximum number of attempts to store a file whose name is already taken. */
+const MAX_STORE_ATTEMPTS = 5;
+
+export interface ArchiveJob {
+  ctx: Context;
+  /** The cluster's identity; null if the cluster was started by a version that did not assign one. */
+  origin: BackupOrigin | null;
+  /** The cluster's state at the start of this archiving pass. */
+  snapshot: Snapshot;
+  store: BackupStore;
+  action: string;
+  signal: AbortSignal;
+}
+
+/**
+ * Stores the data that was appended to a chain's AOF files, including hard-linked files that the server has
+ * since deleted.
+ *
+ * @returns the extended chain, and whether it includes all of the node's current incremental files
+ */
+export async function extendChain(
+  job: ArchiveJob,
+  chain: ArchiveChain,
+  aofStatus: AofStatus,
+  location: AofLocation,
+): Promise<{ chain: ArchiveChain; isComplete: boolean }> {
+  const { data } = job.ctx.runtime;
+  const { increments } = aofStatus.files;
+  for (const name of increments) await data.pinFile(chain.node, "archive", `${location.dir}/${name}`);
+  const linked = (await data.list(chain.node, getPinnedFilesDir("archive"))).map(({ name }) => name);
+  const next = selectNextIncrements(chain, [...linked, ...increments]);
+  let extended = chain;
+  for (const name of next) extended = await appendSegment(job, extended, name);
+  await data.unpinFiles(
+    chain.node,
+    "archive",
+    linked.filter((name) => !increments.includes(name)),
+  );
+  return { chain: extended, isComplete: increments.every((name) => next.includes(name)) };
+}
+
+/**
+ * Appends a segment with the new complete commands of an AOF file. A partially written command is left for
+ * the next run.
+ */
+async function appendSegment(job: ArchiveJob, chain: ArchiveChain, aof: string): Promise<ArchiveChain> {
+  const { ctx, signal, action } = job;
+  const { data } = ctx.runtime;
+  const last = chain.segments.at(-1);
+  const start = last?.aof === aof ? last.end : 0;
+  const path = `${getPinnedFilesDir("archive")}/${aof}`;
+  const scanner = new AofScanner();
+  for await (const chunk of await data.read(chain.node, path, start)) {
+    signal.throwIfAborted();
+    scanner.push(chunk as Buffer);
+  }
+  if (scanner.parseError !== null)
+    throw new VedetteError(
+      `${action}: reading ${aof} of ${chain.node} from byte ${start + scanner.completeBytes}: ${scanner.parseError}`,
+    );
+  if (scanner.completeBytes === 0) return chain;
+  const end = start + scanner.completeBytes;
+  const number = String(chain.segments.length + 1).padStart(6, "0");
+  const open = () => data.read(chain.node, path, start, end);
+  const { file, bytes, sha256 } = await storeChainFile(job, chain, `${chain.id}.${number}.aof`, open);
+  const { firstTime, lastTime, startsWithTime } = scanner;
+  const segment: ChainSegment = { file, aof, start, end, bytes, sha256, firstTime, lastTime, startsWithTime };
+  return { ...chain, segments: [...chain.segments, segment] };
+}
+
+/**
+ * Stores one file of a chain with the compression and encryption that the chain started with. An existing
+ * file of that name is not in the manifest and was left by a killed run, so it is replaced.
+ */
+async function storeChainFile(
+  { ctx, store, signal }: ArchiveJob,
+  chain: Pick<ArchiveChain, "cluster" | "origin" | "compression" | "encryption">,
+  name: string,
+  open: () => Promise<Readable>,
+): Promise<StoredChainFile> {
+  const recipients = chain.encryption === null ? [] : ctx.topology.backup.recipients;
+  const packing = { compression: chain.compression, recipients };
+  const file = `${name}${getEncodingSuffix(packing)}`;
+  for (let attempt = 1; attempt <= MAX_STORE_ATTEMPTS; attempt += 1) {
+    const [plain, packed] = [new ChecksumStream(), new ChecksumStream()];
+    const content = pipeWithCleanup(
+      await encodeBackupStream(pipeWithCleanup(await open(), plain), packing),
+      packed,
+    );
+    if (await store.create(file, content, { cluster: getArchiveUploadOwner(chain), signal }))
+      return { file, bytes: packed.bytes, sha256: packed.sha256(), plainBytes: plain.bytes };
+    content.destroy();
+    await store.delete(file);
+  }
+  throw new VedetteError(`storing ${file} in ${store.location}: somebody else takes that name each time`);
+}
+
+/** How often to check for a new base, in ms. Another save or rewrite may have to finish first. */
+const POLL_INTERVAL_MS = 200;
+
+/** How long to wait for a new base while no AOF rewrite is running or scheduled, in ms. */
+const IDLE_TIMEOUT_MS = 10_000;
+
+/**
+ * Requests an AOF rewrite and waits for the new base, for as long as the rewrite takes.
+ *
+ * @throws {VedetteError} if the rewrite produces no base. Redis does not retry a failed BGREWRITEAOF, and waiting would keep the
+ *   archive lock from the next run.
+ */
+export async function rewriteAofAndWait(job: ArchiveJob, location: AofLocation): Promise<AofStatus> {
+  const { ctx, action, signal } = job;
+  const { node } = location;
+  let before: AofStatus | null = null;
+  let isRequested = false;
+  const findNewBase = async () => {
+    signal.throwIfAborted();
+    const aofStatus = await readAofStatus(ctx, location);
+    if (aofStatus === null) return null;
+    const hasGap = before !== null && hasAofGap(before, aofStatus, node);
+    if (!isRequested || hasGap) {
+      before = aofStatus;
+      isRequested = await requestAofRewrite(ctx, node, action);
+      return null;
+    }
+    const isSameBase =
+      aofStatus.files.base === before?.files.base &&
+      aofStatus.base.modifiedAtMs === before?.base.modifiedAtMs;
+    return isSameBase ? null : aofStatus;
+  };
+  const base = await pollUntil(findNewBase, {
+    timeoutMs: IDLE_TIMEOUT_MS,
+    intervalMs: POLL_INTERVAL_MS,
+    progress: async () => ((await isRewritePending(ctx, node)) ? ctx.clock.monotonic() : null),
+    signal,
+  });
+  signal.throwIfAborted();
+  if (base !== null) return base;
+  throw new VedetteError(`${action}: the AOF rewrite on ${node.id} did not produce a new base file`, {
+    next: `check its free disk space and memory, and run vedette logs ${node.id}; the next archive run retries`,
+  });
+}
+
+function hasAofGap(before: AofStatus, aofStatus: AofStatus, node: RedisNode): boolean {
+  return findReasonToCloseChain({ node: node.id, runId: before.runId }, before.position, aofStatus) !== null;
+}
+
+/** Creates and stores a new chain from the node's current AOF base and all commands that have followed it. */
+export async function createChainFromBase(
+  job: ArchiveJob,
+  location: AofLocation,
+  aofStatus: AofStatus,
+): Promise<ArchiveChain> {
+  const { ctx, origin, snapshot, store } = job;
+  const { node } = location;
+  const { backup, name: cluster } = ctx.topology;
+  const { data } = ctx.runtime;
+  const observedAt = ctx.clock.now();
+  for (const name of aofStatus.files.increments) await linkAofFile(job, node, `${location.dir}/${name}`);
+  return withWorkDir(ctx.topology, "archive", async (dir) => {
+    const rdb = join(dir, "base.rdb");
+    await data.fetch(node.id, `${location.dir}/${aofStatus.base.name}`, rdb);
+    // Commands before the first annotation in the first incremental file belong to the base's second. Redis
+    // annotates the first command of every second (aof.c, genAofTimestampAnnotationIfNeeded), and annotations
+    // were enabled before this base was started.
+    const baseCreatedAt = (await readBaseCreationTime(job, rdb)) ?? observedAt;
+    const id = await findFreeChainId(job, baseCreatedAt);
+    const head = {
+      schema: 1,
+      id,
+      cluster,
+      origin,
+      node: node.id,
+      runId: aofStatus.runId,
+      redisVersion: aofStatus.version,
+      compression: backup.compression,
+      encryption: backup.recipients.length > 0 ? "age" : null,
+    } as const;
+    const base = await storeChainFile(job, head, `${id}.base.rdb`, async () => createReadStream(rdb));
+    const chain: ArchiveChain = {
+      ...head,
+      base: { aof: aofStatus.base.name, changedMs: aofStatus.base.modifiedAtMs, ...base },
+      first: aofStatus.files.increments[0] ?? null,
+      from: baseCreatedAt,
+      until: baseCreatedAt,
+      segments: [],
+      ended: null,
+    };
+    const { chain: extended } = await extendChain(job, chain, aofStatus, location);
+    const updated = { ...extended, until: Math.max(extended.from, getRecoverableUntil(snapshot, extended)) };
+    await writeChain(store, updated);
+    return updated;
+  });
+}
+
+async function linkAofFile({ ctx, action }: ArchiveJob, node: RedisNode, path: string): Promise<void> {
+  try {
+    await ctx.runtime.data.pinFile(node.id, "archive", path);
+  } catch (cause) {
+    const next = getErrorCode(cause) === "ENOENT" ? "the next time it will be there" : null;
+    throw new VedetteError(`${action}: ${node.id} has just replaced ${path}`, { cause, next });
+  }
+}
+
+/**
+ * Validates the base with `redis-check-rdb` and returns its creation time (Unix time in ms), or null if it
+ * has none.
+ */
+async function readBaseCreationTime(
+  { ctx, action, signal }: ArchiveJob,
+  rdb: string,
+): Promise<number | null> {
+  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const output = await runBinary(`${action}: checking the base`, binary, [rdb], { signal });
+  if (isRdbCheckOk(output)) return parseRdbCreationTime(output);
+  throw new VedetteError(`${action}: redis-check-rdb does not say that the base is well`);
+}
+
+/**
+ * Returns an unused chain ID that includes a prefix of the cluster's identity. Two clusters may start a chain
+ * in the same second, and each deletes files under its ID that no manifest lists.
+ */
+async function findFreeChainId({ store, origin }: ArchiveJob, time: number): Promise<string> {
+  const originSuffix = origin === null ? "" : `-${origin.id.slice(0, 8)}`;
+  for (let attempt = 1; ; attempt += 1) {
+    const id = `${formatTimestampedId("chain", time, attempt)}${originSuffix}`;
+    if (!(await isStoreNameTaken(store, `${id}.json`))) return id;
+  }
+}

@@ -1,0 +1,116 @@
+import { createReadStream, createWriteStream } from "node:fs";
+import { mkdir, rm, stat, truncate, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { VedetteError } from "../../../base/errors.ts";
+import { ChecksumStream, pipeWithCleanup } from "../encoding/checksum-stream.ts";
+import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import type { BackupStore } from "../store/backup-store.ts";
+import type { Context } from "../../../engine/context.ts";
+import { assertLocalFreeSpace } from "../free-space.ts";
+import { findFirstCommandAfter } from "../../../redis/aof-format.ts";
+import {
+  getChainBytes,
+  selectSegmentsUpTo,
+  type ArchiveChain,
+  type StoredChainFile,
+} from "./archive-chain.ts";
+
+/** A request to download data from a backup store to this host. */
+export interface DownloadRequest {
+  ctx: Context;
+  store: BackupStore;
+  identities: readonly string[];
+  /** The private directory that receives the data. */
+  dir: string;
+  action: string;
+  signal: AbortSignal;
+  onBytes: (done: number, total: number) => void;
+}
+
+const AOF_DIR_NAME = "appendonlydir";
+const BASE_FILE_NAME = "appendonly.aof.1.base.rdb";
+const INCREMENT_FILE_NAME = "appendonly.aof.1.incr.aof";
+
+/**
+ * Builds an AOF directory from a chain and returns its path.
+ *
+ * @param time the recovery target (Unix time in ms); all commands of that second are included
+ */
+export async function rebuildAofDirectory(
+  request: DownloadRequest,
+  chain: ArchiveChain,
+  time: number,
+): Promise<string> {
+  const { dir, action, onBytes } = request;
+  const aofDir = join(dir, AOF_DIR_NAME);
+  await rm(aofDir, { recursive: true, force: true }); // left by an earlier attempt with a damaged chain
+  await mkdir(aofDir, { mode: 0o700 });
+  const segments = selectSegmentsUpTo(chain, time);
+  const total = getChainBytes({ ...chain, segments });
+  let downloadedBytes = 0;
+  const download = async (part: StoredChainFile, to: string) => {
+    await appendChainFile(request, chain, part, join(aofDir, to), (bytes) =>
+      onBytes(downloadedBytes + bytes, total),
+    );
+    downloadedBytes += part.bytes;
+  };
+  const plainBytes = segments.reduce((sum, { start, end }) => sum + end - start, chain.base.plainBytes);
+  await assertLocalFreeSpace(aofDir, plainBytes, action);
+  await download(chain.base, BASE_FILE_NAME);
+  const increment = join(aofDir, INCREMENT_FILE_NAME);
+  await writeFile(increment, "", { mode: 0o600 });
+  let lastSegmentStart = 0;
+  for (const segment of segments) {
+    lastSegmentStart = (await stat(increment)).size;
+    await download({ ...segment, plainBytes: segment.end - segment.start }, INCREMENT_FILE_NAME);
+  }
+  await truncateAfter(request, increment, lastSegmentStart, time);
+  const manifest = join(aofDir, "appendonly.aof.manifest");
+  await writeFile(
+    manifest,
+    `file ${BASE_FILE_NAME} seq 1 type b\nfile ${INCREMENT_FILE_NAME} seq 1 type i\n`,
+    { mode: 0o600 },
+  );
+  return aofDir;
+}
+
+/** Removes the commands that are later than `time` (Unix time in ms). The search starts at byte `start`. */
+async function truncateAfter(
+  { action, signal }: DownloadRequest,
+  file: string,
+  start: number,
+  time: number,
+): Promise<void> {
+  try {
+    const chunks = createReadStream(file, { start, signal });
+    const offset = await findFirstCommandAfter(chunks, Math.floor(time / 1000));
+    if (offset !== null) await truncate(file, start + offset);
+  } catch (cause) {
+    signal.throwIfAborted();
+    throw new VedetteError(`${action}: truncating the append-only file at the requested time`, { cause });
+  }
+}
+
+async function appendChainFile(
+  { store, identities, action, signal }: DownloadRequest,
+  chain: ArchiveChain,
+  { file, bytes, sha256, plainBytes }: StoredChainFile,
+  to: string,
+  onBytes: (bytes: number) => void,
+): Promise<void> {
+  const stored = new ChecksumStream(onBytes, bytes);
+  const next = "choose a time before it, or the newest good backup: vedette restore latest";
+  try {
+    const source = pipeWithCleanup(await store.open(file), stored);
+    const plain = await decodeBackupStream(source, { ...chain, file }, identities);
+    const bounded = pipeWithCleanup(plain, new ChecksumStream(() => {}, plainBytes));
+    await pipeline(bounded, createWriteStream(to, { flags: "a", mode: 0o600 }), { signal });
+  } catch (cause) {
+    signal.throwIfAborted();
+    if (cause instanceof VedetteError) throw cause;
+    throw new VedetteError(`${action}: reading ${file} of ${store.location}`, { cause, next });
+  }
+  if (stored.bytes === bytes && stored.sha256() === sha256) return;
+  throw new VedetteError(`${action}: ${file} of ${store.location} is not what was stored`, { next });
+}

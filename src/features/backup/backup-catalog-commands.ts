@@ -1,0 +1,161 @@
+import { readChainCatalog, summarizeChain as keptOfChain } from "./archive/chain-store.ts";
+import { adoptBackupsOperation } from "./catalog/adopt-backups.ts";
+import {
+  readBackupCatalog,
+  summarizeBackup,
+  findBackup,
+  includeHiddenBackup,
+} from "./catalog/backup-catalog.ts";
+import { assertBackupsDeleted, deleteBackupsOperation } from "./catalog/delete-backups.ts";
+import { releaseBackupsOperation } from "./catalog/key-drop-pinning.ts";
+import { groupByOrigin, toForeignBackupsJson } from "./catalog/backup-ownership.ts";
+import {
+  listPrunableBackups,
+  evaluateRetention,
+  pruneBackupsOperation,
+  toRetentionJson,
+} from "./catalog/retention.ts";
+import { toBackupListJson } from "./backup-manifest.ts";
+import { toArchiveJson } from "./archive/archive-chain.ts";
+import { tryIncludeHidden } from "./store/backup-store.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { printJson } from "../../terminal/io.ts";
+import { openBackupContext } from "./open-backups.ts";
+import { renderArchiveRanges } from "./render-archive.ts";
+import {
+  renderBackupTable,
+  renderHiddenBackupsNotice,
+  renderBackupManifest,
+  renderRetentionTable,
+  renderForeignBackupsSection,
+  renderForeignBackupsTable,
+} from "./render-backups.ts";
+
+/**
+ * Implements `vedette backup list`: lists this cluster's backups and archive, and those of other clusters in
+ * the same store.
+ */
+export async function runBackupListCommand({ io, options }: Invocation): Promise<number> {
+  const { ctx, owner, ...opened } = await openBackupContext(io, options);
+  const store =
+    options.skipHidden === true ? opened.store : await tryIncludeHidden(opened.store, "", ctx.report);
+  const { backups, others, unreadable, orphanedFiles, hidden } = await readBackupCatalog(store, owner);
+  const visibleBackups = backups.filter(({ id }) => !hidden.has(id));
+  const hiddenBackups = backups.filter(({ id }) => hidden.has(id));
+  const { own, ...archiveCatalog } = await readChainCatalog(store, owner);
+  const chains = own.filter(({ id }) => !archiveCatalog.hidden.has(id));
+  const hiddenChains = own.filter(({ id }) => archiveCatalog.hidden.has(id));
+  const foreignBackups = groupByOrigin([
+    ...others.map(summarizeBackup),
+    ...archiveCatalog.others.map(keptOfChain),
+  ]);
+  if (options.json)
+    printJson(io, {
+      ...toBackupListJson(visibleBackups, store.location),
+      archive: toArchiveJson(chains),
+      hidden: toBackupListJson(hiddenBackups, store.location).backups,
+      hiddenArchive: toArchiveJson(hiddenChains),
+      others: toForeignBackupsJson(foreignBackups),
+      unreadable: [...unreadable, ...archiveCatalog.unreadable],
+    });
+  else {
+    const now = ctx.clock.now();
+    io.out(
+      renderBackupTable(
+        backups,
+        store.location,
+        now,
+        io.colors,
+        [...unreadable, ...archiveCatalog.unreadable],
+        hidden,
+      ) +
+        renderArchiveRanges(chains) +
+        renderArchiveRanges(hiddenChains, "behind delete markers") +
+        renderForeignBackupsSection(foreignBackups, now),
+    );
+    if (hiddenBackups.length > 0)
+      io.log("hidden: behind a delete marker; vedette restore ID works until the bucket expires the version");
+    if (orphanedFiles.length > 0) io.log(`also there, and part of no backup: ${orphanedFiles.join(", ")}`);
+  }
+  return 0;
+}
+
+/** Implements `vedette backup show`: prints the manifest of one backup. */
+export async function runBackupShowCommand({ io, args: [id = ""], options }: Invocation): Promise<number> {
+  const { ctx, store, owner } = await openBackupContext(io, options);
+  const manifest = await findBackup(
+    await includeHiddenBackup({ store, owner }, id, ctx.report),
+    id,
+    `showing ${id}`,
+  );
+  if (options.json) printJson(io, manifest);
+  else io.out(renderBackupManifest(manifest, store.location, ctx.clock.now(), io.colors));
+  return 0;
+}
+
+/**
+ * Implements `vedette backup prune`: shows which backups the retention policy would delete. Deletes them only
+ * with `--apply`.
+ */
+export async function runBackupPruneCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const { ctx, store, owner } = await openBackupContext(io, options);
+  const { backups, unreadable } = await readBackupCatalog(store, owner);
+  const decisions = evaluateRetention(backups, ctx.topology.backup.keep, owner);
+  if (options.json !== true)
+    io.out(renderRetentionTable(decisions, store.location, ctx.clock.now(), io.colors, unreadable));
+  const request = { store, owner, decisions };
+  if (options.apply === true)
+    return runOperationInCli(invocation, ctx, pruneBackupsOperation, request, {
+      result: ({ deleted, hidden }) =>
+        `deleted ${deleted.length} backups${renderHiddenBackupsNotice(hidden)}`,
+      afterResult: assertBackupsDeleted,
+    });
+  if (options.json === true) printJson(io, toRetentionJson(decisions, false));
+  if (listPrunableBackups(decisions).length > 0) io.log("nothing was deleted; --apply does it");
+  return 0;
+}
+
+/**
+ * Implements `vedette backup delete`: deletes the named backups. Deleting the last good backup requires
+ * `--force`.
+ */
+export async function runBackupDeleteCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options } = invocation;
+  const { ctx, store, owner } = await openBackupContext(io, options);
+  const request = { store, owner, ids: args, force: options.force === true };
+  return runOperationInCli(invocation, ctx, deleteBackupsOperation, request, {
+    plan: ({ toDelete }, colors) => renderBackupTable(toDelete, store.location, ctx.clock.now(), colors),
+    result: ({ deleted, hidden }) =>
+      `deleted ${deleted.map(({ id }) => id).join(", ") || "nothing"}${renderHiddenBackupsNotice(hidden)}`,
+    afterResult: assertBackupsDeleted,
+  });
+}
+
+/**
+ * Implements `vedette backup release`: allows pruning of backups that were pinned after a large drop in the
+ * key count.
+ */
+export async function runBackupReleaseCommand(invocation: Invocation): Promise<number> {
+  const { io, args: ids, options } = invocation;
+  const { ctx, store, owner } = await openBackupContext(io, options);
+  const request = { store, owner, ids };
+  return runOperationInCli(invocation, ctx, releaseBackupsOperation, request, {
+    result: ({ released }) =>
+      `${released.join(", ")}: kept no longer than others; vedette backup prune shows what may go`,
+  });
+}
+
+/** Implements `vedette backup adopt`: makes the backups of a lost cluster belong to this cluster. */
+export async function runBackupAdoptCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options } = invocation;
+  const [name = ""] = args;
+  const { ctx, store, owner } = await openBackupContext(io, options);
+  const request = { store: await tryIncludeHidden(store, "", ctx.report), owner, name };
+  return runOperationInCli(invocation, ctx, adoptBackupsOperation, request, {
+    plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
+    result: ({ group }) =>
+      `${ctx.topology.name} has adopted what ${group.name} has left: vedette backup list`,
+  });
+}

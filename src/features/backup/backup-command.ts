@@ -1,0 +1,95 @@
+import { UsageError } from "../../base/errors.ts";
+import { createBackup } from "./create-backup.ts";
+import { readBackupCatalog, findBackup } from "./catalog/backup-catalog.ts";
+import {
+  hasFailedVerification,
+  hasPassedVerification,
+  toBackupListJson,
+  type BackupManifest,
+} from "./backup-manifest.ts";
+import { readAgeIdentities } from "./encoding/backup-encoding.ts";
+import { triggerScheduledBackup, recordScheduledBackupSuccess } from "./scheduled-backup.ts";
+import { verifyBackups } from "./verify-backups.ts";
+import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { createInterruptSignal, printJson } from "../../terminal/io.ts";
+import { openLowPriorityBackupContext } from "./open-backups.ts";
+import { openContext, loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import { renderBackupResult, toDisplayPath, renderBackupTable } from "./render-backups.ts";
+import { renderBackupSchedules } from "./render-backup-schedules.ts";
+import { ProgressBar } from "../../terminal/progress-bar.ts";
+import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
+
+/** Implements `vedette backup --scheduled`: asks the supervisor to run the scheduled backup now. */
+async function requestScheduledBackup({ io, options }: Invocation): Promise<number> {
+  const conflicting = [options.from && "--from", options.to && "--to", options.full && "--full"].filter(
+    Boolean,
+  );
+  if (conflicting.length > 0)
+    throw new UsageError(
+      `having the steward back up: ${conflicting.join(" and ")} does not go with --scheduled`,
+      {
+        next: "the steward makes it as the next one by schedule; leave that out",
+      },
+    );
+  const ctx = openContext(io, options);
+  const result = await triggerScheduledBackup(
+    ctx,
+    createInterruptSignal(io, `backing up ${ctx.topology.name}`),
+  );
+  if (options.json) printJson(io, { schema: 1, at: result.at, error: result.error });
+  else io.out("the scheduled backup is made, and old ones are gone: vedette backup list");
+  return 0;
+}
+
+/** Implements `vedette backup`: creates and verifies a backup. Returns 1 if verification fails. */
+export async function runBackupCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  if (options.cron === true) {
+    const { topology } = loadTopologyFromOptions(options);
+    io.out(renderBackupSchedules(topology, process.execPath, resolvePackageFile("dist/vedette.js")));
+    return 0;
+  }
+  if (options.scheduled === true) return requestScheduledBackup(invocation);
+  const { ctx, store } = await openLowPriorityBackupContext(io, options);
+  const progressBar = new ProgressBar(io);
+  const report = (text: string) => {
+    progressBar.clear();
+    ctx.report(text);
+  };
+  const signal = createInterruptSignal(io, `backing up ${ctx.topology.name}`);
+  const request = { store, from: options.from ?? null, full: options.full === true };
+  try {
+    const manifest = await createBackup({ ...ctx, report }, request, signal, (progress) => {
+      if (options.json !== true) progressBar.show(progress);
+    });
+    progressBar.clear();
+    if (isStartedBySupervisor() && hasPassedVerification(manifest)) await recordScheduledBackupSuccess(ctx);
+    if (options.json) printJson(io, manifest);
+    else io.out(renderBackupResult(manifest, toDisplayPath(store.location, process.cwd()), io.colors));
+    return hasFailedVerification(manifest) ? 1 : 0;
+  } finally {
+    progressBar.clear();
+  }
+}
+
+/** Implements `vedette backup verify`. Returns 1 if any backup fails verification or is unreadable. */
+export async function runBackupVerifyCommand({ io, args, options }: Invocation): Promise<number> {
+  if (args.length === 0 && options.all !== true)
+    throw new UsageError("verifying backups: which?", {
+      next: "name some (vedette backup list), latest, or --all",
+    });
+  const { ctx, store, owner } = await openLowPriorityBackupContext(io, options);
+  const { topology } = ctx;
+  const backups: BackupManifest[] = [];
+  const catalog = options.all === true ? await readBackupCatalog(store, owner) : null;
+  if (catalog !== null) backups.push(...catalog.backups);
+  else for (const id of args) backups.push(await findBackup({ store, owner }, id, `verifying ${id}`));
+  const identities = readAgeIdentities(topology, options.identity ?? null);
+  const request = { store, backups, identities, full: options.full === true };
+  const verified = await verifyBackups(ctx, request, createInterruptSignal(io, "verifying backups"));
+  const unreadable = catalog?.unreadable ?? [];
+  if (options.json) printJson(io, { ...toBackupListJson(verified, store.location), unreadable });
+  else io.out(renderBackupTable(verified, store.location, ctx.clock.now(), io.colors, unreadable));
+  return verified.every(hasPassedVerification) && unreadable.length === 0 ? 0 : 1;
+}

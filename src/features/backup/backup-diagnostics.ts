@@ -1,0 +1,44 @@
+import type { BackupDiagnostics, BackupStatus } from "../../cluster/diagnostic-data.ts";
+import { describeError } from "../../base/errors.ts";
+import { readBackupCatalog, isFutureBackup } from "./catalog/backup-catalog.ts";
+import { loadBackupOwner } from "./catalog/backup-ownership.ts";
+import { hasPassedVerification, type BackupManifest } from "./backup-manifest.ts";
+import { getLongestScheduleInterval } from "./scheduled-backup.ts";
+import { openBackupStore } from "./store/open-store.ts";
+import type { Context } from "../../engine/context.ts";
+
+/**
+ * Finds the newest backup and the newest good backup in the configured backup store. Returns the error
+ * message if the store cannot be read.
+ */
+export async function collectBackupDiagnostics(ctx: Context): Promise<BackupDiagnostics> {
+  const { topology, clock } = ctx;
+  try {
+    const store = await openBackupStore(topology, null, topology.baseDir);
+    const owner = await loadBackupOwner(ctx);
+    const { backups: all } = await readBackupCatalog(store, owner);
+    const backups = all.filter((each) => !isFutureBackup(owner, each));
+    const good = backups.find((each) => hasPassedVerification(each));
+    return {
+      newest: toBackupStatus(backups[0]),
+      newestVerified: toBackupStatus(good),
+      futureDated: all.slice(backups.length).map(({ id, time }) => ({ id, time: Date.parse(time) })),
+      expectedIntervalMs: getLongestScheduleInterval(
+        topology.backup.schedule,
+        topology.backup.timeZone,
+        clock.now(),
+      ),
+    };
+  } catch (error) {
+    return { error: describeError(error) };
+  }
+}
+
+function toBackupStatus(manifest: BackupManifest | undefined): BackupStatus | null {
+  if (manifest === undefined) return null;
+  return {
+    time: Date.parse(manifest.time),
+    bytes: manifest.bytes,
+    isVerified: hasPassedVerification(manifest),
+  };
+}

@@ -1,0 +1,258 @@
+import * as z from "zod";
+import { toSingleLine, VedetteError } from "../../base/errors.ts";
+import { BackupOrigin } from "../../state/backup-origin.ts";
+import { BACKUP_COMPRESSIONS } from "../../config/settings/backup-settings.ts";
+import { CLUSTER_NAME_PATTERN } from "../../config/names-and-addresses.ts";
+import type { Clock } from "../../base/clock.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
+
+/**
+ * A count of bytes or keys. Validated because anyone with write access to the store can put any number in a
+ * manifest.
+ */
+export const countSchema = z.number().int().nonnegative();
+const countsPerDatabaseSchema = z.record(z.string().regex(/^db\d+$/), countSchema);
+/** Untrusted text that is displayed to users, reduced to a single line. */
+export const displayTextSchema = z.string().transform(toSingleLine);
+/** The upper limit for `databases` in a manifest. A server allocates memory for every configured database. */
+const MAX_DATABASES = 1_000_000;
+
+/** A key that was sampled at the time of the snapshot. */
+const sampledKeySchema = z.object({
+  /** The database number. */
+  db: countSchema,
+  key: z.string(),
+  type: z.string(),
+  /** A digest of the value that does not depend on the server's internal encoding or ordering. */
+  digest: z.string(),
+  /** Unix time in ms, or -1 if the key has no TTL. */
+  expiresAt: z.number(),
+  /**
+   * Present only for a hash in which a field has a TTL. `lastExpiresAt` is Unix time in ms, or -1 if any
+   * field has no TTL.
+   */
+  fieldTtls: z.object({ digest: z.string(), lastExpiresAt: z.number() }).optional(),
+});
+export type SampledKey = z.infer<typeof sampledKeySchema>;
+
+/** The contents that the source node reported at the exact time of the snapshot. */
+const ExpectedContents = z.object({
+  /** The key count per database (`db0` → n), including expired keys that were not yet deleted. */
+  keys: countsPerDatabaseSchema,
+  /** The number of keys with a TTL, per database. */
+  expires: countsPerDatabaseSchema,
+  /**
+   * The number of hashes in which a field has a TTL, per database. A hash is deleted when its last field
+   * expires.
+   */
+  hashesWithFieldTtls: countsPerDatabaseSchema.default({}),
+  /** The replication offset of the source, in bytes. */
+  offset: z.number().nullable(),
+  replId: displayTextSchema.nullable(),
+  samples: z.array(sampledKeySchema),
+});
+export type ExpectedContents = z.infer<typeof ExpectedContents>;
+export type KeyCounts = Pick<ExpectedContents, "keys" | "expires" | "hashesWithFieldTtls">;
+
+/** Returns, per database, an upper bound for the keys that can disappear through a key TTL or through field TTLs. */
+export function countVolatileKeys({ keys, expires, hashesWithFieldTtls }: KeyCounts): Record<string, number> {
+  return Object.fromEntries(
+    Object.entries(keys).map(([db, total]) => [
+      db,
+      Math.min(total, (expires[db] ?? 0) + (hashesWithFieldTtls[db] ?? 0)),
+    ]),
+  );
+}
+
+/** The result of loading the backup into a scratch server. */
+const BackupVerification = z.object({
+  ok: z.boolean(),
+  /** When the verification ran (ISO 8601, UTC). */
+  at: displayTextSchema,
+  /** The mismatches that were found; empty if verification passed. */
+  problems: z.array(displayTextSchema),
+  keys: countsPerDatabaseSchema,
+  /**
+   * The number of sampled keys that were compared. Excludes expired keys, hashes with expired fields and
+   * unknown types.
+   */
+  samples: z.number(),
+  /** A digest of all keys without a key TTL or field TTL; null if only samples were read. */
+  digest: z.string().nullable(),
+  ms: z.number(),
+});
+export type BackupVerification = z.infer<typeof BackupVerification>;
+
+const MANIFEST_SCHEMA_VERSION = 2;
+
+/**
+ * The contents of `dump-YYYYMMDD-HHMMSS.json`, which is stored next to the data file. Within a schema
+ * version, fields are added but never renamed.
+ */
+const manifestFieldsSchema = z.object({
+  schema: z.literal(MANIFEST_SCHEMA_VERSION),
+  /** `dump-YYYYMMDD-HHMMSS`, in the local time of the host that created the backup. */
+  id: z.string().regex(/^dump-[\w-]+$/),
+  /**
+   * The name of the data file in the same store: `ID.rdb`, plus `.gz` if compressed and `.age` if encrypted.
+   */
+  file: z.string(),
+  cluster: z.string().regex(CLUSTER_NAME_PATTERN),
+  /** The cluster that created the backup; null for backups from versions that did not record it. */
+  origin: BackupOrigin.nullable().default(null),
+  /** The time of the snapshot (ISO 8601, UTC). */
+  time: z
+    .string()
+    .refine((text) => !Number.isNaN(Date.parse(text)), "its manifest is damaged: it has no time")
+    // Normalize the format, because backups are sorted by this string.
+    .transform((text) => new Date(text).toISOString()),
+  /** The size of the stored file, after compression and encryption. */
+  bytes: countSchema,
+  sha256: displayTextSchema,
+  compression: z.enum(BACKUP_COMPRESSIONS),
+  encryption: z.literal("age").nullable(),
+  /** The size and checksum of the RDB file before compression and encryption. */
+  rdb: z.object({ bytes: countSchema, sha256: z.string() }),
+  redisVersion: displayTextSchema.nullable(),
+  /** The source's memory usage in bytes, which is about what a server needs to load the backup. */
+  memoryBytes: countSchema,
+  /** The source's `databases` setting. */
+  databases: z.number().int().min(1).max(MAX_DATABASES),
+  /** The highest config epoch that the Sentinels reported. */
+  epoch: z.number().nullable(),
+  source: z.object({
+    node: displayTextSchema,
+    host: displayTextSchema,
+    port: z.number(),
+    role: z.enum(["master", "replica"]),
+    lagBytes: z.number().nullable(),
+  }),
+  expected: ExpectedContents,
+  /**
+   * When most of this backup's keys were found missing from the cluster, and how many keys were left. Pins
+   * the backup until it is released.
+   */
+  fall: z.object({ time: displayTextSchema, keys: z.number() }).nullable().default(null),
+  /** True if an operator has allowed pruning of this backup despite a key-count drop. */
+  released: z.boolean().default(false),
+  /** The verification result; null if the backup has not been verified. */
+  verified: BackupVerification.nullable(),
+  durationsMs: z.object({ snapshot: z.number(), store: z.number(), verify: z.number(), total: z.number() }),
+});
+/** Rejects a manifest that names another backup's data file, which would otherwise be deleted with it. */
+const backupManifestSchema = manifestFieldsSchema.refine(
+  ({ id, file }) =>
+    file.startsWith(`${id}.rdb`) && /^(?:\.gz)?(?:\.age)?$/.test(file.slice(`${id}.rdb`.length)),
+  "its manifest names a file that is not its own",
+);
+export type BackupManifest = z.infer<typeof backupManifestSchema>;
+
+/** Parses a backup manifest. Throws an error with the reason if the text is not a valid manifest. */
+export function parseBackupManifest(text: string): BackupManifest {
+  return parseVersionedManifest(backupManifestSchema, MANIFEST_SCHEMA_VERSION, text);
+}
+
+/**
+ * Parses and validates a manifest from a store that others may write to.
+ *
+ * @param supportedVersion the supported schema version; it increases when older versions of Vedette can no
+ *   longer read the format
+ * @throws Error with a user-facing reason if the manifest is invalid or has a newer schema version
+ */
+export function parseVersionedManifest<T>(
+  validator: z.ZodType<T>,
+  supportedVersion: number,
+  text: string,
+): T {
+  const json = tryParseJson(text); // null if the file is truncated or corrupt
+  const version: unknown = typeof json === "object" && json !== null ? Reflect.get(json, "schema") : null;
+  if (typeof version === "number" && version > supportedVersion)
+    throw new Error(`it is of a newer Vedette (form ${version}, and this one reads ${supportedVersion})`);
+  const { data, error } = validator.safeParse(json);
+  if (error === undefined) return data;
+  const [first] = error.issues;
+  throw new Error(first?.code === "custom" ? first.message : "its manifest is damaged");
+}
+
+/** Serializes a backup manifest as indented JSON. */
+export function serializeManifest(manifest: BackupManifest): string {
+  return `${JSON.stringify(manifest, null, 2)}\n`;
+}
+
+/**
+ * The maximum number of IDs to try for one second. More collisions suggest that an attacker is occupying the
+ * names.
+ */
+const MAX_ID_ATTEMPTS = 100;
+
+/**
+ * Formats an ID such as `dump-20261123-094512` in local time, with the suffix `-N` from the second attempt
+ * on.
+ *
+ * @throws VedetteError if `attempt` exceeds `MAX_ID_ATTEMPTS`
+ */
+export function formatTimestampedId(kind: string, time: number, attempt: number): string {
+  if (attempt > MAX_ID_ATTEMPTS)
+    throw new VedetteError(`naming a backup: ${MAX_ID_ATTEMPTS} names of that second are taken`, {
+      next: "see who else writes where the backups are",
+    });
+  const date = new Date(time);
+  const padTwoDigits = (value: number) => String(value).padStart(2, "0");
+  const day = `${date.getFullYear()}${padTwoDigits(date.getMonth() + 1)}${padTwoDigits(date.getDate())}`;
+  const clock = `${padTwoDigits(date.getHours())}${padTwoDigits(date.getMinutes())}${padTwoDigits(date.getSeconds())}`;
+  return `${kind}-${day}-${clock}${attempt === 1 ? "" : `-${attempt}`}`;
+}
+
+/** Returns the total of the per-database key counts. */
+export function sumKeyCounts(keys: Record<string, number>): number {
+  return Object.values(keys).reduce((sum, count) => sum + count, 0);
+}
+
+/** Formats the total key count of all databases as `1 key` or `5 keys`. */
+export function formatTotalKeys(keys: Record<string, number>): string {
+  const total = sumKeyCounts(keys);
+  return total === 1 ? "1 key" : `${total} keys`;
+}
+
+/** Returns true if the backup has passed verification. */
+export function hasPassedVerification({ verified }: Pick<BackupManifest, "verified">): boolean {
+  return verified?.ok === true;
+}
+
+/** Returns true if the backup has failed verification. An unverified backup has neither passed nor failed. */
+export function hasFailedVerification({ verified }: Pick<BackupManifest, "verified">): boolean {
+  return verified?.ok === false;
+}
+
+/**
+ * Creates a failed verification result for a defect that was found before a server loaded the backup.
+ *
+ * @param startedAt the start of the verification on the monotonic clock, in ms
+ */
+export function createFailedVerification(
+  clock: Clock,
+  startedAt: number,
+  problem: string,
+): BackupVerification {
+  const at = new Date(clock.now()).toISOString();
+  const ms = Math.round(clock.monotonic() - startedAt);
+  return { ok: false, at, problems: [problem], keys: {}, samples: 0, digest: null, ms };
+}
+
+/** Returns the JSON output that lists the backups in a store. */
+export function toBackupListJson(backups: readonly BackupManifest[], location: string) {
+  return {
+    schema: 1,
+    backups: backups.map(({ id, time, cluster, bytes, expected, verified, encryption }) => ({
+      id,
+      time,
+      cluster,
+      bytes,
+      keys: sumKeyCounts(expected.keys),
+      verified: verified === null ? null : verified.ok,
+      problems: verified?.problems ?? [],
+      encrypted: encryption !== null,
+      target: location,
+    })),
+  };
+}

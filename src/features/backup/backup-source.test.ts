@@ -1,0 +1,72 @@
+import { describe, expect, it } from "vitest";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../../test/support/cluster-builder.ts";
+import { getRequestedBackupSource, chooseBackupSource } from "./backup-source.ts";
+
+describe("backup source selection", () => {
+  it("chooses the connected replica with the least lag", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { lagBytes: 50 })
+      .replica("redis-slave-2", { lagBytes: 7 })
+      .replica("redis-slave-3", { lagBytes: 0, link: "down" })
+      .replica("redis-slave-4", { lagBytes: null })
+      .sentinels(3);
+    expect(chooseBackupSource(fixture.snapshot)).toMatchObject({
+      node: "redis-slave-2",
+      role: "replica",
+      lagBytes: 7,
+    });
+  });
+
+  it("prefers a replica with unknown lag to the master", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { lagBytes: null })
+      .sentinels(3);
+    expect(chooseBackupSource(fixture.snapshot)?.node).toBe("redis-slave-1");
+  });
+
+  it("chooses the master and gives the reason when no replica is connected", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { link: "sync" })
+      .sentinels(3);
+    expect(chooseBackupSource(fixture.snapshot)).toMatchObject({
+      node: "redis-master",
+      role: "master",
+      reason: "the master, since no replica has a link to it",
+    });
+  });
+
+  it("uses the requested node unless its replication link is down", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master")
+      .replica("redis-slave-1", { lagBytes: 9 })
+      .replica("redis-slave-2", { link: "down" })
+      .sentinels(3);
+    expect(getRequestedBackupSource(fixture.snapshot, "redis-master")).toMatchObject({
+      role: "master",
+      reason: "asked for",
+    });
+    expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-1")).toMatchObject({
+      role: "replica",
+      lagBytes: 9,
+    });
+    expect(getRequestedBackupSource(fixture.snapshot, "redis-slave-2")).toBeNull();
+  });
+
+  it("returns null only when neither a replica nor the master is available", () => {
+    const fixture = createClusterBuilder()
+      .master("redis-master", createUnreachableStatus("down"))
+      .down("redis-slave-1")
+      .sentinels(3);
+    expect(chooseBackupSource(fixture.snapshot)).toBeNull();
+    expect(chooseBackupSource(buildDefaultCluster().reportedMaster(null).down("x").snapshot)?.role).toBe(
+      "replica",
+    );
+  });
+});

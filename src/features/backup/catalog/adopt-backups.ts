@@ -1,0 +1,57 @@
+import { UsageError } from "../../../base/errors.ts";
+import { ADOPTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { readChainCatalog, summarizeChain as keptOfChain } from "../archive/chain-store.ts";
+import { readBackupCatalog, summarizeBackup, type BackupRepository } from "./backup-catalog.ts";
+import { groupByOrigin, toForeignBackupsJson, type ForeignBackupGroup } from "./backup-ownership.ts";
+
+interface AdoptBackupsRequest extends BackupRepository {
+  /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */
+  name: string;
+}
+
+/**
+ * Implements `vedette backup adopt`: makes this cluster the owner of the backups and archive of a lost
+ * cluster that it replaces.
+ */
+export const adoptBackupsOperation: Operation<
+  AdoptBackupsRequest,
+  { group: ForeignBackupGroup },
+  { group: ForeignBackupGroup }
+> = {
+  propose: async ({ topology }, { store, owner, name }) => {
+    const [{ others }, chains] = [
+      await readBackupCatalog(store, owner),
+      await readChainCatalog(store, owner),
+    ];
+    const groups = groupByOrigin([...others.map(summarizeBackup), ...chains.others.map(keptOfChain)]);
+    const text = `Are these ${topology.name}'s own from now on, to be listed, restored and deleted as such?`;
+    return {
+      plan: { group: selectForeignGroup(groups, name, store.location) },
+      question: { text, answer: "yes" },
+    };
+  },
+  run: async ({ runtime, clock }, _, { group }) => {
+    const adoption = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
+    await runtime.store.update(ADOPTED_ORIGINS_RECORD, (before) => [...(before ?? []), adoption]);
+    return { group };
+  },
+  toJson: ({ group }) => ({ adopted: toForeignBackupsJson([group]) }),
+};
+
+function selectForeignGroup(
+  groups: readonly ForeignBackupGroup[],
+  name: string,
+  location: string,
+): ForeignBackupGroup {
+  const exact = groups.find((group) => group.name === name);
+  const [only, ...more] = exact === undefined ? groups.filter(({ cluster }) => cluster === name) : [exact];
+  if (only !== undefined && more.length === 0) return only;
+  const names = (only === undefined ? groups : [only, ...more]).map((group) => group.name).join(", ");
+  throw new UsageError(
+    only === undefined
+      ? `adopting ${name}: ${location} has nothing of another cluster called so`
+      : `adopting ${name}: ${more.length + 1} clusters of that name have left something in ${location}`,
+    { next: names === "" ? "vedette backup list has all that is there" : `name one of ${names}` },
+  );
+}

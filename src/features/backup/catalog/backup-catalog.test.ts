@@ -1,0 +1,267 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { VedetteError } from "../../../base/errors.ts";
+import type { BackupOrigin } from "../../../state/backup-origin.ts";
+import type { Runtime } from "../../../runtimes/runtime.ts";
+import { NO_SECRETS } from "../../../runtimes/credentials.ts";
+import { createContext } from "../../../engine/context.ts";
+import type { BackupManifest } from "../backup-manifest.ts";
+import { DirectoryStore } from "../store/directory-store.ts";
+import { resolveLatestBackup } from "../restore/latest-backup.ts";
+import {
+  readBackupCatalog,
+  findBackup,
+  includeHiddenBackup,
+  summarizeBackup,
+  assertNoForeignBackups,
+} from "./backup-catalog.ts";
+import {
+  isOwnedBy,
+  groupByOrigin,
+  selectRestoreCandidates,
+  loadBackupOwner,
+  type BackupOwner,
+} from "./backup-ownership.ts";
+import { createMemoryStore } from "../../../../test/support/memory-store.ts";
+
+const options = { cluster: "mymaster", signal: new AbortController().signal };
+const createOrigin = (id: string): BackupOrigin => ({
+  id: `${id}-0000`,
+  host: "db-1",
+  directory: `/srv/${id}`,
+});
+const createOwner = (change: Partial<BackupOwner> = {}): BackupOwner => ({
+  cluster: "mymaster",
+  origin: { ...createOrigin("aaaaaaaa"), hasOwnHistory: true },
+  adopted: [],
+  isInHistory: () => false,
+  now: Date.parse("2027-02-01"),
+  ...change,
+});
+const createOwnBackup = (id: string, change: Partial<BackupManifest> = {}) =>
+  createManifestFixture(id, { origin: createOrigin("aaaaaaaa"), ...change });
+
+describe("backup catalog", () => {
+  let dir = "";
+  let store: DirectoryStore;
+  beforeEach(async () => {
+    dir = mkdtempSync(join(tmpdir(), "vedette-backup-"));
+    store = new DirectoryStore(dir);
+  });
+  afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+  async function storeBackups(...manifests: BackupManifest[]): Promise<void> {
+    for (const manifest of manifests) {
+      await store.replace(`${manifest.id}.json`, JSON.stringify(manifest));
+      await store.create(manifest.file, Readable.from([Buffer.alloc(manifest.bytes)]), options);
+    }
+  }
+
+  it("lists complete backups newest first, and reports unreadable and orphaned files", async () => {
+    const older = createOwnBackup("dump-1", { bytes: 1 });
+    const newer = createOwnBackup("dump-2", { time: "2026-01-03T03:04:05.000Z", verified: null, bytes: 1 });
+    const other = createManifestFixture("dump-3", { cluster: "other", bytes: 1 });
+    await storeBackups(older, newer, other);
+    await store.replace("dump-4.json", JSON.stringify(createOwnBackup("dump-4")));
+    await store.create("dump-9.rdb", Readable.from([Buffer.from("x")]), options);
+    await store.replace("dump-8.json", "{ half");
+    await store.replace("dump-copy.json", JSON.stringify(older));
+    expect(await readBackupCatalog(store, createOwner())).toEqual({
+      backups: [newer, older],
+      others: [other],
+      unreadable: [{ id: "dump-8", reason: "its manifest is damaged" }],
+      orphanedFiles: ["dump-9.rdb", "dump-copy.json"],
+      hidden: new Set(),
+    });
+    expect((await findBackup({ store, owner: createOwner() }, "latest", "x")).id).toBe("dump-1");
+    await store.replace("dump-1.rdb", "cut");
+    const [, truncated] = (await readBackupCatalog(store, createOwner())).backups;
+    expect(truncated?.verified).toMatchObject({ ok: false, problems: ["its file has 3 bytes, and had 1"] });
+    await expect(findBackup({ store, owner: createOwner() }, "dump-7", "restoring")).rejects.toThrow(
+      /restoring: .* has none called dump-7/,
+    );
+    expect(await readBackupCatalog(new DirectoryStore(join(dir, "none")), createOwner())).toEqual({
+      backups: [],
+      others: [],
+      unreadable: [],
+      orphanedFiles: [],
+      hidden: new Set(),
+    });
+  });
+
+  it("finds visible backups when the store refuses to list hidden versions", async () => {
+    await storeBackups(createOwnBackup("dump-1"));
+    const denyingStore = Object.assign(Object.create(store) as DirectoryStore, {
+      includeHidden: () => Promise.reject(new VedetteError("listing object versions: AccessDenied")),
+    });
+    const warnings: string[] = [];
+    const repository = await includeHiddenBackup(
+      { store: denyingStore, owner: createOwner() },
+      "latest",
+      (line) => warnings.push(line),
+    );
+    expect((await findBackup(repository, "latest", "restoring")).id).toBe("dump-1");
+    expect(warnings).toEqual([expect.stringContaining("s3:ListBucketVersions")]);
+  });
+
+  it("names a newer backup that latest skips because it failed verification", async () => {
+    const { verified } = createOwnBackup("dump-2");
+    await storeBackups(
+      createOwnBackup("dump-1"),
+      createOwnBackup("dump-2", {
+        time: "2026-01-02T04:00:00.000Z",
+        verified: verified && { ...verified, ok: false },
+      }),
+    );
+    expect(await resolveLatestBackup({ store, owner: createOwner() })).toMatchObject({
+      id: "dump-1",
+      notices: [expect.stringContaining("vedette restore dump-2 verifies it again")],
+    });
+  });
+
+  it("never treats a backup with a future timestamp as the newest", async () => {
+    await storeBackups(
+      createOwnBackup("dump-1"),
+      createOwnBackup("dump-2", { time: "2099-01-01T00:00:00.000Z" }),
+    );
+    expect((await readBackupCatalog(store, createOwner())).backups.map(({ id }) => id)).toEqual([
+      "dump-1",
+      "dump-2",
+    ]);
+    expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
+    // A clock skew of seconds between hosts is tolerated, but the local clock may also be wrong by years.
+    const early = createOwner({ now: Date.parse("2026-01-02T03:03:35Z") });
+    expect((await findBackup({ store, owner: early }, "latest", "restoring")).id).toBe("dump-1");
+    await expect(
+      findBackup({ store, owner: createOwner({ now: 0 }) }, "latest", "restoring"),
+    ).rejects.toMatchObject({
+      message: expect.stringContaining("dump-2 says that it was made at 2099-01-01T00:00:00.000Z"),
+      next: expect.stringContaining("clock"),
+    });
+    expect((await findBackup({ store, owner: createOwner() }, "dump-2", "restoring")).id).toBe("dump-2");
+  });
+
+  it("reports unreadable backups with the reason and still lists the others", async () => {
+    await storeBackups(createOwnBackup("dump-1"), createOwnBackup("dump-2"), createOwnBackup("dump-3"));
+    await store.replace("dump-4.json", JSON.stringify({ ...createOwnBackup("dump-4"), schema: 3 }));
+    const reason = "S3 says InvalidObjectState";
+    const read = (name: string) =>
+      name === "dump-3.json"
+        ? Promise.reject(new VedetteError(`reading ${name} (${store.location}): ${reason}`))
+        : DirectoryStore.prototype.read.call(store, name);
+    const archived = Object.assign(Object.create(store) as DirectoryStore, { read });
+    const { backups, unreadable, orphanedFiles } = await readBackupCatalog(archived, createOwner());
+    expect(backups.map(({ id }) => id)).toEqual(["dump-2", "dump-1"]);
+    expect([unreadable, orphanedFiles]).toEqual([
+      [
+        { id: "dump-4", reason: "it is of a newer Vedette (form 3, and this one reads 2)" },
+        { id: "dump-3", reason },
+      ],
+      [],
+    ]);
+    expect((await findBackup({ store: archived, owner: createOwner() }, "latest", "restoring")).id).toBe(
+      "dump-2",
+    );
+    await expect(
+      findBackup({ store: archived, owner: createOwner() }, "dump-3", "restoring"),
+    ).rejects.toThrow(/dump-3 is in .* and cannot be read: S3 says/);
+    const unreachable = Object.assign(Object.create(store) as DirectoryStore, {
+      read: () =>
+        Promise.reject(
+          new VedetteError("reading", { cause: Object.assign(new Error(), { code: "ETIMEDOUT" }) }),
+        ),
+    });
+    await expect(readBackupCatalog(unreachable, createOwner())).rejects.toThrow("reading");
+  });
+
+  it("advises naming the newest backup by ID if none has passed verification", async () => {
+    await storeBackups(createOwnBackup("dump-1", { verified: null }));
+    await expect(findBackup({ store, owner: createOwner() }, "latest", "restoring")).rejects.toMatchObject({
+      next: expect.stringMatching(/dump-1, which has not passed verification.*by its ID/),
+    });
+  });
+
+  it("separates the backups of two clusters with the same name, but finds either by ID", async () => {
+    const foreign = createManifestFixture("dump-2", {
+      origin: createOrigin("bbbbbbbb"),
+      time: "2027-01-01T00:00:00Z",
+    });
+    await storeBackups(foreign);
+    await expect(findBackup({ store, owner: createOwner() }, "latest", "restoring")).rejects.toMatchObject({
+      message: expect.stringMatching(
+        /no good one of mymaster's own.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
+      ),
+      next: expect.stringMatching(/vedette restore dump-2 .*vedette backup adopt mymaster-bbbbbbbb/),
+    });
+    await storeBackups(createOwnBackup("dump-1"));
+    expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
+    expect((await findBackup({ store, owner: createOwner() }, "dump-2", "restoring")).id).toBe("dump-2");
+    expect(() =>
+      assertNoForeignBackups(createOwner(), [createOwnBackup("dump-1"), foreign], "deleting"),
+    ).toThrow(/dump-2 is of another cluster/);
+    const adopted = createOwner({ adopted: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
+    expect((await findBackup({ store, owner: adopted }, "latest", "restoring")).id).toBe("dump-2");
+    assertNoForeignBackups(adopted, [foreign], "deleting");
+  });
+});
+
+describe("backup without an origin", () => {
+  const old = summarizeBackup(createManifestFixture("dump-1"));
+
+  it("belongs to a cluster only if its history records the backup or an operator has adopted it", () => {
+    const adoption = { cluster: "mymaster", id: null, at: old.time };
+    expect(isOwnedBy(createOwner(), old)).toBe(false);
+    expect(isOwnedBy(createOwner({ isInHistory: ({ id }) => id === "dump-1" }), old)).toBe(true);
+    expect(isOwnedBy(createOwner({ adopted: [adoption] }), old)).toBe(true);
+    expect(isOwnedBy(createOwner({ adopted: [adoption] }), { ...old, time: old.time + 1 })).toBe(false);
+    expect(isOwnedBy(createOwner({ adopted: [adoption] }), { ...old, cluster: "other" })).toBe(false);
+  });
+
+  it("matches the history by ID and size, except in a copy of the cluster's directory", async () => {
+    const { topology } = buildDefaultCluster();
+    const cause = `${old.id} to /srv/backups: 1 keys, ${old.bytes} bytes, verified`;
+    const store = createMemoryStore();
+    await store.appendEvent({ time: 1, kind: "backup", cause, by: "vedette backup" });
+    const loadOwner = async (hasOwnHistory: boolean) => {
+      const runtime = { getOrigin: async () => ({ ...createOrigin("a"), hasOwnHistory }), store };
+      return loadBackupOwner(createContext(topology, runtime as unknown as Runtime, NO_SECRETS));
+    };
+    expect(isOwnedBy(await loadOwner(true), old)).toBe(true);
+    expect(isOwnedBy(await loadOwner(true), { ...old, bytes: old.bytes + 1 })).toBe(false);
+    expect(isOwnedBy(await loadOwner(false), old)).toBe(false);
+  });
+
+  it("can be deleted by its ID", () =>
+    assertNoForeignBackups(createOwner(), [createManifestFixture("dump-1")], "deleting"));
+});
+
+it("offers a cluster that never ran the backups of the only other cluster with its name", () => {
+  const fresh = createOwner({ origin: null });
+  const [a, b] = [
+    createManifestFixture("dump-1", { origin: createOrigin("b") }),
+    createManifestFixture("dump-2"),
+  ];
+  const c = createManifestFixture("dump-3", { origin: createOrigin("c") });
+  expect(selectRestoreCandidates(createOwner(), [], [a])).toEqual([]);
+  expect(selectRestoreCandidates(fresh, [], [a, b])).toEqual([a]);
+  expect(
+    selectRestoreCandidates(fresh, [], [b, createManifestFixture("dump-4", { cluster: "other" })]),
+  ).toEqual([b]);
+  expect(selectRestoreCandidates(fresh, [], [a, b, c])).toEqual([]);
+});
+
+it("groups the backups of other clusters by origin", () => {
+  const [a, b] = ["dump-1", "dump-2"].map((id) =>
+    summarizeBackup(createManifestFixture(id, { origin: createOrigin("b") })),
+  );
+  const old = summarizeBackup(createManifestFixture("dump-0", { time: "2025-01-01T00:00:00.000Z" }));
+  expect(a && b && groupByOrigin([old, a, { ...b, time: b.time + 1 }])).toMatchObject([
+    { name: "mymaster-b-0000", count: 2, bytes: 6, newest: { id: "dump-2" } },
+    { name: "mymaster-unknown", origin: null, count: 1 },
+  ]);
+});

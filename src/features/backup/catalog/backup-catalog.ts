@@ -1,0 +1,223 @@
+import { VedetteError } from "../../../base/errors.ts";
+import { hasPassedVerification, parseBackupManifest, type BackupManifest } from "../backup-manifest.ts";
+import { MAX_MANIFEST_BYTES, tryIncludeHidden, type BackupStore } from "../store/backup-store.ts";
+import { isFutureTimestamp } from "./future-timestamp.ts";
+import { readManifests, type UnreadableManifest } from "./read-manifests.ts";
+import {
+  isOwnedBy,
+  groupByOrigin,
+  selectRestoreCandidates,
+  formatOriginName,
+  describeForeignOrigin,
+  type StoredItemSummary,
+  type BackupOwner,
+} from "./backup-ownership.ts";
+
+export interface BackupCatalog {
+  /** This cluster's backups, newest first. Backups with a future timestamp come last. */
+  backups: BackupManifest[];
+  /** Backups that belong to other clusters or have an unknown owner, in the same order. */
+  others: BackupManifest[];
+  /** Backups whose manifest cannot be read, so their owner is unknown. */
+  unreadable: UnreadableManifest[];
+  /** Names of files that belong to no backup, such as a data file without a manifest. */
+  orphanedFiles: string[];
+  /**
+   * IDs of the backups whose manifest or data is behind a delete marker. Empty unless the store is from
+   * `includeHidden`.
+   */
+  hidden: Set<string>;
+}
+
+/** A backup store together with the identity of the cluster that accesses it. */
+export interface BackupRepository {
+  store: BackupStore;
+  owner: BackupOwner;
+}
+
+/**
+ * Reads all backup manifests in a store and groups them by ownership. A backup is listed only if both its
+ * manifest and its data file exist.
+ */
+export async function readBackupCatalog(store: BackupStore, owner: BackupOwner): Promise<BackupCatalog> {
+  const files = await store.list();
+  const sizes = new Map(files.map(({ name, bytes }) => [name, bytes]));
+  const kind = { name: "dump", maxBytes: MAX_MANIFEST_BYTES, parse: parseBackupManifest };
+  const { found, unreadable } = await readManifests(store, files, kind);
+  const complete = found.flatMap((manifest) => {
+    const bytes = sizes.get(manifest.file);
+    return bytes === undefined ? [] : [withSizeCheck(manifest, bytes)];
+  });
+  const used = new Set(found.flatMap(({ id, file }) => [`${id}.json`, file]));
+  const isUsed = (name: string) => used.has(name) || unreadable.some(({ id }) => name.startsWith(`${id}.`));
+  const hiddenFiles = new Set(files.flatMap(({ name, isHidden }) => (isHidden ? [name] : [])));
+  const hidden = new Set(
+    complete
+      .filter(({ id, file }) => hiddenFiles.has(`${id}.json`) || hiddenFiles.has(file))
+      .map(({ id }) => id),
+  );
+  const strays = files
+    .map(({ name }) => name)
+    .filter((name) => name.startsWith("dump-") && !hiddenFiles.has(name) && !isUsed(name));
+  const futureDated = new Set(complete.filter((backup) => isFutureBackup(owner, backup)));
+  const newestFirst = complete.toSorted(
+    (a, b) =>
+      Number(futureDated.has(a)) - Number(futureDated.has(b)) ||
+      b.time.localeCompare(a.time) ||
+      b.id.localeCompare(a.id),
+  );
+  const own = new Set(newestFirst.filter((backup) => isOwnedBy(owner, summarizeBackup(backup))));
+  return {
+    backups: [...own],
+    others: newestFirst.filter((backup) => !own.has(backup)),
+    unreadable,
+    orphanedFiles: strays,
+    hidden,
+  };
+}
+
+/** Returns true if the backup's timestamp is in the future. Such a backup is never treated as the newest. */
+export function isFutureBackup({ now }: Pick<BackupOwner, "now">, { time }: BackupManifest): boolean {
+  return isFutureTimestamp(Date.parse(time), now);
+}
+
+/**
+ * Marks a backup as failed if its file size differs from the manifest: the file was truncated or overwritten
+ * after verification.
+ */
+function withSizeCheck(manifest: BackupManifest, bytes: number): BackupManifest {
+  if (bytes === manifest.bytes) return manifest;
+  const emptyResult = { at: manifest.time, keys: {}, samples: 0, digest: null, ms: 0 };
+  const problem = `its file has ${bytes} bytes, and had ${manifest.bytes}`;
+  const problems = [...(manifest.verified?.problems ?? []), problem];
+  return { ...manifest, verified: { ...emptyResult, ...manifest.verified, ok: false, problems } };
+}
+
+/** Returns the summary of a backup that is used to determine its owner. */
+export function summarizeBackup({ id, cluster, origin, time, bytes }: BackupManifest): StoredItemSummary {
+  return { id, cluster, origin, time: Date.parse(time), bytes };
+}
+
+/**
+ * Returns a view of the repository that includes the hidden files that the backup `id` (or `latest`) may
+ * need.
+ */
+export async function includeHiddenBackup(
+  { store, owner }: BackupRepository,
+  id: string,
+  report: (warning: string) => void,
+): Promise<BackupRepository> {
+  return { store: await tryIncludeHidden(store, id === "latest" ? "dump-" : `${id}.`, report), owner };
+}
+
+/** Reads the catalog and returns the backup with the given ID, or the `latest` one; see `selectBackup`. */
+export async function findBackup(
+  repository: BackupRepository,
+  id: string,
+  action: string,
+): Promise<BackupManifest> {
+  return selectBackup(repository, await readBackupCatalog(repository.store, repository.owner), id, action);
+}
+
+/**
+ * Selects a backup of any cluster by its ID, or this cluster's newest verified backup for `latest`. `latest`
+ * is a hidden backup only if no verified one is visible.
+ *
+ * @throws VedetteError if there is no such backup; the message describes the available ones
+ */
+export function selectBackup(
+  repository: BackupRepository,
+  catalog: BackupCatalog,
+  id: string,
+  action: string,
+): BackupManifest {
+  const { store, owner } = repository;
+  const { backups, others, unreadable, hidden } = catalog;
+  const verifiedBackups = selectRestoreCandidates(owner, backups, others).filter(
+    (backup) => hasPassedVerification(backup) && !isFutureBackup(owner, backup),
+  );
+  const found =
+    id === "latest"
+      ? (verifiedBackups.find((backup) => !hidden.has(backup.id)) ?? verifiedBackups[0])
+      : [...backups, ...others].find((backup) => backup.id === id);
+  if (found !== undefined) return found;
+  const unreadableMatch = unreadable.find((entry) => entry.id === id);
+  if (unreadableMatch !== undefined)
+    throw new VedetteError(
+      `${action}: ${id} is in ${store.location} and cannot be read: ${unreadableMatch.reason}`,
+      {
+        next: "vedette backup list has the others",
+      },
+    );
+  const what = id === "latest" ? "no good one" : `none called ${id}`;
+  const { detail, next } = describeAlternatives(owner, catalog);
+  throw new VedetteError(`${action}: ${store.location} has ${what} of ${owner.cluster}${detail}`, { next });
+}
+
+/**
+ * Selects backups by ID for modification or deletion, ignoring duplicate IDs. Throws if one belongs to
+ * another cluster.
+ */
+export function selectBackupsToModify(
+  repository: BackupRepository,
+  catalog: BackupCatalog,
+  ids: readonly string[],
+  action: string,
+): BackupManifest[] {
+  const chosen = [...new Set(ids)].map((id) => selectBackup(repository, catalog, id, action));
+  assertNoForeignBackups(repository.owner, chosen, action);
+  return chosen;
+}
+
+/**
+ * Throws if any of the backups records another cluster as its origin. A backup without an origin may be
+ * deleted by its ID.
+ */
+export function assertNoForeignBackups(
+  owner: BackupOwner,
+  backups: readonly BackupManifest[],
+  action: string,
+): void {
+  const foreign = backups.find(
+    (backup) => backup.origin !== null && !isOwnedBy(owner, summarizeBackup(backup)),
+  );
+  if (foreign?.origin == null) return;
+  const { id, origin } = foreign;
+  const name = formatOriginName(foreign);
+  throw new VedetteError(
+    `${action}: ${id} is of another cluster, ${name} in ${origin.directory} on ${origin.host}; nothing was done`,
+    { next: `do it there; or, if that cluster is gone for good, first vedette backup adopt ${name}` },
+  );
+}
+
+/** Describes which backups exist instead of the requested one, and how to use them. */
+function describeAlternatives(
+  owner: BackupOwner,
+  { backups, others, unreadable }: BackupCatalog,
+): { detail: string; next: string } {
+  const { cluster } = owner;
+  if (backups[0] !== undefined && isFutureBackup(owner, backups[0]))
+    return {
+      detail: `; ${backups[0].id} says that it was made at ${backups[0].time}, which is later than now`,
+      next: `set this machine's clock, if that is wrong; vedette restore ${backups[0].id} takes it all the same`,
+    };
+  if (backups[0] !== undefined) {
+    const caveat = hasPassedVerification(backups[0])
+      ? ""
+      : ", which has not passed verification: to use it, name it by its ID";
+    return { detail: "", next: `vedette backup list; the newest is ${backups[0].id}${caveat}` };
+  }
+  const [last, ...more] = groupByOrigin(
+    others.filter((backup) => backup.cluster === cluster).map(summarizeBackup),
+  );
+  if (last !== undefined)
+    return {
+      detail: `'s own; what is there is of ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and of ${more.length} more`}`,
+      next: `vedette restore ${last.newest.id} takes that one all the same; vedette backup adopt ${last.name}, if this cluster has taken the place of that one`,
+    };
+  if (unreadable[0] === undefined) return { detail: "", next: "vedette backup makes one" };
+  return {
+    detail: `; ${unreadable.length} cannot be read, ${unreadable[0].id} among them: ${unreadable[0].reason}`,
+    next: "vedette backup list has the reason of each",
+  };
+}

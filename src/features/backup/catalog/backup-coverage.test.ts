@@ -1,0 +1,84 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import type { HistoryEvent } from "../../../state/history-file.ts";
+import { parseBackupCoverage, findNewestLocalBackup } from "./backup-coverage.ts";
+import { findLastRestoreDrillTime } from "../../diagnostics/doctor/last-verified.ts";
+import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
+
+const HOUR_MS = 3_600_000;
+const formatHoursAgo = (hours: number) => new Date(FIXTURE_NOW - hours * HOUR_MS).toISOString();
+
+it("uses only verified backups and ignores future timestamps", () => {
+  const listed = {
+    schema: 1,
+    backups: [
+      { time: formatHoursAgo(-9), verified: true },
+      { time: formatHoursAgo(1), verified: null },
+      { time: formatHoursAgo(2), verified: true },
+      { time: formatHoursAgo(3), verified: false },
+      { time: formatHoursAgo(30), verified: true },
+    ],
+    archive: {
+      bytes: 9,
+      spans: [
+        { from: formatHoursAgo(20), until: formatHoursAgo(15) },
+        { from: formatHoursAgo(10), until: formatHoursAgo(0) },
+      ],
+    },
+    unreadable: [{ id: "dump-1", why: "it is damaged" }],
+  };
+  expect(parseBackupCoverage(JSON.stringify(listed), FIXTURE_NOW)).toEqual({
+    count: 5,
+    newestVerified: FIXTURE_NOW - 2 * HOUR_MS,
+    oldestVerified: FIXTURE_NOW - 30 * HOUR_MS,
+    recoveryWindow: { from: FIXTURE_NOW - 10 * HOUR_MS, until: FIXTURE_NOW },
+    unreadable: 1,
+  });
+  expect(() => parseBackupCoverage("{}", FIXTURE_NOW)).toThrow();
+});
+
+it("returns the time of the last restore drill that passed", () => {
+  const createDrillEvent = (time: number, cause: string): HistoryEvent => ({
+    time,
+    kind: "drill",
+    cause,
+    by: "x",
+  });
+  const history = [
+    createDrillEvent(1, "restore: passed, 0 lost"),
+    createDrillEvent(2, "restore: FAILED"),
+    createDrillEvent(3, "kill: passed"),
+  ];
+  expect(findLastRestoreDrillTime(history)).toBe(1);
+  expect(findLastRestoreDrillTime(history.slice(1))).toBeNull();
+});
+
+it("finds the newest backup despite foreign, damaged and special files in the directory", async () => {
+  const backupDir = mkdtempSync(join(tmpdir(), "vedette-newest-"));
+  onTestFinished(() => rmSync(backupDir, { recursive: true }));
+  const topology = { ...buildDefaultCluster().topology, backupDir };
+  const writeManifest = (id: string, time: string, change = {}) =>
+    writeFileSync(
+      join(backupDir, `${id}.json`),
+      JSON.stringify(createManifestFixture(id, { time, bytes: 7, ...change })),
+    );
+  writeManifest("dump-1", "2026-01-01T00:00:00.000Z");
+  writeManifest("dump-2", "2026-01-02T00:00:00.000Z", { cluster: "other" });
+  writeManifest("dump-3", "2099-01-02T00:00:00.000Z");
+  writeFileSync(join(backupDir, "dump-4.json"), "{");
+  symlinkSync(join(backupDir, "dump-3.json"), join(backupDir, "dump-5.json"));
+  // Opening this FIFO blocks until a writer appears, which would hang the supervisor.
+  execFileSync("mkfifo", [join(backupDir, "dump-6.json")]);
+  const now = Date.parse("2026-01-03T00:00:00Z");
+  expect(await findNewestLocalBackup(topology, [], now)).toEqual({
+    time: Date.parse("2026-01-01"),
+    bytes: 7,
+  });
+  expect(
+    await findNewestLocalBackup({ ...topology, backupDir: join(backupDir, "none") }, [], now),
+  ).toBeNull();
+});

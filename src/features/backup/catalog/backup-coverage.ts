@@ -1,0 +1,106 @@
+import { readdir } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import { isFutureTimestamp } from "./future-timestamp.ts";
+import type { Topology } from "../../../config/topology.ts";
+import { readRegularFile } from "../store/regular-file.ts";
+import { MAX_MANIFEST_BYTES } from "../store/backup-store.ts";
+import { fallbackOnErrorCode } from "../../../base/errors.ts";
+
+/** A summary of the available recovery points. Times are Unix time in ms. */
+export interface BackupCoverage {
+  count: number;
+  /** The times of the newest and oldest verified backups; null if there are none. */
+  newestVerified: number | null;
+  oldestVerified: number | null;
+  /** The most recent time range for point-in-time recovery; null without an archive. */
+  recoveryWindow: { from: number; until: number } | null;
+  unreadable: number;
+}
+
+const timestampSchema = z.string().transform((text) => Date.parse(text));
+/** The fields of `vedette backup list --json` that are needed here. */
+const backupListSchema = z.object({
+  backups: z.array(z.object({ time: timestampSchema, verified: z.boolean().nullable() })),
+  archive: z.object({ spans: z.array(z.object({ from: timestampSchema, until: timestampSchema })) }),
+  unreadable: z.array(z.unknown()),
+});
+
+/**
+ * Summarizes the available recovery points, ignoring timestamps in the future.
+ *
+ * @param listOutput the output of `vedette backup list --json`
+ */
+export function parseBackupCoverage(listOutput: string, now: number): BackupCoverage {
+  const { backups, archive, unreadable } = backupListSchema.parse(JSON.parse(listOutput));
+  const verifiedBackups = backups.filter(
+    ({ time, verified }) => verified === true && !isFutureTimestamp(time, now),
+  );
+  const times = verifiedBackups.map(({ time }) => time).toSorted((a, b) => a - b);
+  return {
+    count: backups.length,
+    newestVerified: times.at(-1) ?? null,
+    oldestVerified: times[0] ?? null,
+    recoveryWindow: archive.spans.findLast(({ until }) => !isFutureTimestamp(until, now)) ?? null,
+    unreadable: unreadable.length,
+  };
+}
+
+export interface NewestBackup {
+  /** When the backup started (Unix time in ms). */
+  time: number;
+  bytes: number;
+}
+
+/**
+ * The manifest fields that are needed to find the newest backup. Reading the backup itself requires the full
+ * schema.
+ */
+const minimalManifestSchema = z.object({
+  cluster: z.string(),
+  origin: z.object({ id: z.string() }).nullish(),
+  time: z.string(),
+  bytes: z.number(),
+  verified: z.object({ ok: z.boolean() }).nullish(),
+});
+
+/**
+ * The maximum number of manifests to read. Another user could fill the directory with manifests and stall the
+ * supervisor.
+ */
+const MAX_MANIFESTS_READ = 1_000;
+
+/**
+ * Returns the newest backup in the cluster's backup directory that has not failed verification, or null.
+ *
+ * A backup without an origin is matched by cluster name, which is safe because nothing is deleted here.
+ * @param ids the origin IDs that belong to this cluster
+ */
+export async function findNewestLocalBackup(
+  { name, backupDir }: Topology,
+  ids: readonly (string | null)[],
+  now: number,
+): Promise<NewestBackup | null> {
+  const isOwnBackup = ({ cluster, origin }: z.infer<typeof minimalManifestSchema>) =>
+    origin == null ? cluster === name : ids.includes(origin.id);
+  const names = await readdir(backupDir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // No backup has been created yet.
+  const newestFirst = names
+    .filter((fileName) => /^dump-.*\.json$/.test(fileName))
+    .toSorted()
+    .toReversed();
+  for (const file of newestFirst.slice(0, MAX_MANIFESTS_READ)) {
+    const manifest = await readManifest(join(backupDir, file));
+    if (manifest === null || !isOwnBackup(manifest) || manifest.verified?.ok === false) continue;
+    const time = Date.parse(manifest.time);
+    if (!isFutureTimestamp(time, now)) return { time, bytes: manifest.bytes };
+  }
+  return null;
+}
+
+async function readManifest(file: string): Promise<z.infer<typeof minimalManifestSchema> | null> {
+  try {
+    return minimalManifestSchema.parse(JSON.parse(await readRegularFile(file, MAX_MANIFEST_BYTES)));
+  } catch {
+    return null; // deleted since it was listed, or not a valid manifest
+  }
+}

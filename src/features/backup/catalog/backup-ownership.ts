@@ -1,0 +1,141 @@
+import type { AdoptedOrigin, BackupOrigin, ClusterOrigin } from "../../../state/backup-origin.ts";
+import type { Context } from "../../../engine/context.ts";
+import { ADOPTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+
+/** Identifies the cluster that created an item in a backup store. */
+interface OriginLabel {
+  cluster: string;
+  origin: BackupOrigin | null;
+}
+
+/** The fields of a backup or archive chain that determine its owner. */
+export interface StoredItemSummary extends OriginLabel {
+  id: string;
+  /** Unix time in ms. */
+  time: number;
+  bytes: number;
+}
+
+/**
+ * The identity of a cluster that accesses a backup store. Other clusters, even with the same name, may share
+ * the store.
+ */
+export interface BackupOwner {
+  cluster: string;
+  /** The cluster's identity; null if it has never been started and so has created no backups. */
+  origin: ClusterOrigin | null;
+  adopted: readonly AdoptedOrigin[];
+  /**
+   * Returns true if the cluster's own history records that it created the backup. Unlike a manifest, the
+   * history cannot be forged with write access to the store.
+   */
+  isInHistory: (item: Pick<StoredItemSummary, "id" | "bytes">) => boolean;
+  /** The time of the access (Unix time in ms). */
+  now: number;
+}
+
+/**
+ * Loads the cluster's identity, adopted origins and backup history, which determine the backups that it owns.
+ */
+export async function loadBackupOwner({ topology, runtime, clock }: Context): Promise<BackupOwner> {
+  const [origin, adopted] = [
+    await runtime.getOrigin(),
+    (await runtime.store.read(ADOPTED_ORIGINS_RECORD)) ?? [],
+  ];
+  const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
+  const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
+  const isInHistory: BackupOwner["isInHistory"] = ({ id, bytes }) => createdBackups.has(`${id} ${bytes}`);
+  return { cluster: topology.name, origin, adopted, isInHistory, now: clock.now() };
+}
+
+/**
+ * Returns the origin that the cluster writes into its backups and chains, or null if it has no identity yet.
+ */
+export async function getClusterOrigin({ runtime }: Context): Promise<BackupOrigin | null> {
+  const origin = await runtime.getOrigin();
+  return origin === null ? null : { id: origin.id, host: origin.host, directory: origin.directory };
+}
+
+/**
+ * Returns the ID and size of the backup that a history entry describes. The ID alone is ambiguous, because
+ * two clusters with the same schedule create backups in the same second.
+ */
+function parseBackupIdAndSize(cause: string): string {
+  const [, id = "", bytes = ""] = /^(dump-\S+) to .*: \d+ keys, (\d+) bytes,/.exec(cause) ?? [];
+  return `${id} ${bytes}`;
+}
+
+/** Returns true if the owner has created or adopted the backup or chain. */
+export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean {
+  const { cluster, origin, time } = item;
+  if (origin !== null)
+    return origin.id === owner.origin?.id || owner.adopted.some(({ id }) => id === origin.id);
+  const isAdopted = owner.adopted.some(
+    ({ id, at, ...adoption }) => id === null && adoption.cluster === cluster && time <= at,
+  );
+  return isAdopted || (cluster === owner.cluster && owner.isInHistory(item));
+}
+
+/**
+ * Returns a display name for the cluster that created an item. It includes a prefix of the origin ID, which
+ * distinguishes clusters with the same name.
+ */
+export function formatOriginName({ cluster, origin }: OriginLabel): string {
+  return `${cluster}-${origin === null ? "unknown" : origin.id.slice(0, 8)}`;
+}
+
+/**
+ * Returns the backups or chains from which the latest one is chosen, normally the owner's own.
+ *
+ * A cluster that has never been started may be replacing a lost one on a new host. It gets the items of the
+ * other cluster with its name, if there is exactly one.
+ */
+export function selectRestoreCandidates<T extends OriginLabel>(
+  owner: BackupOwner,
+  own: readonly T[],
+  others: readonly T[],
+): readonly T[] {
+  if (own.length > 0 || owner.origin !== null) return own;
+  const sameName = others.filter(({ cluster }) => cluster === owner.cluster);
+  const withOrigin = sameName.filter(({ origin }) => origin !== null);
+  if (withOrigin.length === 0) return sameName;
+  return new Set(withOrigin.map(formatOriginName)).size === 1 ? withOrigin : [];
+}
+
+/** A summary of the backups and chains that one other cluster has in a store. */
+export interface ForeignBackupGroup extends OriginLabel {
+  /** The display name from `formatOriginName`. */
+  name: string;
+  count: number;
+  bytes: number;
+  newest: { id: string; time: number };
+}
+
+/** Formats another cluster's origin as `NAME (in DIRECTORY on HOST)`. */
+export function describeForeignOrigin({ name, origin }: ForeignBackupGroup): string {
+  return origin === null ? name : `${name} (in ${origin.directory} on ${origin.host})`;
+}
+
+/** Groups backups and chains by the cluster that created them. The group with the newest item comes first. */
+export function groupByOrigin(items: readonly StoredItemSummary[]): ForeignBackupGroup[] {
+  const groups = new Map<string, ForeignBackupGroup>();
+  for (const { id, time, bytes, cluster, origin } of items.toSorted((a, b) => b.time - a.time)) {
+    const name = formatOriginName({ cluster, origin });
+    const group = groups.get(name) ?? { name, cluster, origin, count: 0, bytes: 0, newest: { id, time } };
+    groups.set(name, { ...group, count: group.count + 1, bytes: group.bytes + bytes });
+  }
+  return [...groups.values()];
+}
+
+/** Returns the JSON output that summarizes the backups of other clusters. */
+export function toForeignBackupsJson(groups: readonly ForeignBackupGroup[]) {
+  return groups.map(({ name, cluster, origin, count, bytes, newest }) => ({
+    name,
+    cluster,
+    host: origin?.host ?? null,
+    directory: origin?.directory ?? null,
+    count,
+    bytes,
+    newest: { id: newest.id, time: new Date(newest.time).toISOString() },
+  }));
+}

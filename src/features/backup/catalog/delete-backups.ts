@@ -1,0 +1,140 @@
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { appendHistory, type Context } from "../../../engine/context.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import {
+  toBackupListJson,
+  hasPassedVerification,
+  serializeManifest,
+  type BackupManifest,
+} from "../backup-manifest.ts";
+import { isStoreUnreachableError } from "../store/s3/s3-errors.ts";
+import type { BackupStore, DeleteOutcome } from "../store/backup-store.ts";
+import { readBackupCatalog, selectBackupsToModify, type BackupRepository } from "./backup-catalog.ts";
+import { clearKeyBaseline } from "./key-drop-pinning.ts";
+
+interface DeleteBackupsRequest extends BackupRepository {
+  ids: readonly string[];
+  /** Allows deleting the last verified backup. */
+  force: boolean;
+}
+
+/** Implements `vedette backup delete`: deletes the given backups after confirmation. */
+export const deleteBackupsOperation: Operation<
+  DeleteBackupsRequest,
+  { toDelete: BackupManifest[] },
+  BackupDeletionResult & { location: string }
+> = {
+  propose: async (ctx, { store, owner, ids, force }) => {
+    const catalog = await readBackupCatalog(store, owner);
+    const toDelete = selectBackupsToModify({ store, owner }, catalog, ids, "deleting backups");
+    if (!force) assertVerifiedBackupRemains(ctx, catalog.backups, toDelete);
+    const text = `Delete ${toDelete.length} in ${store.location}?`;
+    return { plan: { toDelete }, question: { text, answer: "yes" } };
+  },
+  run: async (ctx, { store, owner, force }, { toDelete }) => {
+    if (!force) await recheckVerifiedBackupRemains(ctx, { store, owner }, toDelete);
+    const result = await deleteBackups(ctx, store, toDelete);
+    await clearKeyBaseline(
+      ctx,
+      [...result.deleted, ...result.hidden].map(({ id }) => id),
+    );
+    return { ...result, location: store.location };
+  },
+  toJson: ({ deleted, hidden, location }) => ({
+    ...toBackupListJson(deleted, location),
+    hidden: toBackupListJson(hidden, location).backups,
+  }),
+};
+
+/** Throws if deleting the backups in `toDelete` would remove the last verified backup in `all`. */
+export function assertVerifiedBackupRemains(
+  { topology }: Context,
+  all: readonly BackupManifest[],
+  toDelete: readonly BackupManifest[],
+): void {
+  const remaining = all.filter((backup) => !toDelete.some(({ id }) => id === backup.id));
+  if (!toDelete.some(hasPassedVerification) || remaining.some(hasPassedVerification)) return;
+  throw new VedetteError(
+    `deleting backups: no good backup of ${topology.name} would be left; nothing was deleted`,
+    {
+      next: `make another one first (vedette backup), or: vedette backup delete ${toDelete.map(({ id }) => id).join(" ")} --force`,
+    },
+  );
+}
+
+/**
+ * Repeats `assertVerifiedBackupRemains` on the store's current contents. The backup that was to remain may
+ * have been deleted or failed verification during the confirmation prompt.
+ */
+export async function recheckVerifiedBackupRemains(
+  ctx: Context,
+  { store, owner }: BackupRepository,
+  toDelete: readonly BackupManifest[],
+): Promise<void> {
+  if (toDelete.some(hasPassedVerification))
+    assertVerifiedBackupRemains(ctx, (await readBackupCatalog(store, owner)).backups, toDelete);
+}
+
+export interface BackupDeletionResult {
+  deleted: BackupManifest[];
+  /** Backups for which a versioned bucket has only added delete markers. Their data is still stored. */
+  hidden: BackupManifest[];
+  /** Backups that could not be deleted. They remain complete if the store allows it. */
+  failed: { id: string; error: unknown }[];
+}
+
+/**
+ * Deletes backups one at a time. A backup that cannot be deleted, for example because it is locked, does not
+ * stop the others.
+ *
+ * @throws VedetteError if the store is unreachable
+ */
+export async function deleteBackups(
+  ctx: Context,
+  store: BackupStore,
+  backups: readonly BackupManifest[],
+): Promise<BackupDeletionResult> {
+  const result: BackupDeletionResult = { deleted: [], hidden: [], failed: [] };
+  for (const backup of backups) {
+    const { id } = backup;
+    let outcome: DeleteOutcome;
+    try {
+      outcome = await deleteBackup(store, backup);
+    } catch (error) {
+      if (error instanceof VedetteError && isStoreUnreachableError(error.cause)) throw error;
+      result.failed.push({ id, error });
+      continue;
+    }
+    result[outcome].push(backup);
+    const cause = `backup ${id} ${outcome === "hidden" ? "hidden by a delete marker in" : "deleted from"} ${store.location}`;
+    await appendHistory(ctx, { kind: "operation", cause, by: "vedette backup" });
+  }
+  return result;
+}
+
+/** Deletes the manifest first and then the data, so that no manifest refers to missing data. */
+async function deleteBackup(store: BackupStore, backup: BackupManifest): Promise<DeleteOutcome> {
+  const manifest = `${backup.id}.json`;
+  await store.delete(manifest);
+  try {
+    return await store.delete(backup.file);
+  } catch (error) {
+    // Restore the manifest, because the remaining data file would otherwise be orphaned.
+    await store.replace(manifest, serializeManifest(backup));
+    throw error;
+  }
+}
+
+/**
+ * Throws if any backup could not be deleted. The message lists each failure and the total number of backups.
+ */
+export function assertBackupsDeleted({ deleted, hidden, failed }: BackupDeletionResult): void {
+  const [first] = failed;
+  if (first === undefined) return;
+  const reasons = failed.map(({ id, error }) => `${id}: ${describeError(error)}`).join("; ");
+  const next = first.error instanceof VedetteError ? first.error.next : null;
+  throw new VedetteError(
+    `deleting backups: ${failed.length} of ${deleted.length + hidden.length + failed.length} could not be deleted: ${reasons}`,
+    { cause: first.error, next },
+  );
+}

@@ -1,0 +1,197 @@
+import {
+  detectKeyCountDrop,
+  createEmptyKeyBaseline,
+  type KeyCountDrop,
+} from "../../../cluster/key-count-drop.ts";
+import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
+import { describeError } from "../../../base/errors.ts";
+import type { Context } from "../../../engine/context.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import {
+  countVolatileKeys,
+  hasFailedVerification,
+  hasPassedVerification,
+  sumKeyCounts,
+  serializeManifest,
+  type BackupManifest,
+  type SampledKey,
+} from "../backup-manifest.ts";
+import type { BackupStore } from "../store/backup-store.ts";
+import {
+  readBackupCatalog,
+  selectBackupsToModify,
+  summarizeBackup,
+  type BackupRepository,
+} from "./backup-catalog.ts";
+import { loadBackupOwner } from "./backup-ownership.ts";
+import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+
+function toKeyBaseline({ id, time, expected }: BackupManifest, location: string): KeyCountBaseline {
+  const { keys, samples } = expected;
+  const expiryTimes = samples.flatMap((sample) => findExpiryTime(sample) ?? []);
+  return {
+    id,
+    location,
+    time: Date.parse(time),
+    keys,
+    expires: countVolatileKeys(expected),
+    sampledExpiryTimes: expiryTimes,
+    drop: null,
+  };
+}
+
+/**
+ * Returns when a key expires (Unix time in ms), or null if it has neither a key TTL nor field TTLs.
+ *
+ * A hash that also has a field without a TTL counts as volatile in `INFO` but never expires, so it gets
+ * `Number.MAX_SAFE_INTEGER`.
+ */
+function findExpiryTime({ expiresAt, fieldTtls }: SampledKey): number | null {
+  if (expiresAt <= 0 && fieldTtls === undefined) return null;
+  const times = [expiresAt, fieldTtls?.lastExpiresAt ?? -1].filter((time) => time > 0);
+  return Math.min(...times, Number.MAX_SAFE_INTEGER);
+}
+
+/**
+ * Returns the key-count drop from an earlier backup to a later one, or null if the count is similar or
+ * higher.
+ */
+export function findKeyDropBetween(before: BackupManifest, after: BackupManifest): KeyCountDrop | null {
+  return detectKeyCountDrop(toKeyBaseline(before, ""), after.expected.keys, Date.parse(after.time));
+}
+
+/**
+ * Returns true if the backup is pinned: the key count dropped sharply after it, and no operator has released
+ * it.
+ */
+export function isPinnedByKeyDrop({ fall, released }: BackupManifest): boolean {
+  return fall !== null && !released;
+}
+
+/**
+ * Returns the most recent verified, pinned backup before `newest` if it holds keys that `newest` lacks.
+ * Returns null if there was no drop or the backup was released.
+ */
+export function findBackupBeforeKeyDrop(
+  newest: BackupManifest,
+  backups: readonly BackupManifest[],
+): BackupManifest | null {
+  const before = backups.find(
+    (backup) => backup.time < newest.time && hasPassedVerification(backup) && isPinnedByKeyDrop(backup),
+  );
+  return before !== undefined && findKeyDropBetween(before, newest) !== null ? before : null;
+}
+
+/**
+ * Compares a new backup with the previous ones, and pins those after which the key count dropped sharply.
+ * Errors are reported but do not fail the new backup.
+ */
+export async function pinBackupsOnKeyDrop(
+  ctx: Context,
+  store: BackupStore,
+  created: BackupManifest,
+): Promise<void> {
+  if (hasFailedVerification(created)) return;
+  try {
+    const owner = await loadBackupOwner(ctx);
+    const { backups } = await readBackupCatalog(store, owner);
+    const earlier = backups.filter(
+      (backup) => backup.id !== created.id && backup.time <= created.time && !hasFailedVerification(backup),
+    );
+    const baseline = await ctx.runtime.store.read(KEY_COUNTS_RECORD);
+    const last = earlier[0] === undefined ? null : toKeyBaseline(earlier[0], store.location);
+    await ctx.runtime.store.write(
+      KEY_COUNTS_RECORD,
+      chooseKeyBaseline(baseline ?? last, toKeyBaseline(created, store.location)),
+    );
+    // A drop that was recorded earlier counts even if new keys have since restored the total.
+    const beforeRecordedDrop =
+      baseline?.drop == null ? undefined : earlier.find(({ id }) => id === baseline.id);
+    if (baseline?.drop && beforeRecordedDrop !== undefined)
+      await pinBackup(ctx, store, beforeRecordedDrop, baseline.drop);
+    // Also consider the last verified backup, because an unverified one may not be restorable, and the last
+    // ones in this cluster's history, because the others may be forged.
+    const own = earlier.filter((backup) => owner.isInHistory(summarizeBackup(backup)));
+    for (const before of new Set(
+      [earlier, own].flatMap((candidates) => [candidates[0], candidates.find(hasPassedVerification)]),
+    )) {
+      if (
+        before === undefined ||
+        before === beforeRecordedDrop ||
+        findKeyDropBetween(before, created) === null
+      )
+        continue;
+      await pinBackup(ctx, store, before, {
+        time: Date.parse(created.time),
+        keys: sumKeyCounts(created.expected.keys),
+      });
+    }
+  } catch (error) {
+    ctx.report(`could not compare ${created.id} with the backups before it: ${describeError(error)}`);
+  }
+}
+
+/** Pins a backup by recording the key-count drop in its manifest, unless it is already pinned or released. */
+async function pinBackup(
+  ctx: Context,
+  store: BackupStore,
+  backup: BackupManifest,
+  { time, keys }: { time: number; keys: number },
+): Promise<void> {
+  const { id, fall, released, expected } = backup;
+  if (released || fall !== null) return;
+  const pinned: BackupManifest = { ...backup, fall: { time: new Date(time).toISOString(), keys } };
+  await store.replace(`${id}.json`, serializeManifest(pinned));
+  ctx.report(
+    `most keys are gone since ${id}, which has ${sumKeyCounts(expected.keys)}: it is kept until you let it go (vedette backup release ${id})`,
+  );
+}
+
+/** Returns the previous key baseline while most of its keys are still missing, otherwise the new one. */
+function chooseKeyBaseline(baseline: KeyCountBaseline | null, created: KeyCountBaseline): KeyCountBaseline {
+  return baseline !== null && detectKeyCountDrop(baseline, created.keys, created.time) !== null
+    ? baseline
+    : created;
+}
+
+/**
+ * Clears the key baseline if it belongs to one of these released or deleted backups, so that its keys are no
+ * longer reported as missing.
+ */
+export async function clearKeyBaseline({ runtime, clock }: Context, ids: readonly string[]): Promise<void> {
+  const baseline = await runtime.store.read(KEY_COUNTS_RECORD);
+  if (baseline !== null && baseline.id !== null && ids.includes(baseline.id))
+    await runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(clock.now()));
+}
+
+/**
+ * Implements `vedette backup release`: unpins backups after the operator confirms that the keys were deleted
+ * on purpose.
+ */
+export const releaseBackupsOperation: Operation<
+  BackupRepository & { ids: readonly string[] },
+  { toRelease: BackupManifest[] },
+  { released: readonly string[] }
+> = {
+  propose: async (ctx, { store, owner, ids }) => {
+    const catalog = await readBackupCatalog(store, owner);
+    // The key baseline may refer to a backup that has already been deleted.
+    const baselineId = (await ctx.runtime.store.read(KEY_COUNTS_RECORD))?.id;
+    const idsToSelect = ids.filter(
+      (id) => id !== baselineId || catalog.backups.some((backup) => backup.id === id),
+    );
+    const toRelease = selectBackupsToModify({ store, owner }, catalog, idsToSelect, "letting backups go");
+    return { plan: { toRelease }, question: null };
+  },
+  run: async (ctx, { store, ids }, { toRelease }) => {
+    await releaseBackups(store, toRelease);
+    await clearKeyBaseline(ctx, ids);
+    return { released: ids };
+  },
+};
+
+/** Marks backups as released, so that retention prunes them like any other. */
+export async function releaseBackups(store: BackupStore, backups: readonly BackupManifest[]): Promise<void> {
+  for (const backup of backups)
+    await store.replace(`${backup.id}.json`, serializeManifest({ ...backup, released: true }));
+}

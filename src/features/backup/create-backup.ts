@@ -1,0 +1,172 @@
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import type { Snapshot as ClusterSnapshot } from "../../cluster/snapshot.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "../../engine/preconditions.ts";
+import { requireNode, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  saveAndStoreSnapshot,
+  type BackupRequest,
+  type BackupJob,
+  type StoredSnapshot,
+} from "./store-snapshot.ts";
+import type { BackupProgress } from "./rdb-snapshot.ts";
+import { pinBackupsOnKeyDrop } from "./catalog/key-drop-pinning.ts";
+import { formatOriginName, getClusterOrigin } from "./catalog/backup-ownership.ts";
+import { sumKeyCounts, serializeManifest, type BackupManifest } from "./backup-manifest.ts";
+import { verifyNewBackup, type NewBackupVerification } from "./verification/verify-new-backup.ts";
+import { assertSpaceForBackup } from "./free-space.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
+import { getRequestedBackupSource, chooseBackupSource } from "./backup-source.ts";
+import type { BackupStore } from "./store/backup-store.ts";
+
+/**
+ * The maximum number of snapshot attempts. Another save may replace the RDB file before it is read, and on a
+ * slow network a write may arrive between reading the key counts and `BGSAVE`.
+ */
+const MAX_SNAPSHOT_ATTEMPTS = 5;
+
+/**
+ * Saves the full data set, stores it, and verifies it by loading it and comparing it with its source.
+ *
+ * Files get their final names only when complete. On failure, or when `signal` aborts, the written files are
+ * deleted. A backup that could not be verified is kept, and its manifest records that. Does not hold the
+ * operation lease, so a long backup does not block node restarts.
+ * @throws VedetteError if the nodes' own settings prevent a server from loading the backup, because the nodes
+ *   would not restart either. The backup is kept.
+ */
+export async function createBackup(
+  ctx: Context,
+  request: BackupRequest,
+  signal: AbortSignal,
+  onProgress: (progress: BackupProgress) => void = () => {},
+): Promise<BackupManifest> {
+  const action = `backing up ${ctx.topology.name}`;
+  const observed = await observeCluster(ctx);
+  const snapshot = request.holdsLease === true ? withoutOwnOperation(observed) : observed;
+  assertOperationAllowed(ctx, snapshot, { operation: "backup" }, action);
+  const { node, source } = resolveSourceNode(ctx, snapshot, request.from, action);
+  ctx.report(`taken from ${source.node}: ${source.reason}`);
+  return withTaskLock(ctx, "backup", async () => {
+    const origin = await getClusterOrigin(ctx);
+    await request.store.prepare(formatOriginName({ cluster: ctx.topology.name, origin }));
+    return withWorkDir(ctx.topology, "backup", async (dir) => {
+      const rdb = join(dir, "dump.rdb");
+      const { epoch } = snapshot;
+      const job = { ctx, action, origin, node, source, epoch, request, rdb, signal, onProgress };
+      const { manifest, settingsError } = await takeVerifiedBackup(job);
+      await appendBackupHistory(ctx, manifest, request.store);
+      await pinBackupsOnKeyDrop(ctx, request.store, manifest);
+      if (settingsError !== null) throw createUnverifiedBackupError(manifest, settingsError);
+      return manifest;
+    });
+  });
+}
+
+function resolveSourceNode(ctx: Context, snapshot: ClusterSnapshot, from: NodeId | null, action: string) {
+  if (from !== null) requireNode(ctx.topology, from);
+  const source = from === null ? chooseBackupSource(snapshot) : getRequestedBackupSource(snapshot, from);
+  const node = source === null ? null : requireNode(ctx.topology, source.node);
+  if (source !== null && node?.kind === "redis") return { node, source };
+  const reason = from === null ? "there is no node to take it from" : `${from} has no whole data set now`;
+  throw new VedetteError(`${action}: ${reason}`, { next: "vedette status" });
+}
+
+async function takeVerifiedBackup(
+  job: BackupJob,
+): Promise<{ manifest: BackupManifest } & Pick<NewBackupVerification, "settingsError">> {
+  const { ctx, node, request, signal, action } = job;
+  const startedAt = ctx.clock.monotonic();
+  await assertSpaceForBackup(ctx, node, request.store, action);
+  for (let attempt = 1; ; attempt += 1) {
+    const saved = await saveAndStoreSnapshot(job);
+    let isComplete = false;
+    try {
+      const verification = await verifyNewBackup(job, saved);
+      if (verification === null && attempt < MAX_SNAPSHOT_ATTEMPTS) continue;
+      if (verification === null) throw createSnapshotMismatchError(action, node);
+      const manifest = buildManifest(job, saved, verification, Math.round(ctx.clock.monotonic() - startedAt));
+      signal.throwIfAborted();
+      isComplete = await storeManifest(job, manifest);
+      if (isComplete) return { manifest, settingsError: verification.settingsError };
+    } finally {
+      if (!isComplete) await request.store.delete(saved.stored.file);
+      await rm(job.rdb, { force: true });
+    }
+  }
+}
+
+/**
+ * Stores the manifest. Returns false if another cluster, whose data file has a different extension, took the
+ * same ID in the same second.
+ */
+async function storeManifest({ request, signal }: BackupJob, manifest: BackupManifest): Promise<boolean> {
+  const text = Buffer.from(serializeManifest(manifest));
+  const cluster = formatOriginName(manifest);
+  return request.store.create(`${manifest.id}.json`, Readable.from([text]), { cluster, signal });
+}
+
+function buildManifest(
+  { ctx, origin, source: { node, role, lagBytes }, node: { host, port }, epoch }: BackupJob,
+  { snapshot, stored, durationsMs }: StoredSnapshot,
+  { verified }: NewBackupVerification,
+  total: number,
+): BackupManifest {
+  const { compression, recipients } = ctx.topology.backup;
+  const isUnencrypted = recipients.length === 0;
+  const { time, version, memoryBytes, databases, expected } = snapshot;
+  return {
+    schema: 2,
+    ...stored,
+    cluster: ctx.topology.name,
+    origin,
+    time: new Date(time).toISOString(),
+    compression,
+    encryption: isUnencrypted ? null : "age",
+    redisVersion: version,
+    memoryBytes,
+    databases,
+    epoch,
+    source: { node, host, port, role, lagBytes },
+    // Key names can be secrets (`session:TOKEN`), and anyone with read access to the store can read the
+    // manifest.
+    expected: isUnencrypted ? expected : { ...expected, samples: [] },
+    fall: null,
+    released: false,
+    verified,
+    durationsMs: { ...durationsMs, verify: verified?.ms ?? 0, total },
+  };
+}
+
+function createSnapshotMismatchError(action: string, node: RedisNode): VedetteError {
+  return new VedetteError(
+    `${action}: each time ${node.id} had another state in its file than the one it told`,
+    {
+      next: `look at its \`save\` settings (does it save all the time?), or take it from another node with --from`,
+    },
+  );
+}
+
+function createUnverifiedBackupError({ id }: BackupManifest, { message, next }: VedetteError): VedetteError {
+  return new VedetteError(`${message}; it is kept as ${id}, not verified`, { next });
+}
+
+async function appendBackupHistory(
+  ctx: Context,
+  manifest: BackupManifest,
+  store: BackupStore,
+): Promise<void> {
+  const { id, bytes, source, epoch, durationsMs, verified, expected } = manifest;
+  const status = verified === null ? "not verified" : verified.ok ? "verified" : "NOT GOOD";
+  await appendHistory(ctx, {
+    kind: "backup",
+    node: source.node,
+    epoch,
+    cause: `${id} to ${store.location}: ${sumKeyCounts(expected.keys)} keys, ${bytes} bytes, ${status}`,
+    durationsMs,
+    by: "vedette backup",
+  });
+}

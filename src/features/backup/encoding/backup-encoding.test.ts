@@ -1,0 +1,76 @@
+import { randomBytes } from "node:crypto";
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
+import { gunzipSync } from "node:zlib";
+import { generateIdentity, identityToRecipient } from "age-encryption";
+import { describe, expect, it } from "vitest";
+import { ChecksumStream, pipeWithCleanup } from "./checksum-stream.ts";
+import { encodeBackupStream, getEncodingSuffix, decodeBackupStream } from "./backup-encoding.ts";
+
+describe("backup compression and encryption", () => {
+  it.each([
+    ["none", false, ""],
+    ["gzip", false, ".gz"],
+    ["none", true, ".age"],
+    ["gzip", true, ".gz.age"],
+  ] as const)(
+    "round-trips data with compression %s and encryption %s",
+    async (compression, encrypted, name) => {
+      const identity = await generateIdentity();
+      const recipients = encrypted ? [await identityToRecipient(identity)] : [];
+      expect(getEncodingSuffix({ compression, recipients })).toBe(name);
+      const content = Buffer.alloc(300_000, "Redis ");
+      const stored = await buffer(
+        await encodeBackupStream(Readable.from([content]), { compression, recipients }),
+      );
+      expect(stored.equals(content)).toBe(compression === "none" && !encrypted);
+      const manifestLike = { compression, encryption: encrypted ? ("age" as const) : null, file: "f" };
+      const decoded = await buffer(
+        await decodeBackupStream(Readable.from([stored]), manifestLike, encrypted ? [identity] : []),
+      );
+      expect(decoded.equals(content)).toBe(true);
+      if (!encrypted) return;
+      await expect(decodeBackupStream(Readable.from([stored]), manifestLike, [])).rejects.toThrow(
+        /it is encrypted/,
+      );
+      const wrong = [await generateIdentity()];
+      await expect(decodeBackupStream(Readable.from([stored]), manifestLike, wrong)).rejects.toThrow(
+        /none of the identities fits/,
+      );
+    },
+  );
+
+  it.each([0, 1, 4 * 1024 * 1024, 21_000_000])(
+    "compresses %i bytes in parallel and preserves their order",
+    async (size) => {
+      const content = randomBytes(size);
+      const chunks = Array.from({ length: Math.ceil(size / 100_000) }, (_, i) =>
+        content.subarray(i * 100_000, (i + 1) * 100_000),
+      );
+      const stored = await buffer(
+        await encodeBackupStream(Readable.from(chunks), { compression: "gzip", recipients: [] }),
+      );
+      expect(gunzipSync(stored).equals(content)).toBe(true);
+      const packing = { compression: "gzip" as const, encryption: null, file: "f" };
+      expect(
+        (await buffer(await decodeBackupStream(Readable.from([stored]), packing, []))).equals(content),
+      ).toBe(true);
+    },
+  );
+
+  it("propagates an error from any step of the pipeline", async () => {
+    const broken = new Readable({ read() {} });
+    setImmediate(() => broken.destroy(new Error("gone")));
+    const packed = await encodeBackupStream(pipeWithCleanup(broken, new ChecksumStream()), {
+      compression: "gzip",
+      recipients: [],
+    });
+    await expect(buffer(packed)).rejects.toThrow("gone");
+    const garbage = await decodeBackupStream(
+      Readable.from([Buffer.from("no gzip")]),
+      { compression: "gzip", encryption: null, file: "f" },
+      [],
+    );
+    await expect(buffer(garbage)).rejects.toThrow(/header/);
+  });
+});

@@ -1,0 +1,177 @@
+import { Readable } from "node:stream";
+import { createGunzip, gzip } from "node:zlib";
+import { availableParallelism } from "node:os";
+import { promisify } from "node:util";
+import { readFileSync } from "node:fs";
+import { VedetteError } from "../../../base/errors.ts";
+import type { BackupCompression } from "../../../config/settings/backup-settings.ts";
+import { STREAM_CHUNK_BYTES, pipeWithCleanup } from "./checksum-stream.ts";
+import type { Topology } from "../../../config/topology.ts";
+
+/** The start of the last line of an age header (age-encryption.org/v1). */
+const HEADER_END = "\n--- ";
+/** The maximum size of an age header, in bytes. A header needs a few hundred bytes per recipient. */
+const MAX_HEADER_BYTES = 1024 * 1024;
+
+/** The compression and encryption of a backup's data. */
+export interface BackupEncoding {
+  compression: BackupCompression;
+  /** The age recipients (`age1…`); empty if the data is not encrypted. */
+  recipients: readonly string[];
+}
+
+/** Returns true if the data is compressed or encrypted. */
+export function isCompressedOrEncrypted({ compression, recipients }: BackupEncoding): boolean {
+  return compression !== "none" || recipients.length > 0;
+}
+
+/** Returns the file name suffix for an encoding: empty, `.gz`, `.age` or `.gz.age`. */
+export function getEncodingSuffix({ compression, recipients }: BackupEncoding): string {
+  return `${compression === "gzip" ? ".gz" : ""}${recipients.length > 0 ? ".age" : ""}`;
+}
+
+/** Compresses and encrypts an RDB stream for storage. An error in any step fails the returned stream. */
+export async function encodeBackupStream(
+  rdb: Readable,
+  { compression, recipients }: BackupEncoding,
+): Promise<Readable> {
+  const compressed = compression === "gzip" ? Readable.from(gzipBlocks(rdb), { objectMode: false }) : rdb;
+  if (recipients.length === 0) return compressed;
+  const { encryptWithAge } = await import("./age-encryption.ts");
+  return fromWeb(await encryptWithAge(recipients, toWeb(compressed)));
+}
+
+/**
+ * Decrypts and decompresses a stored stream.
+ *
+ * @throws VedetteError if the data is encrypted and no identity matches
+ */
+export async function decodeBackupStream(
+  stored: Readable,
+  from: { compression: BackupCompression; encryption: "age" | null; file: string },
+  identities: readonly string[],
+): Promise<Readable> {
+  const decrypted = from.encryption === null ? stored : await decrypt(stored, from.file, identities);
+  return from.compression === "gzip"
+    ? pipeWithCleanup(decrypted, createGunzip({ chunkSize: STREAM_CHUNK_BYTES }))
+    : decrypted;
+}
+
+/**
+ * Reads the age identities from `file`, or from `backup.identityFile` by default. The file has one identity
+ * per line; comments are ignored.
+ */
+export function readAgeIdentities({ backup }: Topology, file: string | null = null): string[] {
+  const path = file ?? backup.identityFile;
+  if (path === null) return [];
+  try {
+    return readFileSync(path, "utf8")
+      .split("\n")
+      .map((line) => line.trim())
+      .filter((line) => line.startsWith("AGE-SECRET-KEY-"));
+  } catch (cause) {
+    throw new VedetteError(`reading the age identities in ${path}`, { cause });
+  }
+}
+
+const IDENTITY_ADVICE =
+  "set backup.identityFile to the file with the age identity (AGE-SECRET-KEY-…), or name it with --identity";
+
+/** Creates the error for an encrypted backup when no age identity was given. */
+export function createMissingIdentityError(action: string): VedetteError {
+  return new VedetteError(`${action}: it is encrypted`, { next: IDENTITY_ADVICE });
+}
+
+async function decrypt(stored: Readable, file: string, identities: readonly string[]): Promise<Readable> {
+  if (identities.length === 0) throw createMissingIdentityError(`opening ${file}`);
+  const { decryptWithAge } = await import("./age-encryption.ts");
+  try {
+    const limited = Readable.from(limitHeaderSize(stored), { objectMode: false });
+    return fromWeb(await decryptWithAge(identities, toWeb(limited)));
+  } catch (cause) {
+    stored.destroy();
+    throw new VedetteError(`opening ${file}: none of the identities fits, or the file is damaged`, {
+      cause,
+      next: IDENTITY_ADVICE,
+    });
+  }
+}
+
+/**
+ * Passes an age stream through, but fails if its header exceeds `MAX_HEADER_BYTES`. The age library streams
+ * the payload but buffers the header without a limit.
+ */
+async function* limitHeaderSize(stored: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let header: Buffer | null = Buffer.alloc(0);
+  for await (const chunk of stored) {
+    if (header === null) {
+      yield chunk;
+      continue;
+    }
+    header = Buffer.concat([header, chunk]);
+    if (header.includes(HEADER_END)) {
+      yield header;
+      header = null;
+    } else if (header.length > MAX_HEADER_BYTES) throw new Error("it does not begin as age does");
+  }
+  if (header !== null) yield header;
+}
+
+function toWeb(stream: Readable): ReadableStream<Uint8Array> {
+  return Readable.toWeb(stream) as ReadableStream<Uint8Array>;
+}
+
+function fromWeb(stream: ReadableStream<Uint8Array>): Readable {
+  return Readable.fromWeb(stream as Parameters<typeof Readable.fromWeb>[0]);
+}
+
+const compress = promisify(gzip);
+
+/**
+ * Higher gzip levels save a few percent at several times the CPU cost, because Redis already compresses long
+ * strings.
+ */
+const GZIP_LEVEL = 1;
+const GZIP_BLOCK_BYTES = 4 * 1024 * 1024;
+/**
+ * The maximum number of blocks that are compressed in parallel. Each needs up to twice its size in memory,
+ * and more would outpace the disk.
+ */
+const MAX_PARALLEL_BLOCKS = 4;
+
+/**
+ * Compresses blocks in parallel, because one core compresses more slowly than a node saves. Leaves one core
+ * free for the nodes.
+ *
+ * The output is a sequence of gzip members, which `gunzip` reads as one file (RFC 1952, section 2.2).
+ */
+async function* gzipBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const concurrency = Math.max(1, Math.min(availableParallelism() - 1, MAX_PARALLEL_BLOCKS));
+  const queue: Promise<Buffer>[] = [];
+  for await (const block of splitIntoBlocks(source)) {
+    const compressed = compress(block, { level: GZIP_LEVEL });
+    compressed.catch(() => {}); // The error is thrown when this block is awaited.
+    queue.push(compressed);
+    const first = queue.length < concurrency ? undefined : queue.shift();
+    if (first !== undefined) yield await first;
+  }
+  for (const pending of queue) yield await pending;
+}
+
+/**
+ * Splits a stream into blocks. Yields one empty block for empty input, because an empty file is not valid
+ * gzip.
+ */
+async function* splitIntoBlocks(source: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let pieces: Buffer[] = [];
+  let size = 0;
+  let hasYielded = false;
+  for await (const chunk of source) {
+    pieces.push(chunk);
+    size += chunk.length;
+    if (size < GZIP_BLOCK_BYTES) continue;
+    yield Buffer.concat(pieces);
+    [pieces, size, hasYielded] = [[], 0, true];
+  }
+  if (size > 0 || !hasYielded) yield Buffer.concat(pieces);
+}

@@ -1,0 +1,63 @@
+import { statfs } from "node:fs/promises";
+import prettyBytes from "pretty-bytes";
+import { VedetteError } from "../../base/errors.ts";
+import { getMemoryInfo } from "../../redis/info.ts";
+import type { RedisNode } from "../../config/topology.ts";
+import { withNode, type Context } from "../../engine/context.ts";
+import type { BackupStore } from "./store/backup-store.ts";
+import { queryInfo } from "../../redis/connection.ts";
+
+/** Disk space that is left free for other writers, in bytes. */
+const RESERVED_BYTES = 16 * 1024 * 1024;
+
+/**
+ * Throws if the node's disk or the backup store has less free space than the node's memory usage. An RDB file
+ * is rarely larger than that.
+ */
+export async function assertSpaceForBackup(
+  ctx: Context,
+  node: RedisNode,
+  store: BackupStore,
+  action: string,
+): Promise<void> {
+  const info = await withNode(ctx, node, (redis) => queryInfo(redis, "memory"));
+  const needed = getMemoryInfo(info).usedBytes ?? 0;
+  assertFreeSpace(
+    action,
+    `the disk of ${node.id}`,
+    (await ctx.runtime.data.getDiskUsage(node.id)).freeBytes,
+    needed,
+  );
+  assertFreeSpace(action, store.location, await store.getFreeBytes(), needed);
+}
+
+/**
+ * Returns how many bytes may be written to a local directory, after a reserve for the nodes that share the
+ * disk.
+ */
+export async function getUsableLocalBytes(dir: string): Promise<number> {
+  const { bavail, bsize } = await statfs(dir);
+  return Math.max(0, bavail * bsize - RESERVED_BYTES);
+}
+
+/**
+ * Throws if a local directory has too little free space to unpack a backup.
+ *
+ * @param bytes the unpacked size according to the manifest, which is untrusted
+ */
+export async function assertLocalFreeSpace(dir: string, bytes: number, action: string): Promise<void> {
+  const usableBytes = await getUsableLocalBytes(dir);
+  if (bytes <= usableBytes) return;
+  throw new VedetteError(
+    `${action}: unpacked it has ${prettyBytes(bytes)}, and ${dir} has room for ${prettyBytes(usableBytes)}`,
+    { next: "make room there, or do it on another machine" },
+  );
+}
+
+function assertFreeSpace(action: string, location: string, free: number | null, needed: number): void {
+  if (free === null || free >= needed + RESERVED_BYTES) return;
+  throw new VedetteError(
+    `${action}: ${location} has ${prettyBytes(free)} free, and the backup may take ${prettyBytes(needed)} and is to leave ${prettyBytes(RESERVED_BYTES)}`,
+    { next: "make room (vedette backup prune), or back up to another place with --to" },
+  );
+}

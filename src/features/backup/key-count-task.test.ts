@@ -1,0 +1,51 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import { KeyCountTask } from "./key-count-task.ts";
+import { createMemoryStore } from "../../../test/support/memory-store.ts";
+
+it("records a key count drop once, after two consecutive observations outside an operation", async () => {
+  const { snapshot } = buildDefaultCluster();
+  const records: KeyCountBaseline[] = [];
+  const store = createMemoryStore({
+    write: async (_, record) => void records.push(record as KeyCountBaseline),
+  });
+  const task = new KeyCountTask({ store }, () => {});
+  const keysKept = {
+    id: "dump-1",
+    location: "",
+    time: 1,
+    keys: { db0: 1000 },
+    expires: {},
+    sampledExpiryTimes: [],
+    drop: null,
+  };
+  const empty = {
+    ...snapshot,
+    keyBaseline: keysKept,
+    nodes: snapshot.nodes.map((node) => ({ ...node, keys: {} })),
+  };
+  const operation = {
+    name: "flush-all",
+    kind: "change" as const,
+    pid: 1,
+    since: 0,
+    token: 1,
+    isWaiting: false,
+  };
+
+  task.onObservation(empty);
+  task.onObservation({ ...empty, operation });
+  task.onObservation(empty);
+  task.onObservation({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
+  expect(records).toEqual([]);
+  task.onObservation({ ...empty, keyBaseline: { ...keysKept, time: 2 } });
+  const [dropRecord] = records;
+  expect(records).toEqual([{ ...keysKept, time: 2, drop: { time: snapshot.observedAt, keys: 0 } }]);
+  await Promise.resolve();
+  for (let i = 0; i < 3; i += 1) task.onObservation({ ...empty, keyBaseline: dropRecord ?? null });
+  expect(records).toHaveLength(1);
+  expect(await store.readHistory()).toMatchObject([
+    { kind: "flush", by: "steward", cause: expect.stringContaining("0 keys are left of the 1000") },
+  ]);
+});

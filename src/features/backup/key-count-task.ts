@@ -1,0 +1,43 @@
+import { detectMasterKeyCountDrop } from "../../cluster/key-count-drop.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { KeyCountBaseline } from "../../cluster/maintenance-status.ts";
+import { describeError } from "../../base/errors.ts";
+import { KEY_COUNTS_RECORD } from "../../state/state-records.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
+
+/**
+ * A supervisor task that records a large drop in the key count. New keys could hide the drop by the time of
+ * the next backup, and the last backup that has the lost keys would then be pruned.
+ */
+export class KeyCountTask {
+  /**
+   * The time of the key count record for which a drop was seen once. A drop must be seen twice, because a
+   * Vedette command that deletes keys on purpose updates the record a moment later.
+   */
+  private suspectedDrop: KeyCountBaseline["time"] | null = null;
+
+  constructor(
+    private readonly runtime: Pick<Runtime, "store">,
+    private readonly log: (line: string) => void,
+  ) {}
+
+  onObservation(snapshot: Snapshot): void {
+    const { keyBaseline, operation, master, observedAt } = snapshot;
+    const drop = operation === null ? detectMasterKeyCountDrop(snapshot) : null;
+    if (!keyBaseline || keyBaseline.drop !== null || drop === null) {
+      this.suspectedDrop = null;
+      return;
+    }
+    const isConfirmed = this.suspectedDrop === keyBaseline.time;
+    this.suspectedDrop = keyBaseline.time;
+    if (!isConfirmed) return;
+    const cause = `${drop.actual} keys are left of the ${drop.expected} that were to be expected after ${keyBaseline.id}`;
+    const { store } = this.runtime;
+    const nodeField = master?.node == null ? {} : { node: master.node };
+    store
+      .write(KEY_COUNTS_RECORD, { ...keyBaseline, drop: { time: observedAt, keys: drop.actual } })
+      .then(() => store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "steward" }))
+      .then(() => this.log(cause))
+      .catch((error: unknown) => this.log(`could not note that ${cause}: ${describeError(error)}`));
+  }
+}

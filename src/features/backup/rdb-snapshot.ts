@@ -1,0 +1,232 @@
+import { VedetteError } from "../../base/errors.ts";
+import { connect, queryInfo, type RedisConnection } from "../../redis/connection.ts";
+import {
+  getKeyspaceInfo,
+  getMemoryInfo,
+  parseInfo,
+  getReplicationInfo,
+  getServerInfo,
+  getPersistenceInfo,
+  type ParsedInfo,
+} from "../../redis/info.ts";
+import { getConnectTarget, type RedisNode } from "../../config/topology.ts";
+import { withNode, type Context } from "../../engine/context.ts";
+import { pickRandomKeys, parseKeySample, buildKeyDigestCommand } from "./verification/key-digest.ts";
+import { sumKeyCounts, type ExpectedContents, type KeyCounts, type SampledKey } from "./backup-manifest.ts";
+import { pollIndefinitely } from "../../base/clock.ts";
+
+/** How long to wait for a reply from the source node, in ms. The save itself has no time limit. */
+const REPLY_TIMEOUT_MS = 15_000;
+const POLL_INTERVAL_MS = 100;
+/** The delay before retrying while another save or AOF rewrite is running, in ms. */
+const RETRY_INTERVAL_MS = 500;
+/** The number of keys that are sampled inside the transaction. Each takes a few microseconds. */
+const SAMPLE_COUNT = 100;
+
+export interface RdbSnapshot {
+  expected: ExpectedContents;
+  /** The time of the snapshot on the source's clock (Unix time in ms). */
+  time: number;
+  version: string | null;
+  memoryBytes: number;
+  databases: number;
+  /** The name of the RDB file in the source's data directory. */
+  file: string;
+}
+
+export interface BackupProgress {
+  phase: "saving" | "storing" | "verifying";
+  done: number;
+  /** The total in `unit`, or 0 while it is unknown. */
+  total: number;
+  unit: "keys" | "bytes";
+}
+
+/** The node that runs `BGSAVE`, and the context of the backup that requests it. */
+export interface SaveJob {
+  ctx: Context;
+  action: string;
+  node: RedisNode;
+  signal: AbortSignal;
+  onProgress: (progress: BackupProgress) => void;
+}
+
+export interface BackgroundSave {
+  snapshot: RdbSnapshot;
+  /** Resolves when the RDB file is complete; rejects if it could not be written. */
+  finished: Promise<void>;
+}
+
+/**
+ * Starts a background save on a node and records the node's contents at the same instant.
+ *
+ * `BGSAVE` is sent directly after a transaction that reads `INFO` and the samples. Inside a transaction it
+ * would only be scheduled (bgsaveCommand), and `redis-cli --rdb` does not report when its snapshot starts.
+ * The RDB file contains its own replication offset, which reveals any write in between.
+ */
+export async function startBackgroundSave(job: SaveJob): Promise<BackgroundSave> {
+  const { ctx, node, signal } = job;
+  const { file, databases } = await readSaveSettings(ctx, node);
+  const redis = await connect({
+    ...getConnectTarget(node),
+    ...ctx.getAccess("backup"),
+    timeoutMs: REPLY_TIMEOUT_MS,
+  });
+  try {
+    const sampled = await chooseSamples(ctx, redis);
+    const started = await pollIndefinitely({ intervalMs: RETRY_INTERVAL_MS, signal }, () =>
+      tryStartSave(job, redis, sampled),
+    );
+    const finished = waitForSave(job, redis).finally(() => redis.close());
+    return { snapshot: { ...started, file, databases }, finished };
+  } catch (error) {
+    redis.close();
+    throw error;
+  }
+}
+
+/**
+ * Reads the `dbfilename` and `databases` settings. The `backup` user may not run `CONFIG GET`, because that
+ * would also reveal passwords.
+ */
+async function readSaveSettings(
+  ctx: Context,
+  node: RedisNode,
+): Promise<Pick<RdbSnapshot, "file" | "databases">> {
+  const querySettings = (redis: RedisConnection) =>
+    redis.callPipelined([
+      ["CONFIG", "GET", "dbfilename"],
+      ["CONFIG", "GET", "databases"],
+    ]);
+  const [file, databases] = (await withNode(ctx, node, querySettings, REPLY_TIMEOUT_MS)).map((reply) => {
+    if (reply instanceof Error) throw reply;
+    return (reply as string[])[1] ?? "";
+  });
+  return { file: file ?? "", databases: Number(databases) };
+}
+
+/**
+ * Chooses random keys to sample in each database. Returns none if scripting is disabled, because a rejected
+ * `EVAL` would abort the transaction.
+ */
+async function chooseSamples(ctx: Context, redis: RedisConnection): Promise<Map<number, string[]>> {
+  const [evalReply] = await redis.callPipelined([["EVAL", "return 1", "0"]]);
+  if (evalReply instanceof Error) {
+    ctx.report(`no values are compared, only keys are counted: ${evalReply.message}`);
+    return new Map();
+  }
+  const keyspace = getKeyspaceInfo(await queryInfo(redis, "keyspace"));
+  const chosen = new Map<number, string[]>();
+  const databases = Object.keys(keyspace).map((name) => Number(name.slice(2)));
+  for (const db of databases)
+    chosen.set(db, await pickRandomKeys(redis, db, Math.ceil(SAMPLE_COUNT / databases.length)));
+  return chosen;
+}
+
+/**
+ * Reads the key counts and samples, then sends `BGSAVE`. Returns null while another save or AOF rewrite is
+ * running.
+ */
+async function tryStartSave(
+  { action, signal }: SaveJob,
+  redis: RedisConnection,
+  sampled: Map<number, string[]>,
+): Promise<Omit<RdbSnapshot, "file" | "databases"> | null> {
+  signal.throwIfAborted();
+  const fieldTtls = sumKeyCounts(parseKeyCounts(await queryInfo(redis, "keyspace")).hashesWithFieldTtls) > 0;
+  const queries = [...sampled].flatMap(([db, keys]) => [
+    { command: ["SELECT", String(db)] as [string, ...string[]], sample: null },
+    ...keys.map((key) => ({ command: buildKeyDigestCommand(key, { fieldTtls }), sample: { db, key } })),
+  ]);
+  const queued = await redis.callPipelined([
+    ["MULTI"],
+    ["INFO"],
+    ["TIME"],
+    ...queries.map(({ command }) => command),
+  ]);
+  // These two commands fit in one packet (about 40 bytes), so the server runs both before it serves another
+  // client.
+  const [results, started] = await redis.callPipelined([["EXEC"], ["BGSAVE"]]);
+  if (!Array.isArray(results)) {
+    // `EXEC` reports that a queued command failed, but not which one.
+    const cause = queued.find((reply) => reply instanceof Error) ?? results;
+    throw new VedetteError(`${action}: asking what it holds`, { cause });
+  }
+  const [text, time, ...replies] = results as unknown[];
+  if (started instanceof Error) {
+    if (/in progress|child process is active|another/i.test(started.message)) return null;
+    throw new VedetteError(`${action}: asking for a save`, { cause: started });
+  }
+  const now = parseTimeReply(time);
+  const samples = queries.flatMap(({ sample }, i): SampledKey[] => {
+    const found = sample === null ? null : parseKeySample(sample.db, sample.key, replies[i], now);
+    return found === null ? [] : [found];
+  });
+  const info = parseInfo(String(text));
+  return {
+    expected: {
+      ...parseKeyCounts(info),
+      offset: getReplicationOffset(info),
+      replId: getReplicationInfo(info).replId,
+      samples,
+    },
+    time: now,
+    version: getServerInfo(info).version,
+    memoryBytes: getMemoryInfo(info).usedBytes ?? 0,
+  };
+}
+
+/**
+ * Returns a server's replication offset in bytes. A server that has loaded an RDB file as a replica has the
+ * offset of that file's source.
+ *
+ * Returns null for a master that has had no replica since it started: it does not track the offset, and its
+ * RDB file has none (rdb.c, rdbPopulateSaveInfo).
+ */
+export function getReplicationOffset(info: ParsedInfo): number | null {
+  const { replicaOffset, masterOffset } = getReplicationInfo(info);
+  if (replicaOffset !== null) return replicaOffset;
+  return info.get("replication")?.get("repl_backlog_active") === "0" ? null : masterOffset;
+}
+
+/**
+ * Parses the keyspace section of `INFO` (`db0:keys=5,expires=2,…`). Redis counts hashes with field TTLs as
+ * `subexpiry`, Valkey as `keys_with_volatile_items`.
+ */
+export function parseKeyCounts(info: ParsedInfo): KeyCounts {
+  const lines = [...(info.get("keyspace") ?? new Map<string, string>())];
+  const readCounts = (field: RegExp) =>
+    Object.fromEntries(lines.map(([db, text]) => [db, Number(field.exec(text)?.[1] ?? 0)]));
+  return {
+    keys: getKeyspaceInfo(info),
+    expires: readCounts(/,expires=(\d+)/),
+    hashesWithFieldTtls: readCounts(/,(?:subexpiry|keys_with_volatile_items)=(\d+)/),
+  };
+}
+
+function parseTimeReply(time: unknown): number {
+  const [seconds, micros] = time as [string, string];
+  return Number(seconds) * 1000 + Math.floor(Number(micros) / 1000);
+}
+
+async function waitForSave(
+  { node, action, signal, onProgress }: SaveJob,
+  redis: RedisConnection,
+): Promise<void> {
+  for (;;) {
+    signal.throwIfAborted();
+    const { saveInProgress, lastSaveOk, savedKeys, saveTotalKeys } = getPersistenceInfo(
+      await queryInfo(redis, "persistence"),
+    );
+    if (saveInProgress === false) {
+      if (lastSaveOk === true) return;
+      throw new VedetteError(`${action}: ${node.id} could not save`, {
+        next: `vedette logs ${node.id} tells why: usually its disk is full`,
+      });
+    }
+    // Redis before 7.0 does not report the progress of a save.
+    if (saveTotalKeys !== null && saveTotalKeys > 0)
+      onProgress({ phase: "saving", done: savedKeys ?? 0, total: saveTotalKeys, unit: "keys" });
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS)); // allow-sleep: polling interval
+  }
+}

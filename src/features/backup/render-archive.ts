@@ -1,0 +1,31 @@
+import type { ArchiveResult } from "./archive/archive-aof.ts";
+import {
+  getChainBytes,
+  formatArchiveTime,
+  listRecoveryWindows,
+  type ArchiveChain,
+} from "./archive/archive-chain.ts";
+import { formatBytes } from "../../base/units.ts";
+
+/**
+ * Renders the result of `vedette backup archive`: the bytes added and the time range that can be restored.
+ */
+export function renderArchiveResult({ chain, node, from, until, addedBytes, bytes }: ArchiveResult): string {
+  return [
+    `${chain} of ${node}: ${formatBytes(addedBytes)} more, ${formatBytes(bytes)} in all`,
+    `vedette restore --to-time TIME reaches from ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+  ].join("\n");
+}
+
+/**
+ * Renders the restorable time ranges for `vedette backup list`. Returns an empty string if there is no
+ * archive.
+ */
+export function renderArchiveRanges(chains: readonly ArchiveChain[], location = "in the archive"): string {
+  if (chains.length === 0) return "";
+  const ranges = listRecoveryWindows(chains).map(
+    ({ from, until }) => `  ${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+  );
+  const bytes = chains.reduce((sum, chain) => sum + getChainBytes(chain), 0);
+  return ["", `restore --to-time reaches (${formatBytes(bytes)} ${location}):`, ...ranges].join("\n");
+}

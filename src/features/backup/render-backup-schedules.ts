@@ -1,0 +1,51 @@
+import { formatUnitCommand } from "../lifecycle/systemd-unit.ts";
+import type { Topology } from "../../config/topology.ts";
+
+const NIGHTLY_CRON = "0 2 * * *";
+
+/**
+ * Renders a crontab line and systemd units that run backups, for users who prefer those to the supervisor's
+ * scheduler.
+ */
+export function renderBackupSchedules(topology: Topology, nodePath: string, cliPath: string): string {
+  const { baseDir, backup, name, file } = topology;
+  const fileArgs = file === null ? [] : ["-f", file];
+  const toShellCommand = (...command: string[]) =>
+    [nodePath, cliPath, ...fileArgs, ...command].map(quoteForShell).join(" ");
+  const toUnitCommand = (...command: string[]) =>
+    formatUnitCommand(nodePath, cliPath, ...fileArgs, ...command);
+  const prune = toShellCommand("backup", "prune", "--apply", "--yes");
+  const nightly = `cd ${quoteForShell(baseDir)} && ${toShellCommand("backup")} && ${prune}`;
+  return [
+    "# For crontab -e. In cron a percent sign is the end of a command, unless it is escaped.",
+    `${backup.schedule ?? NIGHTLY_CRON} ${nightly.replaceAll("%", "\\%")}`,
+    "",
+    `# For systemd: /etc/systemd/system/vedette-${name}-backup.service`,
+    "[Unit]",
+    `Description=Backup of the cluster ${name} (vedette)`,
+    "[Service]",
+    "Type=oneshot",
+    `WorkingDirectory=${baseDir.replaceAll("%", "%%")}`,
+    `ExecStart=${toUnitCommand("backup")}`,
+    `ExecStart=${toUnitCommand("backup", "prune", "--apply", "--yes")}`,
+    "",
+    `# /etc/systemd/system/vedette-${name}-backup.timer; then: systemctl enable --now vedette-${name}-backup.timer`,
+    "[Unit]",
+    `Description=Backups of the cluster ${name} (vedette)`,
+    "[Timer]",
+    ...((backup.schedule ?? NIGHTLY_CRON) === NIGHTLY_CRON
+      ? []
+      : [
+          `# Each night, not "${backup.schedule}" of backup.schedule: systemd writes times in another way (man systemd.time).`,
+        ]),
+    "OnCalendar=*-*-* 02:00:00",
+    "Persistent=true",
+    "[Install]",
+    "WantedBy=timers.target",
+    "",
+  ].join("\n");
+}
+
+function quoteForShell(word: string): string {
+  return /^[\w./:=@-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,57 @@
+import { expect, it } from "vitest";
+import { createClusterBuilder } from "../../../../test/support/cluster-builder.ts";
+import { getRequiredDatabaseCount } from "./load-settings.ts";
+import { findCapacityProblems } from "./capacity-problems.ts";
+
+const GB = 1_000_000_000;
+const size = { memoryBytes: 2 * GB, rdbBytes: GB, databases: 16 };
+const createDiskSpace = (disk: string, freeBytes: number) => ({
+  disk,
+  freeBytes,
+  bytes: 0,
+  asideLocations: [],
+});
+
+it("reports a data set that exceeds maxmemory, the host's memory or a disk", () => {
+  const withMaxMemory = (maxmemory: string) => ({ directives: { maxmemory: [maxmemory] } });
+  const { nodes } = createClusterBuilder()
+    .master("m", {}, withMaxMemory("3gb"))
+    .replica("a", {}, withMaxMemory("1gb"))
+    .replica("b", {}, withMaxMemory("0"))
+    .sentinels(1).topology.redis;
+  const diskSpace = new Map([
+    ["m", createDiskSpace("one", 4 * GB)],
+    ["a", createDiskSpace("one", 4 * GB)],
+    ["b", createDiskSpace("other", 1.9 * GB)],
+  ]);
+  expect(findCapacityProblems(nodes, { memory: { bytes: 6 * GB, cgroup: null }, diskSpace }, size)).toEqual([
+    "the data takes 2 GB of memory, and maxmemory of a is 1.07 GB",
+    "3 nodes take 6.6 GB of memory with it, and 6 GB are free",
+    "the disk of b has 1.9 GB free, and 2 GB are needed",
+  ]);
+  expect(
+    findCapacityProblems(
+      nodes,
+      { memory: { bytes: 6 * GB, cgroup: null }, diskSpace: new Map() },
+      { ...size, memoryBytes: GB },
+    ),
+  ).toEqual([]);
+});
+
+it("reports keys in a database that a node does not have, which would make it exit", () => {
+  const { nodes } = createClusterBuilder()
+    .master("m", {}, { directives: { databases: ["32"] } })
+    .replica("a")
+    .replica("b", {}, { directives: { databases: ["21"] } })
+    .sentinels(1).topology.redis;
+  const findProblems = (keys: Record<string, number>) =>
+    findCapacityProblems(
+      nodes,
+      { memory: { bytes: 9 * GB, cgroup: null }, diskSpace: new Map() },
+      { memoryBytes: 0, rdbBytes: 0, databases: getRequiredDatabaseCount(keys) },
+    );
+  expect(findProblems({ db0: 1, db15: 1, db20: 0 })).toEqual([]);
+  expect(findProblems({ db0: 1, db20: 1 })).toEqual([
+    "the data has keys in db20, and the last database of a is db15 (redis.config.databases: 21 is enough)",
+  ]);
+});

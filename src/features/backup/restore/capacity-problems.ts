@@ -1,0 +1,113 @@
+import prettyBytes from "pretty-bytes";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import { describeFreeMemory, type FreeMemory } from "../../../base/free-memory.ts";
+import type { DataDiskUsage } from "../../../runtimes/node-data.ts";
+import { getMaxMemory, type NodeId, type RedisNode } from "../../../config/topology.ts";
+import { getDatabaseCount } from "./load-settings.ts";
+
+/**
+ * Memory needed per node, as a multiple of the loaded data size. The margin covers copy-on-write during saves
+ * and the replica output buffers.
+ */
+const MEMORY_FACTOR = 1.1;
+/**
+ * Disk space needed per node, as a multiple of the RDB size: the new files plus the output of the first
+ * rewrite. The old files are kept.
+ */
+const DISK_FACTOR = 2;
+
+/** The resources that a data set requires on the server that loads it. */
+export interface DataSetSize {
+  /** Memory used by a server that has loaded the data set. */
+  memoryBytes: number;
+  rdbBytes: number;
+  /** Number of databases needed: the highest index that has a key, plus one. */
+  databases: number;
+}
+
+export interface HostCapacity {
+  /** The memory available to all nodes together at the time the data is loaded. */
+  memory: FreeMemory;
+  /**
+   * The disk space of each node. Empty if the cluster has never run, because the data directories may not
+   * exist yet.
+   */
+  diskSpace: ReadonlyMap<NodeId, DataDiskUsage>;
+}
+
+/**
+ * Checks a data set against the number of databases, `maxmemory`, the host's memory and the disks. Returns
+ * one message for each limit that it exceeds.
+ */
+export function findCapacityProblems(
+  nodes: readonly RedisNode[],
+  host: HostCapacity,
+  size: DataSetSize,
+): string[] {
+  return [
+    ...findConfigLimitProblems(nodes, size),
+    ...checkHostMemory(nodes, host, size),
+    ...checkDiskSpace(host, size),
+  ];
+}
+
+/** Returns the subset of `findCapacityProblems` that configured limits cause: `databases` and `maxmemory`. */
+export function findConfigLimitProblems(nodes: readonly RedisNode[], size: DataSetSize): string[] {
+  return [...checkDatabaseCount(nodes, size), ...checkMaxMemory(nodes, size)];
+}
+
+/**
+ * Reports the nodes that have too few databases. A server exits when it loads a key for a database that it
+ * does not have.
+ */
+function checkDatabaseCount(nodes: readonly RedisNode[], { databases }: DataSetSize): string[] {
+  const affected = nodes.filter((node) => getDatabaseCount(node) < databases);
+  const [first] = affected;
+  if (first === undefined) return [];
+  const names = formatList(affected.map(({ id }) => id));
+  return [
+    `the data has keys in db${databases - 1}, and the last database of ${names} is db${getDatabaseCount(first) - 1} (redis.config.databases: ${databases} is enough)`,
+  ];
+}
+
+function checkMaxMemory(nodes: readonly RedisNode[], { memoryBytes }: DataSetSize): string[] {
+  const affected = nodes.filter((node) => {
+    const limit = getMaxMemory(node);
+    return limit > 0 && memoryBytes > limit;
+  });
+  const [first] = affected;
+  if (first === undefined) return [];
+  const names = formatList(affected.map(({ id }) => id));
+  return [
+    `the data takes ${prettyBytes(memoryBytes)} of memory, and maxmemory of ${names} is ${prettyBytes(getMaxMemory(first))}`,
+  ];
+}
+
+/**
+ * Checks that the host has enough memory for all nodes together, since all nodes of a topology share one
+ * host.
+ */
+function checkHostMemory(
+  { length }: readonly RedisNode[],
+  host: HostCapacity,
+  { memoryBytes }: DataSetSize,
+): string[] {
+  const needed = memoryBytes * length * MEMORY_FACTOR;
+  if (needed <= host.memory.bytes) return [];
+  return [
+    `${length} nodes take ${prettyBytes(needed)} of memory with it, and ${describeFreeMemory(host.memory)}`,
+  ];
+}
+
+function checkDiskSpace({ diskSpace }: HostCapacity, { rdbBytes }: DataSetSize): string[] {
+  const disks = new Map<string, { nodes: NodeId[]; freeBytes: number }>();
+  for (const [id, { disk, freeBytes }] of diskSpace)
+    disks.set(disk, { nodes: [...(disks.get(disk)?.nodes ?? []), id], freeBytes });
+  return [...disks.values()].flatMap(({ nodes, freeBytes }) => {
+    const needed = rdbBytes * DISK_FACTOR * nodes.length;
+    if (freeBytes >= needed) return [];
+    return [
+      `the disk of ${formatList(nodes)} has ${prettyBytes(freeBytes)} free, and ${prettyBytes(needed)} are needed`,
+    ];
+  });
+}

@@ -1,0 +1,104 @@
+import {
+  readBackupCatalog,
+  selectBackup,
+  isFutureBackup,
+  type BackupRepository,
+} from "../catalog/backup-catalog.ts";
+import { findBackupBeforeKeyDrop, isPinnedByKeyDrop } from "../catalog/key-drop-pinning.ts";
+import type { BackupOwner } from "../catalog/backup-ownership.ts";
+import { hasPassedVerification, formatTotalKeys, type BackupManifest } from "../backup-manifest.ts";
+
+/** The backup that `latest` resolves to in a restore. */
+interface LatestBackupResolution {
+  /** The ID of the newest good backup. */
+  id: string;
+  /** Messages for the user about other relevant backups. */
+  notices: string[];
+  /** Why this may not be the backup that the user wants, or an empty string. */
+  ambiguity: string;
+  /** The IDs of the backups that the user may want in that case, most likely first. */
+  candidateIds: string[];
+}
+
+/**
+ * Resolves `latest` to the newest good backup, and reports any reason to doubt that choice.
+ *
+ * After a large drop in key count, the newest backup may contain the result of a mistake. A backup that is
+ * missing from the cluster's history may have been planted by an attacker. In these cases the user must name
+ * a backup explicitly; `--yes` is not enough.
+ */
+export async function resolveLatestBackup(repository: BackupRepository): Promise<LatestBackupResolution> {
+  const { store, owner } = repository;
+  const catalog = await readBackupCatalog(store, owner);
+  const { others, unreadable, hidden } = catalog;
+  const newest = selectBackup(repository, catalog, "latest", "restoring latest");
+  // Pruned and deleted backups remain hidden in a versioned bucket. Do not offer them as alternatives to a
+  // visible backup.
+  const backups = catalog.backups.filter(({ id }) => hidden.has(newest.id) || !hidden.has(id));
+  const newerHidden = catalog.backups.find(
+    (each) =>
+      hidden.has(each.id) &&
+      each.time > newest.time &&
+      hasPassedVerification(each) &&
+      !isFutureBackup(owner, each),
+  );
+  const undecryptable = unreadable.find(({ id }) => id > newest.id);
+  const futureDated = backups.find((each) => isFutureBackup(owner, each));
+  const unverified = backups.find(
+    (each) => each.time > newest.time && !hasPassedVerification(each) && !isFutureBackup(owner, each),
+  );
+  const withMoreKeys = findBackupBeforeKeyDrop(newest, [
+    ...backups,
+    ...others.filter(hasSameOriginAs(newest)),
+  ]);
+  const pinned = backups.find((each) => each.time < newest.time && isPinnedByKeyDrop(each));
+  const lastKnown = findNewestInHistory(owner, newest, backups);
+  const notices = [
+    hidden.has(newest.id) && `no good backup is visible; ${newest.id} is read from behind a delete marker`,
+    undecryptable &&
+      `${undecryptable.id} is newer than ${newest.id}, and cannot be read: ${undecryptable.reason}`,
+    unverified &&
+      `${unverified.id} is newer than ${newest.id}, but has not passed verification; vedette restore ${unverified.id} verifies it again`,
+    futureDated &&
+      `${futureDated.id} says that it was made at ${futureDated.time}, which is later than now: it is not the latest`,
+    withMoreKeys === null &&
+      pinned &&
+      `${pinned.id}, from before most keys went at ${pinned.fall?.time ?? ""}, is kept, too`,
+  ];
+  const ambiguities = [
+    newerHidden && `${newerHidden.id} is newer than ${newest.id}, but a delete marker hides it`,
+    lastKnown && `this cluster's history does not know ${newest.id}; it knows ${lastKnown.id}`,
+    withMoreKeys &&
+      `${newest.id}, the newest good one, has ${formatTotalKeys(newest.expected.keys)}; ${withMoreKeys.id}, from before keys went, has ${formatTotalKeys(withMoreKeys.expected.keys)}`,
+  ];
+  return {
+    id: newest.id,
+    notices: notices.filter((each) => typeof each === "string"),
+    ambiguity: ambiguities.filter((each) => typeof each === "string").join("; "),
+    candidateIds: [
+      ...new Set(
+        [withMoreKeys ?? newest, lastKnown ?? newest, newest, newerHidden ?? newest].map(({ id }) => id),
+      ),
+    ],
+  };
+}
+
+/**
+ * Returns the newest good backup that the cluster's history records, if `newest` claims to come from this
+ * cluster but is missing from the history. Otherwise returns null.
+ */
+function findNewestInHistory(
+  owner: BackupOwner,
+  newest: BackupManifest,
+  backups: readonly BackupManifest[],
+): BackupManifest | null {
+  if (newest.origin?.id !== owner.origin?.id || owner.isInHistory(newest)) return null;
+  return (
+    backups.find(
+      (each) => hasPassedVerification(each) && !isFutureBackup(owner, each) && owner.isInHistory(each),
+    ) ?? null
+  );
+}
+
+const hasSameOriginAs = (newest: BackupManifest) => (backup: BackupManifest) =>
+  backup.origin?.id === newest.origin?.id;

@@ -1,0 +1,150 @@
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { NodeRecords } from "../../../runtimes/node-records.ts";
+import type { RestoreRecord } from "../../../state/restore-record.ts";
+import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
+import type { Step } from "../../../engine/steps.ts";
+import { planRdbInstallFiles } from "./data-files.ts";
+import { findHighestEpoch } from "../../lifecycle/initial-master.ts";
+import { planDown } from "../../lifecycle/plan-down.ts";
+
+/** How long a replica's full resync may make no progress. The total duration is not limited. */
+const SYNC_STALL_TIMEOUT_MS = 120_000;
+
+/**
+ * Selects the node that receives the restored data: the requested node, the current master, the last known
+ * master, or the first node, in that order of preference.
+ */
+export function selectRestoreTarget(
+  topology: Topology,
+  snapshot: Snapshot,
+  records: NodeRecords,
+  requested: NodeId | null,
+): RedisNode {
+  const findById = (id: NodeId | null | undefined) => topology.redis.nodes.find((each) => each.id === id);
+  return (
+    findById(requested) ??
+    findById(snapshot.master?.node) ??
+    findById(records.positions?.master) ??
+    topology.redis.nodes[0]
+  );
+}
+
+/**
+ * Returns a config epoch above every recorded epoch, so that the restored configuration wins over a Sentinel
+ * that returns with old state.
+ */
+export function computeRestoreEpoch(snapshot: Snapshot, records: NodeRecords): number {
+  return Math.max(snapshot.epoch ?? 0, findHighestEpoch(records)) + 1;
+}
+
+/**
+ * Plans the first phase of a restore: stops the cluster and moves every node's data aside.
+ * @param droppedNodes nodes that have been removed from the topology
+ */
+export function planMoveDataAside(
+  topology: Topology,
+  snapshot: Snapshot,
+  droppedNodes: NodeId[],
+  stamp: number,
+): Step[] {
+  return [
+    { do: "claim-state" },
+    ...planStopNodes(topology, snapshot, droppedNodes),
+    ...topology.redis.nodes.map(({ id }): Step => ({ do: "set-aside", node: id, stamp })),
+  ];
+}
+
+/**
+ * Plans installing the data on one node and making it the master. The other nodes have no data, so they do a
+ * full resync from it.
+ */
+export function planInstallRestoredData(
+  topology: Topology,
+  node: RedisNode,
+  { version, rdb }: { version: string | null; rdb: string },
+  { epoch, stamp }: Pick<RestoreRecord, "epoch" | "stamp">,
+): Step[] {
+  return [
+    // Move aside any files left by an interrupted installation. Normally there are none.
+    { do: "set-aside", node: node.id, stamp },
+    { do: "install-data", node: node.id, files: planRdbInstallFiles(node, version, rdb) },
+    ...planSetInitialMaster(topology, node, epoch),
+  ];
+}
+
+/**
+ * Plans moving the old data back. If the restore was interrupted while moving data aside, the files still in
+ * place are part of the old data and are merged with it.
+ */
+export function planRestoreRollback(
+  topology: Topology,
+  snapshot: Snapshot,
+  droppedNodes: NodeId[],
+  { stamp, phase }: Pick<RestoreRecord, "stamp" | "phase">,
+  { master, epoch }: { master: RedisNode; epoch: number },
+): Step[] {
+  return [
+    ...planStopNodes(topology, snapshot, droppedNodes),
+    ...topology.redis.nodes.map(({ id }): Step => ({
+      do: "take-back",
+      node: id,
+      stamp,
+      merge: phase === "aside",
+    })),
+    ...planSetInitialMaster(topology, master, epoch),
+  ];
+}
+
+/**
+ * Plans stopping the nodes and Sentinels. Auxiliary services keep running, so that monitoring covers the
+ * downtime.
+ */
+function planStopNodes(topology: Topology, snapshot: Snapshot, droppedNodes: NodeId[]): Step[] {
+  return planDown(topology, { ...snapshot, auxServices: [] }, droppedNodes, false);
+}
+
+/**
+ * Plans setting the initial master and epoch on every node and Sentinel. Their recorded roles and epochs
+ * belong to the replaced data.
+ */
+function planSetInitialMaster(
+  { redis, sentinel }: Topology,
+  { host, port }: RedisNode,
+  epoch: number,
+): Step[] {
+  const initialMaster = { master: { host, port }, epoch };
+  return [...redis.nodes, ...sentinel.nodes].map(({ id }): Step => ({
+    do: "appoint",
+    node: id,
+    initialMaster,
+  }));
+}
+
+/**
+ * Rewrites the steps of `up` so that replicas start in batches, and each batch finishes syncing before the
+ * next one starts. A replica is not marked as desired until its turn, because the supervisor would start it.
+ * @param batchSize the number of replicas per batch; null leaves the steps unchanged
+ */
+export function batchReplicaStarts(
+  steps: readonly Step[],
+  replicas: readonly NodeId[],
+  batchSize: number | null,
+): Step[] {
+  if (batchSize === null) return [...steps];
+  const isBatched = (id: NodeId) => replicas.includes(id);
+  const lastStartIndex = steps.findLastIndex((step) => step.do === "start" && !isBatched(step.node));
+  const batchSteps: Step[] = [];
+  for (let offset = 0; offset < replicas.length; offset += batchSize) {
+    const nodes = replicas.slice(offset, offset + batchSize);
+    batchSteps.push(
+      { do: "want", nodes, up: true },
+      ...nodes.map((node): Step => ({ do: "start", node, force: false })),
+      ...nodes.map((node): Step => ({ do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS })),
+    );
+  }
+  return steps.flatMap((step, index): Step[] => {
+    if (step.do === "start" && isBatched(step.node)) return [];
+    if (step.do === "want") return [{ ...step, nodes: step.nodes.filter((id) => !isBatched(id)) }];
+    return index === lastStartIndex ? [step, ...batchSteps] : [step];
+  });
+}

@@ -1,0 +1,284 @@
+import { join, dirname } from "node:path";
+import { appendFile, rename, stat } from "node:fs/promises";
+import { fetchFromPath, loadDataFromPath, SCRATCH_SAVE_TIMEOUT_MS } from "./restore-from-path.ts";
+import type { FetchedRestoreData, RestoreSource, RestoreSourceRequest } from "./restore-source.ts";
+import { VedetteError, describeError } from "../../../base/errors.ts";
+import { findBackup, includeHiddenBackup } from "../catalog/backup-catalog.ts";
+import { countVolatileKeys, type BackupManifest, type KeyCounts } from "../backup-manifest.ts";
+import { fetchRdb } from "../verification/fetch-rdb.ts";
+import { InsufficientMemoryError, withScratchServer } from "../verification/scratch-server.ts";
+import { verifyRdb, assertFreeMemory } from "../verification/verify-rdb.ts";
+import { tryIncludeHidden, type BackupStore } from "../store/backup-store.ts";
+import { getRequiredDatabaseCount } from "./load-settings.ts";
+import { detectInstalledServer } from "../../../engine/installed-server.ts";
+import { readChainCatalog, summarizeChain, type ChainCatalog } from "../archive/chain-store.ts";
+import {
+  findChainsCovering,
+  listChainFiles,
+  formatArchiveTime,
+  listRecoveryWindows,
+  type ArchiveChain,
+} from "../archive/archive-chain.ts";
+import {
+  groupByOrigin,
+  selectRestoreCandidates,
+  describeForeignOrigin,
+} from "../catalog/backup-ownership.ts";
+import { rebuildAofDirectory } from "../archive/rebuild-aof.ts";
+import { parseRdbEndOffset, parseExpiredKeyCount } from "../verification/check-rdb.ts";
+import { runBinary } from "../../../engine/run-binary.ts";
+import { queryInfo } from "../../../redis/connection.ts";
+import { parseKeyCounts } from "../rdb-snapshot.ts";
+import { encodeRespCommand } from "../../../redis/replication-stream.ts";
+
+/**
+ * Fetches the data for a restore to a local RDB file and verifies that it loads. Throws, without changing the
+ * cluster, if that fails.
+ *
+ * Counts the keys that have expired since the data was written, which a master deletes as soon as it loads
+ * them. With `keepExpired`, they are kept without a TTL.
+ */
+export async function prepareRestoreSource(request: RestoreSourceRequest): Promise<RestoreSource> {
+  const data = await fetchRestoreData(request);
+  const { version: serverVersion } = await detectInstalledServer(request.ctx, request.action);
+  const expiredCount = await checkRdbIntegrity(request, data.rdb);
+  const updatedCounts =
+    expiredCount > 0 && request.keepExpired ? await persistExpiredKeys(request, data) : {};
+  return { ...data, ...updatedCounts, serverVersion, expired: expiredCount };
+}
+
+async function fetchRestoreData(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+  const time = parseRestoreTime(request.source);
+  if (time !== null) return fetchFromArchive(request, time);
+  return isRestorePath(request.source) ? fetchFromPath(request) : fetchFromBackup(request);
+}
+
+/** Returns true if a restore argument is the path of a file or directory rather than a backup ID. */
+export function isRestorePath(source: string): boolean {
+  return /[/\\]|\.rdb\b/.test(source);
+}
+
+/**
+ * Parses a point in time in the format of the restore record (`2026-01-31T12:00:03Z`) to Unix ms. Returns
+ * null for any other text.
+ */
+function parseRestoreTime(source: string): number | null {
+  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(source) ? Date.parse(source) : null;
+}
+
+/**
+ * Fetches a backup from the store, loads it, and compares it with what its source held.
+ *
+ * A previously verified backup is not loaded again if there is not enough memory while the cluster runs. The
+ * restore itself has that memory, because it stops the cluster first.
+ */
+async function fetchFromBackup(request: RestoreSourceRequest): Promise<FetchedRestoreData> {
+  const { ctx, owner, source, identities, dir, action, signal } = request;
+  const { store } = await includeHiddenBackup(request, source, ctx.report);
+  const manifest = await findBackup({ store, owner }, source, action);
+  const rdb = join(dir, "dump.rdb");
+  const onBytes = (done: number) => request.onBytes(done, manifest.bytes);
+  await fetchRdb({ store, manifest, identities, action, signal, onBytes }, rdb);
+  const { counts, memoryBytes, problems } = await verifyForRestore(request, manifest, rdb);
+  return {
+    source: manifest.id,
+    storeLocation: store.location,
+    rdb,
+    keys: counts.keys,
+    expires: countVolatileKeys(counts),
+    size: { memoryBytes, rdbBytes: manifest.rdb.bytes, databases: getRequiredDatabaseCount(counts.keys) },
+    ignoredProblems: problems,
+  };
+}
+
+/**
+ * Verifies an RDB whose checksums match its manifest.
+ *
+ * @returns its key counts, the memory that it needs (bytes), and the problems that `force` has overridden
+ * @throws if no server can load it, and without `force` also if it differs from its source or cannot be
+ *   verified
+ */
+async function verifyForRestore(
+  { ctx, action, signal, force }: RestoreSourceRequest,
+  { id, expected, databases, memoryBytes, verified: previousResult }: BackupManifest,
+  rdb: string,
+): Promise<{ counts: KeyCounts; memoryBytes: number; problems: string[] }> {
+  const scratchOptions = { rdb, databases, action: `${action}: loading it`, signal };
+  const overrideHint = `run vedette restore ${id} --force to restore it anyway (its checksum matches)`;
+  try {
+    const { verified, counts, ...result } = await verifyRdb(ctx, scratchOptions, {
+      expected,
+      memoryBytes,
+      full: null,
+    });
+    const { ok, problems } = verified;
+    if (counts !== null && (ok || force)) return { counts, memoryBytes: result.memoryBytes, problems };
+    throw new VedetteError(`${action}: ${id} is not good: ${problems.join("; ")}`, {
+      next: `choose another backup (vedette backup list)${counts === null ? "" : `, or ${overrideHint}`}`,
+    });
+  } catch (error) {
+    if (!(error instanceof InsufficientMemoryError)) throw error;
+    if (previousResult?.ok === true) {
+      ctx.report(`${error.message}; it was proved at ${previousResult.at}, and is not loaded again before`);
+      return { counts: expected, memoryBytes, problems: [] };
+    }
+    if (!force)
+      throw new VedetteError(`${action}: ${id} cannot be verified`, {
+        cause: error,
+        next: `${error.next}; or ${overrideHint}`,
+      });
+    const problems = [...(previousResult?.problems ?? []), "there is not enough memory to verify it"];
+    return { counts: expected, memoryBytes, problems };
+  }
+}
+
+/** Rebuilds the cluster's data at a point in time (Unix ms) from the AOF archive. */
+async function fetchFromArchive(request: RestoreSourceRequest, time: number): Promise<FetchedRestoreData> {
+  const { owner, action } = request;
+  const store = await includeHiddenChains(request, time);
+  const catalog = await readChainCatalog(store, owner);
+  const chains = selectRestoreCandidates(owner, catalog.own, catalog.others);
+  const covering = findChainsCovering(chains, time);
+  if (covering.length === 0) throw createTimeNotCoveredError(action, store.location, chains, catalog);
+  const path = await rebuildFromFirstUsableChain({ ...request, store }, covering, time);
+  return {
+    ...(await loadDataFromPath(request, path)),
+    source: request.source,
+    storeLocation: store.location,
+  };
+}
+
+/**
+ * Returns a store that includes hidden archive files, but only if the visible files do not cover `time`.
+ * Listing them is expensive, because an archive can have millions of object versions.
+ */
+async function includeHiddenChains(
+  { ctx, store, owner }: RestoreSourceRequest,
+  time: number,
+): Promise<BackupStore> {
+  if (store.includeHidden === undefined) return store;
+  const { own, others } = await readChainCatalog(store, owner);
+  const visible = new Set((await store.list()).map(({ name }) => name));
+  const isComplete = (chain: ArchiveChain) => listChainFiles(chain).every((file) => visible.has(file));
+  if (findChainsCovering(selectRestoreCandidates(owner, own, others), time).some(isComplete)) return store;
+  return tryIncludeHidden(store, "chain-", ctx.report);
+}
+
+/**
+ * Tries each chain in turn and returns the path of the first successful rebuild, so that a damaged or forged
+ * chain cannot mask an intact one that covers the same time.
+ */
+async function rebuildFromFirstUsableChain(
+  request: RestoreSourceRequest,
+  chains: readonly ArchiveChain[],
+  time: number,
+): Promise<string> {
+  const { ctx, signal } = request;
+  let firstError: unknown = null;
+  for (const chain of chains) {
+    ctx.report(`from the archive of ${chain.node}, ${chain.id}`);
+    try {
+      return await rebuildAofDirectory(request, chain, time);
+    } catch (error) {
+      signal.throwIfAborted();
+      firstError ??= error;
+      if (chain !== chains.at(-1)) ctx.report(`${describeError(error)}; another one reaches that time, too`);
+    }
+  }
+  throw firstError;
+}
+
+function createTimeNotCoveredError(
+  action: string,
+  location: string,
+  chains: readonly ArchiveChain[],
+  { others, unreadable }: ChainCatalog,
+): VedetteError {
+  const spans = listRecoveryWindows(chains).map(
+    ({ from, until }) => `${formatArchiveTime(from)} to ${formatArchiveTime(until)}`,
+  );
+  const [undecryptable] = unreadable;
+  const unreadableText =
+    undecryptable === undefined ? "" : `; ${undecryptable.id} cannot be read: ${undecryptable.reason}`;
+  const [foreignOrigin] = groupByOrigin(others.map(summarizeChain));
+  if (spans.length === 0 && foreignOrigin !== undefined)
+    return new VedetteError(
+      `${action}: ${location} has no archive of this cluster's own${unreadableText}; what is there is of ${describeForeignOrigin(foreignOrigin)}`,
+      { next: `vedette backup adopt ${foreignOrigin.name}, if this cluster has taken the place of that one` },
+    );
+  if (spans.length === 0)
+    return new VedetteError(`${action}: ${location} has no archive of append-only files${unreadableText}`, {
+      next: "backup.pointInTime: true begins one; vedette backup list shows the backups",
+    });
+  return new VedetteError(`${action}: the archive in ${location} does not reach it${unreadableText}`, {
+    next: `it reaches from ${spans.join(", and from ")}`,
+  });
+}
+
+/**
+ * Checks an RDB with `redis-check-rdb` and returns the number of expired keys. Throws if any bytes follow the
+ * RDB data.
+ *
+ * The RDB becomes the start of a node's AOF, where Redis executes trailing bytes as commands, bypassing all
+ * access control (aof.c, loadSingleAppendOnlyFile). With `ACL SETUSER`, an attacker who can write to the
+ * backup store would become an administrator. A server that loads the file as a plain RDB never reads those
+ * bytes.
+ */
+async function checkRdbIntegrity(
+  { ctx, action, signal }: RestoreSourceRequest,
+  rdb: string,
+): Promise<number> {
+  const binary = await ctx.runtime.resolveBinary("redis-check-rdb", { dir: dirname(rdb) });
+  const step = `${action}: reading it through`;
+  const output = await runBinary(step, binary, [rdb], { signal });
+  const [expiredCount, endOffset] = [parseExpiredKeyCount(output), parseRdbEndOffset(output)];
+  if (expiredCount === null || endOffset === null)
+    throw new VedetteError(`${step}: redis-check-rdb does not tell`);
+  const trailingBytes = (await stat(rdb)).size - endOffset;
+  if (trailingBytes === 0) return expiredCount;
+  throw new VedetteError(
+    `${action}: there are ${trailingBytes} bytes behind its data, which nodes would carry out as commands; nothing was touched`,
+    { next: "see who has written that file, and take another one (vedette backup list)" },
+  );
+}
+
+/** A Lua script that removes the TTL from every expired key in the selected database. */
+const PERSIST_EXPIRED_SCRIPT = `pcall(redis.replicate_commands)
+local cursor = '0'
+repeat
+  local found = redis.call('SCAN', cursor, 'COUNT', 1000)
+  cursor = found[1]
+  for _, key in ipairs(found[2]) do
+    if redis.call('PTTL', key) == 0 then redis.call('PERSIST', key) end
+  end
+until cursor == '0'`;
+
+/**
+ * Rewrites the RDB so that its expired keys are kept without a TTL.
+ *
+ * Clients cannot see an expired key, and writing to one deletes it. Only commands in an AOF can access it,
+ * because no key expires while a server is loading (db.c, keyIsExpired). The RDB is therefore used as the
+ * preamble of an AOF, followed by commands that remove the TTLs.
+ */
+async function persistExpiredKeys(
+  { ctx, action, dir, signal }: RestoreSourceRequest,
+  { rdb, keys, size }: FetchedRestoreData,
+): Promise<Pick<RestoreSource, "keys" | "expires">> {
+  const step = `${action}: taking their lifetime from keys that have run out`;
+  assertFreeMemory(ctx, step, size.memoryBytes);
+  const file = "revive.aof";
+  await rename(rdb, join(dir, file));
+  const commands = Object.keys(keys).flatMap((db) => [
+    ["SELECT", db.slice(2)],
+    ["EVAL", PERSIST_EXPIRED_SCRIPT, "0"],
+  ]);
+  await appendFile(join(dir, file), Buffer.concat(commands.map(encodeRespCommand)));
+  // `checkRdbIntegrity` has checked that no other commands follow the RDB data.
+  const appendOnly = { dir: null, file, commands: ["EVAL", "SAVE"] };
+  const scratchOptions = { rdb, databases: size.databases, appendOnly, action: step, signal };
+  return withScratchServer(ctx, scratchOptions, async (redis) => {
+    await redis.callWithTimeout(SCRATCH_SAVE_TIMEOUT_MS, "SAVE");
+    const counts = parseKeyCounts(await queryInfo(redis, "keyspace"));
+    return { keys: counts.keys, expires: countVolatileKeys(counts) };
+  });
+}

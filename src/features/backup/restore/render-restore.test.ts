@@ -1,0 +1,22 @@
+import { expect, it } from "vitest";
+import type { RestoreResult } from "./restore.ts";
+import { renderRestoreResult } from "./render-restore.ts";
+import { NO_COLORS } from "../../../terminal/colors.ts";
+
+it("reports expired keys without treating them as a restore failure", () => {
+  const renderHeadline = (found: number, expected: number) => {
+    const result: RestoreResult = {
+      cluster: "mymaster",
+      source: "dump-1",
+      master: "redis-master",
+      keys: { db0: found },
+      expected: { db0: expected },
+      problems: [],
+      epoch: 1,
+      durationMs: 1,
+    };
+    return renderRestoreResult(result, NO_COLORS).split("\n")[0];
+  };
+  expect(renderHeadline(1010, 1010)).toBe("mymaster holds dump-1: 1010 keys, as many as it should");
+  expect(renderHeadline(10, 1010)).toBe("mymaster holds dump-1: 10 keys; 1000 more had run out");
+});

@@ -1,0 +1,257 @@
+import { dirname } from "node:path";
+import { UsageError } from "../../../base/errors.ts";
+import { formatArchiveTime } from "../archive/archive-chain.ts";
+import { includeHiddenBackup, type BackupRepository } from "../catalog/backup-catalog.ts";
+import { readAgeIdentities } from "../encoding/backup-encoding.ts";
+import { withScratchServer } from "../verification/scratch-server.ts";
+import { withWorkDir } from "../../../runtimes/work-dir.ts";
+import { withTaskLock, type Context } from "../../../engine/context.ts";
+import { prepareRestoreSource } from "./prepare-restore-source.ts";
+import { resolveLatestBackup } from "./latest-backup.ts";
+import {
+  assertNoPendingRestore,
+  assertDataNode,
+  assertRestoreResumable,
+  needsRestoreSource,
+  restoreOperation,
+  resumeRestoreOperation,
+  type RestoreResult,
+  type RestorePlan,
+} from "./restore.ts";
+import type { RestoreSource } from "./restore-source.ts";
+import { commitRestoreOperation, requirePendingRestore, rollBackRestoreOperation } from "./finish-restore.ts";
+import { runOperationInCli } from "../../../terminal/run-operation.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { createInterruptSignal, type Io } from "../../../terminal/io.ts";
+import { openBackupContext } from "../open-backups.ts";
+import { openContext, openContextForStart } from "../../../terminal/open-context.ts";
+import type { CliOptions } from "../../../terminal/options.ts";
+import { renderRestorePlan, renderRestoreResult } from "./render-restore.ts";
+import { ProgressBar } from "../../../terminal/progress-bar.ts";
+import { runRedisCli } from "../../../terminal/redis-cli.ts";
+import { parseTimeArgument } from "../../history/history-range.ts";
+import { SCRATCH_DATABASE_COUNT } from "./restore-from-path.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+
+/** The inputs of a restore: the context of the target cluster, and the backup to restore from. */
+interface RestoreArgs {
+  io: Io;
+  ctx: Context;
+  sourceName: string;
+  options: CliOptions;
+  signal: AbortSignal;
+}
+
+/**
+ * Implements `vedette restore` and its `--commit`, `--rollback`, `--resume` and `--look` modes. Returns 1 if
+ * the cluster's data does not match the backup afterward.
+ */
+export async function runRestoreCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options, passthroughArgs } = invocation;
+  const [id] = args;
+  const parallel = parseParallelOption(options); // validate now: fetching the backup may take an hour
+  assertSingleMode(options);
+  const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
+  const isReadOnly = options.dryRun === true || options.look === true;
+  const ctx = isReadOnly ? openContext(io, targetOptions) : await openContextForStart(io, targetOptions);
+  if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
+  if (options.commit === true)
+    return runOperationInCli(invocation, ctx, commitRestoreOperation, null, {
+      result: ({ source: sourceName }) =>
+        `the restore of ${sourceName} is committed; the old data is deleted`,
+    });
+  if (options.rollback === true)
+    return runOperationInCli(invocation, ctx, rollBackRestoreOperation, null, {
+      result: () => `the old data of ${ctx.topology.name} is back`,
+    });
+  if (options.resume === true) return resumeRestore(invocation, ctx);
+  const sourceName = resolveSourceName(id, options);
+  if (sourceName === undefined)
+    throw new UsageError("Which backup?", {
+      next: "vedette backup list; `latest` is the newest good one, and the path of a dump.rdb will do as well",
+    });
+  const restoreArgs = {
+    io,
+    ctx,
+    sourceName,
+    options,
+    signal: createInterruptSignal(io, `restoring ${sourceName}`),
+  };
+  if (options.look === true)
+    return withRestoreSource(restoreArgs, (source) => inspectBackup(restoreArgs, source, passthroughArgs));
+  await assertNoPendingRestore(ctx, `restoring ${sourceName}`);
+  const request = {
+    node: options.node ?? null,
+    parallel,
+    keepExpired: options.keepExpired === true,
+    ignoreCapacity: options.ignoreCapacity === true,
+  };
+  const withSteps = options.dryRun === true || options.yes !== true;
+  return withRestoreSource(restoreArgs, (source) => {
+    const renderPlan = (proposed: RestorePlan, colors: Colors) =>
+      renderRestorePlan(ctx.topology.name, source, proposed, { colours: colors, withSteps });
+    const presenter = { plan: renderPlan, ...resultPresenter, signal: restoreArgs.signal };
+    return runOperationInCli(invocation, ctx, restoreOperation, { source, ...request }, presenter);
+  });
+}
+
+const resultPresenter = {
+  result: renderRestoreResult,
+  hasFailed: ({ problems }: RestoreResult) => problems.length > 0,
+};
+
+function assertSingleMode({ commit, rollback, resume, look }: CliOptions): void {
+  const modes = Object.entries({ commit, rollback, resume, look }).filter(([, isSet]) => isSet === true);
+  if (modes.length < 2) return;
+  throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} exclude each other`);
+}
+
+function parseParallelOption({ parallel }: CliOptions): number | null {
+  if (parallel === undefined) return null;
+  if (/^[1-9]\d?$/.test(parallel)) return Number(parallel);
+  throw new UsageError(`reading --parallel ${parallel}: it is a number of replicas, from 1`, {
+    next: "--parallel 1 has them copy one by one; without it all copy at once",
+  });
+}
+
+/**
+ * Returns the backup ID or the point in time to restore, in the format that the restore's state record uses.
+ */
+function resolveSourceName(id: string | undefined, { toTime }: CliOptions): string | undefined {
+  if (toTime === undefined) return id;
+  const activity = `reading --to-time ${toTime}`;
+  if (id !== undefined)
+    throw new UsageError(`${activity}: the archive is not a part of a backup; leave ${id} out`);
+  const time = parseTimeArgument(toTime, Date.now());
+  if (time === null)
+    throw new UsageError(
+      `${activity}: it is a time (2026-01-31T12:00:03Z, without a zone it is local) or a duration (10m ago is 10m)`,
+    );
+  return formatArchiveTime(time);
+}
+
+/**
+ * Fetches and verifies the backup in a temporary directory while holding the backup lock, then calls `use`
+ * with it.
+ */
+async function withRestoreSource(
+  restoreArgs: RestoreArgs,
+  use: (source: RestoreSource) => Promise<number>,
+): Promise<number> {
+  const { io, ctx, sourceName, options, signal } = restoreArgs;
+  const activity = `restoring ${sourceName}`;
+  // Backups belong to the source cluster, even when `--into` restores them into another one.
+  const { ctx: sourceCtx, store, owner } = await openBackupContext(io, options);
+  const isReadOnly = options.look === true || options.dryRun === true;
+  const resolvedName =
+    sourceName === "latest"
+      ? await selectLatestBackup(io, { store, owner }, options.yes === true, isReadOnly)
+      : sourceName;
+  const identities = readAgeIdentities(sourceCtx.topology, options.identity ?? null);
+  const progressBar = new ProgressBar(io);
+  const fetchAndUse = async (dir: string) => {
+    const onBytes = (done: number, total: number) => {
+      if (options.json !== true) progressBar.show({ phase: "fetching", done, total, unit: "bytes" });
+    };
+    const keepExpired = options.keepExpired === true;
+    const sourceOptions = {
+      store,
+      owner,
+      source: resolvedName,
+      identities,
+      keepExpired,
+      force: options.force === true,
+      cwd: process.cwd(),
+    };
+    const source = await prepareRestoreSource({
+      ctx,
+      ...sourceOptions,
+      dir,
+      action: activity,
+      signal,
+      onBytes,
+    });
+    progressBar.clear();
+    for (const problem of source.ignoredProblems ?? [])
+      io.log(`warning: ${problem} (ignored because of --force)`);
+    signal.throwIfAborted();
+    return use(source);
+  };
+  return withTaskLock(ctx, "backup", () =>
+    withWorkDir(ctx.topology, "backup", fetchAndUse).finally(() => progressBar.clear()),
+  );
+}
+
+/**
+ * Resolves `latest` to a backup ID. If the choice is ambiguous, prompts the user, or throws if prompting is
+ * not possible.
+ * @param isReadOnly true if no data will be replaced; the newest backup is then used, with a warning
+ */
+async function selectLatestBackup(
+  io: Io,
+  repository: BackupRepository,
+  yes: boolean,
+  isReadOnly: boolean,
+): Promise<string> {
+  const { id, notices, ambiguity, candidateIds } = await resolveLatestBackup(
+    await includeHiddenBackup(repository, "latest", (warning) => io.log(warning)),
+  );
+  for (const note of notices) io.log(note);
+  if (ambiguity === "") return id;
+  if (isReadOnly) {
+    io.log(ambiguity);
+    return id;
+  }
+  if (yes || !io.interactive)
+    throw new UsageError(`Which backup? ${ambiguity}`, {
+      next: candidateIds.map((choice) => `vedette restore ${choice}`).join(", or "),
+    });
+  const { promptChoice } = await import("../../../terminal/prompts.ts");
+  const selected = await promptChoice(`${ambiguity}. Which one?`, candidateIds);
+  if (selected !== null) return selected;
+  throw new UsageError("restoring latest: no backup was chosen; nothing was touched");
+}
+
+async function resumeRestore(invocation: Invocation, ctx: Context): Promise<number> {
+  const { io, options } = invocation;
+  const record = await requirePendingRestore(ctx);
+  assertRestoreResumable(record);
+  const { source: sourceName, storeLocation, keepExpired } = record;
+  const signal = createInterruptSignal(io, `restoring ${sourceName}`);
+  const presenter = { plan: () => `goes on with the restore of ${sourceName}`, ...resultPresenter, signal };
+  const continueRestore = (source: RestoreSource | null) =>
+    runOperationInCli(invocation, ctx, resumeRestoreOperation, { record, source }, presenter);
+  if (!needsRestoreSource(record)) return continueRestore(null);
+  const force = options.force === true || record.force === true;
+  const sourceOptions = {
+    ...options,
+    keepExpired,
+    force,
+    ...(storeLocation !== null && options.to === undefined && { to: storeLocation }),
+  };
+  return withRestoreSource({ io, ctx, sourceName, options: sourceOptions, signal }, continueRestore);
+}
+
+/**
+ * Implements `restore --look`: runs redis-cli against a temporary server that has loaded the backup, passing
+ * on any command after `--`. Does not touch the cluster.
+ */
+async function inspectBackup(
+  { io, ctx, signal }: RestoreArgs,
+  { rdb, source: sourceName }: RestoreSource,
+  command: readonly string[],
+): Promise<number> {
+  const serverOptions = {
+    rdb,
+    databases: SCRATCH_DATABASE_COUNT,
+    action: `looking into ${sourceName}`,
+    signal,
+  };
+  return withScratchServer(ctx, serverOptions, async (_, socket) => {
+    if (command.length === 0) io.log(`a server of its own has loaded ${sourceName}; it ends with redis-cli`);
+    const terminal = io.terminal && io.interactive;
+    const { path, args } = await ctx.runtime.resolveBinary("redis-cli", { dir: dirname(rdb), terminal });
+    const { REDISCLI_AUTH: _clusterPassword, ...env } = process.env; // the temporary server has no password
+    return runRedisCli({ binary: path, args: [...args, "-s", socket, ...command], env });
+  });
+}

@@ -1,0 +1,40 @@
+import type { DataSetSize } from "./capacity-problems.ts";
+import type { BackupRepository } from "../catalog/backup-catalog.ts";
+import type { DownloadRequest } from "../archive/rebuild-aof.ts";
+
+/** The data for a restore, as a local RDB file that has been verified to load. */
+export interface FetchedRestoreData {
+  /** The backup ID, the point in time, or the absolute path of a file. */
+  source: string;
+  /** The location of the backup store that the data came from, or null for a file. */
+  storeLocation: string | null;
+  rdb: string;
+  /** The key count of each database after the RDB is loaded. */
+  keys: Record<string, number>;
+  /** Number of keys with a TTL in each database. They may have expired by the time the restore is checked. */
+  expires: Record<string, number>;
+  size: DataSetSize;
+  /** The failed or skipped checks that `force` has overridden; null for a file or an archive, which has no expected contents. */
+  ignoredProblems: string[] | null;
+}
+
+export interface RestoreSource extends FetchedRestoreData {
+  /** The version of the server that will load the data, or null if it is unknown. */
+  serverVersion: string | null;
+  /** Number of keys that have expired since the data was written. */
+  expired: number;
+}
+
+/** A request to prepare the data for a restore. `owner` is the cluster that the backups belong to. */
+export interface RestoreSourceRequest extends DownloadRequest, BackupRepository {
+  /**
+   * A backup ID, `latest`, a point in time in the archive (`2026-01-31T12:00:03Z`), or the path of an RDB
+   * file or AOF directory.
+   */
+  source: string;
+  /** Whether to restore keys that have expired since the data was written, without a TTL. */
+  keepExpired: boolean;
+  /** Accepts a backup whose checksums match even if its verification fails or there is no memory to run it. */
+  force: boolean;
+  cwd: string;
+}

@@ -1,0 +1,376 @@
+import { createEmptyKeyBaseline } from "../../../cluster/key-count-drop.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { KeyCountBaseline } from "../../../cluster/maintenance-status.ts";
+import { describeError, createRefusalError, UsageError, VedetteError } from "../../../base/errors.ts";
+import { getKeyspaceInfo } from "../../../redis/info.ts";
+import type { NodeRecords } from "../../../runtimes/node-records.ts";
+import { RESTORE_RECORD, type RestoreRecord } from "../../../state/restore-record.ts";
+import type { Lease } from "../../../state/cluster-store.ts";
+import type { NodeId, RedisNode } from "../../../config/topology.ts";
+import { sumKeyCounts } from "../backup-manifest.ts";
+import { requireNode, withLease, withNode, appendHistory, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { parseRedisConf } from "../../../config/conf-parser.ts";
+import { getStartupDataPath } from "./data-files.ts";
+import {
+  batchReplicaStarts,
+  computeRestoreEpoch,
+  selectRestoreTarget,
+  planMoveDataAside,
+  planInstallRestoredData,
+} from "./plan-restore.ts";
+import { assertConfigDryRunPasses } from "../../configuration/dry-run/config-dry-run.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
+import type { Step } from "../../../engine/steps.ts";
+import { getStartupSteps } from "../../lifecycle/up.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { assertDataSetFits } from "./assert-capacity.ts";
+import type { RestoreSource } from "./restore-source.ts";
+import { KEY_COUNTS_RECORD } from "../../../state/state-records.ts";
+import { queryInfo } from "../../../redis/connection.ts";
+
+export const RESUME_OR_ROLL_BACK_HINT =
+  "vedette restore --resume goes on with it, vedette restore --rollback brings the old data back";
+
+export interface RestoreResult {
+  cluster: string;
+  /** The backup ID, the point in time, or the path of the file. */
+  source: string;
+  master: NodeId;
+  /** The key count of each database on the master after the restore. */
+  keys: Record<string, number>;
+  expected: Record<string, number>;
+  /** Descriptions of missing data; empty if the restore is complete. */
+  problems: string[];
+  epoch: number;
+  durationMs: number;
+}
+
+/** The user's options for a restore. */
+export interface RestoreRequest {
+  /** The node that receives the data and becomes master, or null for the current master. */
+  node: NodeId | null;
+  /** Number of replicas that resync at the same time, or null for all. */
+  parallel: number | null;
+  /**
+   * Whether the source was prepared with its expired keys kept. This is recorded so that a resumed restore
+   * prepares it the same way.
+   */
+  keepExpired: boolean;
+  /** Turns the refusal for too little free memory or disk space into a warning. */
+  ignoreCapacity?: boolean;
+}
+
+export interface RestorePlan {
+  record: RestoreRecord;
+  steps: Step[];
+}
+
+/**
+ * Replaces all data of the cluster with the restored data. The old data is kept until the restore is
+ * committed.
+ */
+export const restoreOperation: Operation<
+  RestoreRequest & { source: RestoreSource },
+  RestorePlan,
+  RestoreResult
+> = {
+  propose: async (ctx, { source, ...request }) => ({
+    plan: await planRestore(ctx, source, request),
+    question: { text: `Put it in the place of all data of ${ctx.topology.name}?`, answer: "yes" },
+  }),
+  run: (ctx, { source }, { record: confirmed }, signal) =>
+    withLease(ctx, `restore ${confirmed.source}`, "restore", async (lease) => {
+      await assertNoPendingRestore(ctx, `restoring ${confirmed.source}`);
+      // Read the master again: if a failover happened during the prompt, a rollback would otherwise spread
+      // the old master's stale data to all nodes.
+      const record = {
+        ...confirmed,
+        ...getPreviousMasterAndEpoch(await observeCluster(ctx), await ctx.runtime.readRecords()),
+      };
+      return executeRestore(ctx, lease, { record, source, signal });
+    }),
+};
+
+/** Resumes an interrupted restore. */
+export const resumeRestoreOperation: Operation<Omit<RestoreJob, "signal">, object, RestoreResult> = {
+  propose: async () => ({ plan: {}, question: null }),
+  run: async (ctx, job, _, signal) => {
+    assertRestoreResumable(job.record);
+    const resume = (lease: Lease) => executeRestore(ctx, lease, { ...job, signal });
+    return withRestoreLease(ctx, job.record, `restore ${job.record.source}`, resume);
+  },
+};
+
+/** Checks the preconditions of a restore and returns its record and steps, without changing the cluster. */
+export async function planRestore(
+  ctx: Context,
+  source: RestoreSource,
+  { node: requestedNode, parallel, keepExpired, ignoreCapacity = false }: RestoreRequest,
+): Promise<RestorePlan> {
+  const action = `restoring ${source.source}`;
+  await assertNoPendingRestore(ctx, action);
+  if (requestedNode !== null) assertDataNode(ctx, requestedNode, action);
+  await assertConfigDryRunPasses(ctx);
+  const [snapshot, records] = [await observeCluster(ctx), await ctx.runtime.readRecords()];
+  await assertDataSetFits(ctx, snapshot, source.size, action, { ignoreCapacity });
+  const node = selectRestoreTarget(ctx.topology, snapshot, records, requestedNode);
+  const record: RestoreRecord = {
+    schema: 1,
+    source: source.source,
+    storeLocation: source.storeLocation,
+    phase: "aside",
+    stamp: ctx.clock.now(),
+    oldDataPaths: await readCurrentDataPaths(ctx),
+    master: node.id,
+    ...getPreviousMasterAndEpoch(snapshot, records),
+    keys: source.keys,
+    expires: source.expires,
+    parallel,
+    keepExpired,
+    force: (source.ignoredProblems ?? []).length > 0,
+  };
+  const droppedNodes = await ctx.runtime.listOrphanedNodes();
+  const steps = [
+    ...planMoveDataAside(ctx.topology, snapshot, droppedNodes, record.stamp),
+    ...planInstallRestoredData(
+      ctx.topology,
+      node,
+      { version: source.serverVersion, rdb: source.rdb },
+      record,
+    ),
+  ];
+  return { record, steps };
+}
+
+function getPreviousMasterAndEpoch(
+  snapshot: Snapshot,
+  records: NodeRecords,
+): Pick<RestoreRecord, "previousMaster" | "epoch"> {
+  const previous = snapshot.master?.node ?? records.positions?.master ?? null;
+  return { previousMaster: previous, epoch: computeRestoreEpoch(snapshot, records) };
+}
+
+/** Throws a `UsageError` if the node is a Sentinel rather than a data node. */
+export function assertDataNode({ topology }: Context, node: NodeId, action: string): void {
+  if (requireNode(topology, node).kind === "redis") return;
+  const next = `name one of ${topology.redis.nodes.map(({ id }) => id).join(", ")}`;
+  throw new UsageError(`${action}: ${node} is a Sentinel, and has no data`, { next });
+}
+
+/**
+ * Returns the data path of each node according to the configuration that it last ran with. The topology may
+ * have changed since.
+ */
+async function readCurrentDataPaths({ topology, runtime }: Context): Promise<Record<NodeId, string>> {
+  const confs = await Promise.all(
+    topology.redis.nodes.map(async (node) => ({ node, conf: await runtime.data.readConfig(node) })),
+  );
+  return Object.fromEntries(
+    confs.flatMap(({ node, conf }) =>
+      conf === null ? [] : [[node.id, getStartupDataPath(parseRedisConf(conf))]],
+    ),
+  );
+}
+
+/**
+ * Throws if a restore is unfinished or uncommitted. Only one can exist at a time, because it owns the data
+ * that was moved aside.
+ */
+export async function assertNoPendingRestore({ runtime }: Context, action: string): Promise<void> {
+  const unfinished = await runtime.store.read(RESTORE_RECORD);
+  if (unfinished === null) return;
+  const { source, phase } = unfinished;
+  const next =
+    phase === "done"
+      ? "vedette restore --commit deletes the old data, vedette restore --rollback brings it back"
+      : RESUME_OR_ROLL_BACK_HINT;
+  const stateText = phase === "done" ? "is not committed yet" : "was cut short";
+  throw createRefusalError(`${action}: the restore of ${source} ${stateText}`, next);
+}
+
+/**
+ * Throws if a rollback of the restore has started, because the data in place may then be either old or new.
+ */
+export function assertRestoreResumable({ phase, source }: RestoreRecord): void {
+  if (phase !== "back") return;
+  throw new VedetteError(`going on with the restore of ${source}: it was being rolled back`, {
+    next: "vedette restore --rollback",
+  });
+}
+
+/** Returns true if resuming the restore requires its source data again. */
+export function needsRestoreSource({ phase }: RestoreRecord): boolean {
+  return phase === "aside" || phase === "install";
+}
+
+export interface RestoreJob {
+  record: RestoreRecord;
+  /** The data to install. May be null if `needsRestoreSource` returns false. */
+  source: RestoreSource | null;
+  /** Aborts the restore between two steps. */
+  signal: AbortSignal;
+}
+
+/**
+ * Runs `work` under the operation lease, for a restore record that was read before the lease was acquired.
+ * Throws if another command has advanced or finished the restore in between.
+ */
+export function withRestoreLease<T>(
+  ctx: Context,
+  confirmed: RestoreRecord,
+  operation: string,
+  work: (lease: Lease) => Promise<T>,
+): Promise<T> {
+  return withLease(ctx, operation, "restore", async (lease) => {
+    const current = await ctx.runtime.store.read(RESTORE_RECORD);
+    if (current?.stamp === confirmed.stamp && current.phase === confirmed.phase) return work(lease);
+    const changeText = current?.stamp === confirmed.stamp ? "gone on with" : "ended";
+    throw createRefusalError(
+      `${operation}: another command has ${changeText} this restore meanwhile`,
+      "vedette status shows where it stands",
+    );
+  });
+}
+
+/**
+ * Replaces all data of the cluster and keeps the old data aside, continuing from the phase in the restore
+ * record. The caller must hold the lease. If it is interrupted at any point, the restore can be resumed or
+ * rolled back.
+ */
+export async function executeRestore(ctx: Context, lease: Lease, job: RestoreJob): Promise<RestoreResult> {
+  const { record } = job;
+  const startedAt = ctx.clock.monotonic();
+  const node = getNodeOrFirst(ctx, record.master);
+  try {
+    await installRestoredData(ctx, lease, job);
+    await startRestoredCluster(ctx, lease, node, record, job.signal);
+  } catch (error) {
+    throw withRecoveryHint(error);
+  }
+  const keys = getKeyspaceInfo(await withNode(ctx, node, (redis) => queryInfo(redis, "keyspace")));
+  await ctx.runtime.store.write(RESTORE_RECORD, { ...record, phase: "done" });
+  await ctx.runtime.store.write(KEY_COUNTS_RECORD, buildKeyCountBaseline(record, ctx.clock.now()));
+  const ms = Math.round(ctx.clock.monotonic() - startedAt);
+  await appendRestoreHistory(ctx, record, `${record.source}: ${sumKeyCounts(keys)} keys`, ms);
+  const { source, epoch, keys: expected } = record;
+  const summary = {
+    cluster: ctx.topology.name,
+    source,
+    master: node.id,
+    keys,
+    expected,
+    epoch,
+    durationMs: ms,
+  };
+  return { ...summary, problems: findMissingRestoredKeys(record, keys) };
+}
+
+/**
+ * Returns the key count baseline after a restore. It refers to the restored backup, which still has the keys
+ * if they are lost again before the next backup.
+ */
+function buildKeyCountBaseline(
+  { source: id, storeLocation, keys, expires }: RestoreRecord,
+  now: number,
+): KeyCountBaseline {
+  const isBackup = storeLocation !== null && id.startsWith("dump-");
+  return isBackup
+    ? { ...createEmptyKeyBaseline(now), id, location: storeLocation, keys, expires }
+    : createEmptyKeyBaseline(now);
+}
+
+/** Adds the options to resume or roll back to an error. No data is lost, whatever the failure was. */
+function withRecoveryHint(error: unknown): VedetteError {
+  const originalHint = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
+  return new VedetteError(describeError(error), {
+    cause: error,
+    next: `${originalHint}${RESUME_OR_ROLL_BACK_HINT}`,
+  });
+}
+
+/**
+ * Runs the restore up to the `start` phase, at which the new data is fully installed and no node is running.
+ */
+async function installRestoredData(
+  ctx: Context,
+  lease: Lease,
+  { source, record, signal }: RestoreJob,
+): Promise<void> {
+  const { runtime, topology } = ctx;
+  const operation = `restore ${record.source}`;
+  const checkAborted = () => signal.throwIfAborted();
+  if (!needsRestoreSource(record)) return;
+  if (source === null) throw new VedetteError(`${operation}: its data is not here`);
+  if (record.phase === "aside") {
+    await runtime.store.write(RESTORE_RECORD, record);
+    const droppedNodes = await runtime.listOrphanedNodes();
+    const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
+    await runSteps(ctx, operation, lease, asideSteps, checkAborted);
+    await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
+  }
+  const data = { version: source.serverVersion, rdb: source.rdb };
+  const stamp = Math.max(ctx.clock.now(), record.stamp + 1); // must differ from the old data's stamp
+  const steps = planInstallRestoredData(topology, getNodeOrFirst(ctx, record.master), data, {
+    ...record,
+    stamp,
+  });
+  await runSteps(ctx, operation, lease, steps, checkAborted);
+  await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
+}
+
+/** Starts the cluster with `node` as master. All nodes and Sentinels must already be configured with it. */
+export async function startRestoredCluster(
+  ctx: Context,
+  lease: Lease,
+  node: RedisNode,
+  { source, parallel }: Pick<RestoreRecord, "source" | "parallel">,
+  signal?: AbortSignal,
+): Promise<void> {
+  const steps = await getStartupSteps(ctx, { force: null, steward: true });
+  const replicas = ctx.topology.redis.nodes.filter((each) => each !== node).map(({ id }) => id);
+  const batchedSteps = batchReplicaStarts(steps, replicas, parallel);
+  await runSteps(ctx, `restore ${source}`, lease, batchedSteps, () => signal?.throwIfAborted());
+}
+
+/**
+ * Returns a message for each database in which the master has fewer keys than were restored. Keys with a TTL
+ * are allowed to have expired.
+ */
+export function findMissingRestoredKeys(
+  { keys, expires }: Pick<RestoreRecord, "keys" | "expires">,
+  actual: Record<string, number>,
+): string[] {
+  return Object.entries(keys).flatMap(([db, expectedCount]) => {
+    const [volatileCount, count] = [expires[db] ?? 0, actual[db] ?? 0];
+    return count >= expectedCount - volatileCount
+      ? []
+      : [`${db}: ${count} keys, and the backup has ${expectedCount}`];
+  });
+}
+
+/** Returns the data node with this ID, or the first node if it has been removed from the topology. */
+export function getNodeOrFirst({ topology }: Context, id: NodeId): RedisNode {
+  return topology.redis.nodes.find((each) => each.id === id) ?? topology.redis.nodes[0];
+}
+
+/**
+ * Records a restore or its rollback in the history.
+ * @param total the duration, in ms
+ */
+export async function appendRestoreHistory(
+  ctx: Context,
+  { previousMaster, master, epoch }: RestoreRecord,
+  cause: string,
+  total: number,
+): Promise<void> {
+  await appendHistory(ctx, {
+    kind: "restore",
+    from: previousMaster,
+    to: master,
+    epoch,
+    cause,
+    durationsMs: { total },
+    by: "vedette restore",
+  });
+}

@@ -1,0 +1,103 @@
+import { Cron } from "croner";
+import { pollUntil, pollIndefinitely } from "../../base/clock.ts";
+import type { ScheduledTaskStatus } from "../../cluster/maintenance-status.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { getScheduledRunRecord } from "../../state/state-records.ts";
+import type { Context } from "../../engine/context.ts";
+
+/**
+ * Records that the scheduled backup succeeded. The backup process does this itself, because the supervisor
+ * that started it may have exited.
+ */
+export async function recordScheduledBackupSuccess({ runtime }: Context): Promise<void> {
+  const record = await runtime.store.read(getScheduledRunRecord("backup"));
+  if (record !== null)
+    await runtime.store.write(getScheduledRunRecord("backup"), { ...record, running: false, error: null });
+}
+
+/**
+ * How long to wait for the supervisor to start the backup, in ms. It checks for due tasks every few seconds.
+ */
+const START_TIMEOUT_MS = 30_000;
+const POLL_INTERVAL_MS = 200;
+/** How long to wait for the supervisor to record the schedule, in ms. Covers two of its checks. */
+const SCHEDULE_RECORD_TIMEOUT_MS = 12_000;
+
+/**
+ * Makes the supervisor run the scheduled backup and pruning now, and waits for both to finish.
+ *
+ * This tests the supervisor's credentials, environment and binaries, which a manual backup does not. `signal`
+ * cancels the wait, not the backup.
+ * @throws if no schedule is configured, the supervisor is not running, or the backup or pruning fails
+ */
+export async function triggerScheduledBackup(
+  ctx: Context,
+  signal: AbortSignal,
+): Promise<ScheduledTaskStatus> {
+  const { clock, runtime, topology } = ctx;
+  const action = `having the steward back up ${topology.name}`;
+  const { schedule, jitterMs } = topology.backup;
+  if (schedule === null)
+    throw new UsageError(`${action}: backup.schedule is not set`, {
+      next: "vedette backup makes one; docs/backups.md has the schedules",
+    });
+  if (!(await runtime.getSupervisorStatus()).running)
+    throw new VedetteError(`${action}: it does not run`, { next: "vedette up" });
+  const record = getScheduledRunRecord("backup");
+  const before = await pollUntil(() => runtime.store.read(record), {
+    timeoutMs: SCHEDULE_RECORD_TIMEOUT_MS,
+    clock,
+    signal,
+  });
+  signal.throwIfAborted();
+  if (before === null)
+    throw new VedetteError(`${action}: it does not know of the schedule yet`, { next: "vedette up" });
+  const requestedAt = before.running ? before.at : clock.now();
+  if (!before.running) await runtime.store.write(record, { ...before, lastDueAt: 0, attempts: 0 });
+  const readStartedRun = async () => {
+    const current = await runtime.store.read(record);
+    return current !== null && current.at >= requestedAt ? current : null;
+  };
+  const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
+  if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
+    signal.throwIfAborted();
+    throw new VedetteError(`${action}: it did not begin`, { next: "vedette logs steward" });
+  }
+  ctx.report("the steward makes it; should you leave, it goes on");
+  const readFinishedRun = async () => {
+    if (!(await runtime.getSupervisorStatus()).running)
+      throw new VedetteError(`${action}: it has ended, and the backup goes on without it`, {
+        next: "vedette up, then vedette backup list",
+      });
+    const [backup, prune] = [
+      await readStartedRun(),
+      await runtime.store.read(getScheduledRunRecord("prune")),
+    ];
+    if (backup === null || backup.running) return null;
+    if (backup.error !== null) return backup;
+    return prune?.at === backup.at ? prune : null;
+  };
+  const result = await pollIndefinitely(options, readFinishedRun);
+  if (result.error !== null)
+    throw new VedetteError(`${action}: ${result.error}`, {
+      next: "fix that; vedette up gives the steward what your shell has now",
+    });
+  return result;
+}
+
+/**
+ * Returns the longest interval between the next 10 runs of a cron schedule in ms, or null without a schedule.
+ * For `0 2 * * 1,5` it is four days.
+ */
+export function getLongestScheduleInterval(
+  schedule: string | null,
+  timeZone: string | null,
+  now: number,
+): number | null {
+  if (schedule === null) return null;
+  const times = new Cron(schedule, { paused: true, ...(timeZone !== null && { timezone: timeZone }) })
+    .nextRuns(10, new Date(now))
+    .map((date) => date.getTime());
+  const gaps = times.slice(1).map((time, i) => time - (times[i] ?? time));
+  return gaps.length === 0 ? null : Math.max(...gaps);
+}

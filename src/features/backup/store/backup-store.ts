@@ -1,0 +1,124 @@
+import type { Readable } from "node:stream";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { ForeignContentError } from "../../../base/bounded-text.ts";
+import { isStoreUnreachableError } from "./s3/s3-errors.ts";
+
+/**
+ * The maximum size of a backup manifest, in bytes. Real manifests are at most about 100 kB, but anyone with
+ * write access to the store can add a file of any size, and manifests are held in memory.
+ */
+export const MAX_MANIFEST_BYTES = 8 * 1024 * 1024;
+
+/** Returns true if a name exists in the store, even if the entry is invalid, such as a planted symlink. */
+export async function isStoreNameTaken(store: BackupStore, name: string): Promise<boolean> {
+  try {
+    return (await store.read(name)) !== null;
+  } catch (error) {
+    if (error instanceof VedetteError && error.cause instanceof ForeignContentError) return true;
+    throw error;
+  }
+}
+
+/** A file in a backup store. */
+export interface StoredFile {
+  name: string;
+  bytes: number;
+  /** Set if a delete marker hides the file. Only a store from `includeHidden` lists such files. */
+  isHidden?: true;
+}
+
+/**
+ * The result of deleting a file. `hidden` means that a versioned bucket has added a delete marker and keeps
+ * the earlier versions.
+ */
+export type DeleteOutcome = "deleted" | "hidden";
+
+/** The cluster that owns a file while it is partially written, and the signal that aborts the write. */
+export type StoreWriteOptions = { cluster: string; signal: AbortSignal };
+
+/**
+ * A directory or bucket that holds backups.
+ *
+ * Only names that pass `requireStoreFileName` are accepted or listed, because anyone with write access can
+ * create arbitrary files. Errors are `VedetteError`s that name the store, the cause and the next step.
+ */
+export interface BackupStore {
+  /** The location for display: an absolute path, or `s3://bucket/prefix`. */
+  readonly location: string;
+  /**
+   * Creates the location if needed, checks that it is writable, and deletes the leftovers of killed backups
+   * of `cluster`.
+   */
+  prepare(cluster: string): Promise<void>;
+  /** Returns the free space in bytes, or null if it is unknown. */
+  getFreeBytes(): Promise<number | null>;
+  /** Lists all files, sorted by name. Returns an empty list if nothing was ever stored. */
+  list(): Promise<StoredFile[]>;
+  /**
+   * Reads a small file as text, or returns null if it does not exist. Throws if it exceeds the size limit
+   * (`MAX_MANIFEST_BYTES` by default).
+   */
+  read(name: string, maxBytes?: number): Promise<string | null>;
+  /** Opens a stream of a file's stored bytes. Throws if the file does not exist. */
+  open(name: string): Promise<Readable>;
+  /**
+   * Stores `content` under a new name. Returns false and stores nothing if the name is taken.
+   *
+   * The name appears only when the file is complete. If `content` fails or `signal` aborts, nothing is left
+   * behind.
+   */
+  create(name: string, content: Readable, options: StoreWriteOptions): Promise<boolean>;
+  /** Atomically creates or replaces a small file. */
+  replace(name: string, text: string): Promise<void>;
+  /** Deletes a file. Succeeds if the file does not exist. */
+  delete(name: string): Promise<DeleteOutcome>;
+  /**
+   * Returns a view that also lists and reads the newest version of each file behind a delete marker, for names that start with
+   * `prefix`. Absent in a store without versions.
+   */
+  includeHidden?(prefix: string): Promise<BackupStore>;
+}
+
+/**
+ * Returns `store.includeHidden(prefix)` if the store supports it. On failure, reports a warning and returns
+ * `store` itself, so that the visible backups stay accessible.
+ */
+export async function tryIncludeHidden(
+  store: BackupStore,
+  prefix: string,
+  report: (warning: string) => void,
+): Promise<BackupStore> {
+  try {
+    return (await store.includeHidden?.(prefix)) ?? store;
+  } catch (error) {
+    if (!(error instanceof VedetteError) || isStoreUnreachableError(error.cause)) throw error;
+    report(
+      `warning: cannot check for backups behind delete markers, which needs s3:ListBucketVersions: ${describeError(error)}`,
+    );
+    return store;
+  }
+}
+
+/** The pattern for the names of stored files. It excludes path traversal, subdirectories and dotfiles. */
+const FILE_NAME_PATTERN = /^[A-Za-z0-9][\w.-]{0,199}$/;
+
+/** Returns true if `name` is a valid name for a file in a backup store. */
+export function isValidStoreFileName(name: string): boolean {
+  return FILE_NAME_PATTERN.test(name);
+}
+
+/**
+ * Returns `name` if it is a valid name for a stored file, and throws otherwise.
+ *
+ * Names come from manifests, which anyone with write access to the store can forge. A name such as
+ * `../../data/dump.rdb` would be read, overwritten or deleted with the caller's permissions.
+ */
+export function requireStoreFileName(name: string, action: string, location: string): string {
+  if (isValidStoreFileName(name)) return name;
+  throw new VedetteError(
+    `${action} ${JSON.stringify(name.slice(0, 100))} (${location}): no file of ours is called so`,
+    {
+      next: "somebody else has written that name: see who may write there",
+    },
+  );
+}

@@ -1,0 +1,134 @@
+import { execFileSync } from "node:child_process";
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { DirectoryStore } from "./directory-store.ts";
+import { isStoreNameTaken } from "./backup-store.ts";
+
+const neverAborted = new AbortController().signal;
+const options = { cluster: "mymaster", signal: neverAborted };
+const createStream = (...chunks: string[]) => Readable.from(chunks.map((chunk) => Buffer.from(chunk)));
+
+describe("DirectoryStore", () => {
+  let dir = "";
+  let store: DirectoryStore;
+  beforeEach(async () => {
+    dir = join(mkdtempSync(join(tmpdir(), "vedette-backup-")), "backups");
+    store = new DirectoryStore(dir);
+    await store.prepare("mymaster");
+  });
+  afterEach(() => rmSync(join(dir, ".."), { recursive: true, force: true }));
+
+  it("publishes a file only when complete, with owner-only permissions, and never overwrites on create", async () => {
+    expect(await store.create("a.rdb", createStream("one", "two"), options)).toBe(true);
+    expect(await store.create("a.rdb", createStream("three"), options)).toBe(false);
+    await store.replace("a.json", "{}");
+    await store.replace("a.json", "[]");
+    expect(readdirSync(dir).toSorted()).toEqual(["a.json", "a.rdb"]);
+    expect(readFileSync(join(dir, "a.rdb"), "utf8")).toBe("onetwo");
+    expect(await store.read("a.json")).toBe("[]");
+    expect(await store.list()).toEqual([
+      { name: "a.json", bytes: 2 },
+      { name: "a.rdb", bytes: 6 },
+    ]);
+    expect([statSync(dir).mode & 0o777, statSync(join(dir, "a.rdb")).mode & 0o777]).toEqual([0o700, 0o600]);
+    await store.delete("a.rdb");
+    await store.delete("a.rdb");
+    await expect(store.open("a.rdb")).rejects.toThrow(/reading a.rdb of .*backups/);
+    expect(await store.read("a.rdb")).toBeNull();
+  });
+
+  it("leaves no file behind after a failed or aborted write", async () => {
+    const broken = new Readable({ read() {} });
+    broken.push("half");
+    setImmediate(() => broken.destroy(new Error("the source is gone")));
+    await expect(store.create("a.rdb", broken, options)).rejects.toThrow(/the source is gone|writing a.rdb/);
+    const controller = new AbortController();
+    const endless = new Readable({ read() {} });
+    endless.push("half");
+    setImmediate(() => controller.abort(new Error("enough")));
+    await expect(store.create("b.rdb", endless, { ...options, signal: controller.signal })).rejects.toThrow();
+    expect(readdirSync(dir)).toEqual([]);
+  });
+
+  it("deletes the cluster's own leftover temporary files, and those of other clusters after a day", async () => {
+    for (const name of [".tmp-mymaster~1", ".tmp-mymaster2~2", "dump-1.rdb"])
+      writeFileSync(join(dir, name), "x");
+    await store.prepare("mymaster");
+    expect(readdirSync(dir).toSorted()).toEqual([".tmp-mymaster2~2", "dump-1.rdb"]);
+    const yesterday = Date.now() / 1000 - 25 * 3600;
+    utimesSync(join(dir, ".tmp-mymaster2~2"), yesterday, yesterday);
+    await store.prepare("mymaster");
+    expect(readdirSync(dir)).toEqual(["dump-1.rdb"]);
+  });
+
+  it.each(["../theirs", "/etc/theirs", "..", "", "a/b", ".tmp-x", "a\0", "a\nb", "\u001b]0;x"])(
+    "rejects the unsafe file name %j",
+    async (name) => {
+      const outsideFile = join(dir, "..", "theirs");
+      writeFileSync(outsideFile, "theirs");
+      const expectedError = /no file of ours is called so/;
+      await expect(store.read(name)).rejects.toThrow(expectedError);
+      await expect(store.open(name)).rejects.toThrow(expectedError);
+      await expect(store.replace(name, "x")).rejects.toThrow(expectedError);
+      await expect(store.delete(name)).rejects.toThrow(expectedError);
+      await expect(store.create(name, createStream("x"), options)).rejects.toThrow(expectedError);
+      expect(await store.create("a", createStream("x"), { ...options, cluster: `/../../${name}` })).toBe(
+        true,
+      );
+      expect([readFileSync(outsideFile, "utf8"), readdirSync(join(dir, "..")).toSorted()]).toEqual([
+        "theirs",
+        ["backups", "theirs"],
+      ]);
+    },
+  );
+
+  it("neither follows symlinks nor blocks on a FIFO, and still lists regular files", async () => {
+    const outsideFile = join(dir, "..", "theirs");
+    writeFileSync(outsideFile, "theirs");
+    symlinkSync(outsideFile, join(dir, "dump-1.json"));
+    symlinkSync(join(dir, "..", "nowhere"), join(dir, "dump-2.json"));
+    execFileSync("mkfifo", [join(dir, "dump-3.json")]);
+    await store.replace("dump-4.json", "{}");
+    expect(await store.list()).toEqual([{ name: "dump-4.json", bytes: 2 }]);
+    const notRegularFileError = { cause: { message: expect.stringContaining("it is no plain file") } };
+    for (const name of ["dump-1.json", "dump-2.json", "dump-3.json"]) {
+      await expect(store.read(name)).rejects.toMatchObject(notRegularFileError);
+      await expect(store.open(name)).rejects.toMatchObject(notRegularFileError);
+      expect(await isStoreNameTaken(store, name)).toBe(true);
+      expect(await store.create(name, createStream("x"), options)).toBe(false);
+      await store.replace(name, "ours");
+      expect(await store.read(name)).toBe("ours");
+    }
+    expect([readFileSync(outsideFile, "utf8"), existsSync(join(dir, "..", "nowhere"))]).toEqual([
+      "theirs",
+      false,
+    ]);
+  });
+
+  it("rejects a file that exceeds the manifest size limit", async () => {
+    writeFileSync(join(dir, "dump-1.json"), "x");
+    truncateSync(join(dir, "dump-1.json"), 3 * 1024 ** 3);
+    await expect(store.read("dump-1.json")).rejects.toMatchObject({
+      cause: { message: expect.stringContaining("is larger than 8.39 MB") },
+    });
+  });
+
+  it("reports the free space, and fails to prepare an unusable path", async () => {
+    expect(await store.getFreeBytes()).toBeGreaterThan(0);
+    await expect(new DirectoryStore("/dev/null/x").prepare("x")).rejects.toThrow(/writing to \/dev\/null\/x/);
+  });
+});

@@ -1,0 +1,213 @@
+import { randomUUID } from "node:crypto";
+import type { Dirent } from "node:fs";
+import { link, lstat, mkdir, readdir, rename, rm, statfs, open } from "node:fs/promises";
+import { join, dirname } from "node:path";
+import type { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { getErrorCode, VedetteError, fallbackOnErrorCode } from "../../../base/errors.ts";
+import {
+  requireStoreFileName,
+  isValidStoreFileName,
+  MAX_MANIFEST_BYTES,
+  type BackupStore,
+  type DeleteOutcome,
+  type StoredFile,
+  type StoreWriteOptions,
+} from "./backup-store.ts";
+import { openRegularFile, readRegularFile, statRegularFile } from "./regular-file.ts";
+import { DAY_MS } from "../../../base/units.ts";
+import { syncToDisk } from "../../../base/disk-sync.ts";
+
+const PRIVATE_FILE_MODE = 0o600;
+const PRIVATE_DIR_MODE = 0o700;
+/** The number of bytes between two syncs to disk, the same as REDIS_AUTOSYNC_BYTES in Redis. */
+const SYNC_INTERVAL_BYTES = 4 * 1024 * 1024;
+const TEMP_FILE_PREFIX = ".tmp-";
+/**
+ * The maximum length of the owner part of a temporary file's name, so that the full name stays within the
+ * file system's limit.
+ */
+const MAX_OWNER_LENGTH = 180;
+
+/**
+ * A backup store in a local directory. Its files are readable only by their owner.
+ *
+ * Other users may write to the directory, so no name or symlink can make the store read, write or delete a
+ * file outside it.
+ */
+export class DirectoryStore implements BackupStore {
+  constructor(readonly location: string) {}
+
+  /**
+   * Creates the directory and deletes leftover temporary files. An existing directory keeps its mode, because
+   * it may be shared on purpose.
+   */
+  async prepare(cluster: string): Promise<void> {
+    await this.withErrorContext("writing to", async () => {
+      await mkdir(this.location, { recursive: true, mode: PRIVATE_DIR_MODE });
+      const isTempFile = (entry: Dirent) => entry.isFile() && entry.name.startsWith(TEMP_FILE_PREFIX);
+      for (const { name } of (await readdir(this.location, { withFileTypes: true })).filter(isTempFile))
+        if (name.startsWith(getTempFilePrefix(cluster)) || (await this.isAbandoned(name)))
+          await rm(join(this.location, name), { force: true });
+    });
+  }
+
+  async getFreeBytes(): Promise<number> {
+    return this.withErrorContext("measuring", async () => {
+      const { bavail, bsize } = await statfs(this.location);
+      return bavail * bsize;
+    });
+  }
+
+  async list(): Promise<StoredFile[]> {
+    return this.withErrorContext("listing", async () => {
+      const entries = await readdir(this.location, { withFileTypes: true }).catch(
+        fallbackOnErrorCode<Dirent[]>("ENOENT", []),
+      );
+      const names = entries
+        .filter((entry) => entry.isFile() && isValidStoreFileName(entry.name))
+        .map(({ name }) => name);
+      const files = await Promise.all(
+        names.toSorted().map(async (name) => {
+          const stats = await statRegularFile(join(this.location, name));
+          return stats === null ? [] : [{ name, bytes: stats.size }];
+        }),
+      );
+      return files.flat();
+    });
+  }
+
+  async read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
+    const path = this.resolvePath("reading", name);
+    return this.withErrorContext(`reading ${name} of`, () =>
+      readRegularFile(path, maxBytes).catch(fallbackOnErrorCode("ENOENT", null)),
+    );
+  }
+
+  async open(name: string): Promise<Readable> {
+    const path = this.resolvePath("reading", name);
+    return this.withErrorContext(`reading ${name} of`, async () =>
+      (await openRegularFile(path)).createReadStream(),
+    );
+  }
+
+  async create(name: string, content: Readable, { cluster, signal }: StoreWriteOptions): Promise<boolean> {
+    return this.withTempFile(name, cluster, async (temporary, path) => {
+      await pipeline(
+        content,
+        (chunks: AsyncIterable<Buffer>) => writeWithIncrementalSync(temporary, chunks),
+        { signal },
+      );
+      return publishFile(temporary, path);
+    });
+  }
+
+  async replace(name: string, text: string): Promise<void> {
+    await this.withTempFile(name, "", async (temporary, path) => {
+      await writeWithIncrementalSync(temporary, [Buffer.from(text)]);
+      // `write-file-atomic` is not used here because it follows a symlink at the target path.
+      await rename(temporary, path);
+      await syncToDisk(this.location);
+    });
+  }
+
+  async delete(name: string): Promise<DeleteOutcome> {
+    const path = this.resolvePath("deleting", name);
+    await this.withErrorContext(`deleting ${name} of`, () => rm(path, { force: true }));
+    return "deleted";
+  }
+
+  /** Returns true if a temporary file has not been modified for a day, so its writer is gone. */
+  private async isAbandoned(name: string): Promise<boolean> {
+    const stats = await statRegularFile(join(this.location, name));
+    return stats !== null && Date.now() - stats.mtimeMs > DAY_MS;
+  }
+
+  private resolvePath(action: string, name: string): string {
+    return join(this.location, requireStoreFileName(name, action, this.location));
+  }
+
+  /**
+   * Runs `work` with a temporary path and the final path, and always removes the temporary file afterwards.
+   */
+  private async withTempFile<T>(
+    name: string,
+    cluster: string,
+    work: (from: string, to: string) => Promise<T>,
+  ) {
+    const path = this.resolvePath("writing", name);
+    const temporary = join(this.location, `${getTempFilePrefix(cluster)}${randomUUID()}`);
+    try {
+      return await this.withErrorContext(`writing ${name} to`, () => work(temporary, path));
+    } finally {
+      await rm(temporary, { force: true });
+    }
+  }
+
+  private async withErrorContext<T>(action: string, work: () => Promise<T>): Promise<T> {
+    try {
+      return await work();
+    } catch (cause) {
+      if (cause instanceof VedetteError || getErrorCode(cause) === "ABORT_ERR") throw cause;
+      throw new VedetteError(`${action} ${this.location}`, { cause, next: getAdvice(cause) });
+    }
+  }
+}
+
+/**
+ * Returns a cluster's prefix for temporary files, so that clusters that share a directory do not delete each
+ * other's. The name is sanitized because it may come from a manifest.
+ */
+function getTempFilePrefix(cluster: string): string {
+  return `${TEMP_FILE_PREFIX}${cluster.replaceAll(/[^\w.+-]/g, "_").slice(0, MAX_OWNER_LENGTH)}~`;
+}
+
+function getAdvice(error: unknown): string | null {
+  if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
+    return "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk";
+  if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
+    return "give this user the right to write there, or set backupDir";
+  return null;
+}
+
+/**
+ * Writes a new file and syncs it incrementally, as Redis does for its RDB file.
+ *
+ * A single sync at the end would block other processes that sync, such as a master that writes its AOF, and
+ * so all clients (200 to 350 ms for 200 MB).
+ */
+async function writeWithIncrementalSync(
+  path: string,
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+): Promise<void> {
+  const file = await open(path, "wx", PRIVATE_FILE_MODE);
+  try {
+    let pending = 0;
+    for await (const chunk of chunks) {
+      await file.writeFile(chunk);
+      pending += chunk.length;
+      if (pending < SYNC_INTERVAL_BYTES) continue;
+      await file.datasync();
+      pending = 0;
+    }
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Gives a temporary file its final name without overwriting. Returns false if the name is taken. */
+async function publishFile(from: string, to: string): Promise<boolean> {
+  try {
+    await link(from, to);
+  } catch (error) {
+    if (getErrorCode(error) === "EEXIST") return false;
+    // Some network file systems have no hard links. `rename` would overwrite, so check for an existing file
+    // first.
+    if (!["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"].includes(getErrorCode(error) ?? "")) throw error;
+    if ((await lstat(to).catch(fallbackOnErrorCode("ENOENT", null))) !== null) return false;
+    await rename(from, to);
+  }
+  await syncToDisk(dirname(to));
+  return true;
+}

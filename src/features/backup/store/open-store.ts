@@ -1,0 +1,62 @@
+import { resolve } from "node:path";
+import { UsageError } from "../../../base/errors.ts";
+import type { Topology } from "../../../config/topology.ts";
+import { parseS3Url, type S3Settings } from "../../../config/s3-url.ts";
+import { DirectoryStore } from "./directory-store.ts";
+import type { BackupStore } from "./backup-store.ts";
+import { systemClock, type Clock } from "../../../base/clock.ts";
+
+/**
+ * Opens the backup store that `to` names (a directory or `s3://bucket/folder`), or the configured store if
+ * `to` is null.
+ */
+export async function openBackupStore(
+  topology: Topology,
+  to: string | null,
+  cwd: string,
+): Promise<BackupStore> {
+  const { backupDir, backup } = topology;
+  if (to === null) return backup.s3 === null ? new DirectoryStore(backupDir) : openS3Store(backup.s3);
+  if (!to.includes("://")) return new DirectoryStore(resolve(cwd, to));
+  return openS3Store(resolveBucketSettings(to, backup.s3));
+}
+
+/**
+ * Returns the settings for the bucket in `to`, with the endpoint, region and addressing style of the
+ * configured bucket.
+ */
+function resolveBucketSettings(to: string, configured: S3Settings | null): S3Settings {
+  const location = parseS3Url(to);
+  if (location === null)
+    throw new UsageError(`reading --to ${to}: it is neither a directory nor s3://bucket/folder`);
+  const { endpoint = null, region = null, pathStyle = false } = configured ?? {};
+  return { ...location, endpoint, region, pathStyle };
+}
+
+/**
+ * The size of a multipart upload part, which allows 1.2 TiB within S3's limit of 10,000 parts.
+ *
+ * The size is fixed, because some servers (Cloudflare's) require equal parts and the size of a backup is not
+ * known in advance. An upload holds at most two parts in memory.
+ */
+const PART_BYTES = 128 * 1024 * 1024;
+
+/** The timeout for a request that transfers no file, including retries, in ms. */
+const REQUEST_TIMEOUT_MS = 15_000;
+
+/**
+ * Opens a backup store in an S3 bucket. Credentials come from the standard AWS sources: environment, profile,
+ * web identity or instance role.
+ *
+ * @param overrides overrides for tests; a part must be at least 5 MiB
+ */
+export async function openS3Store(
+  settings: S3Settings,
+  overrides: { partBytes?: number; clock?: Clock; requestTimeoutMs?: number } = {},
+): Promise<BackupStore> {
+  const { partBytes = PART_BYTES, clock = systemClock, requestTimeoutMs = REQUEST_TIMEOUT_MS } = overrides;
+  // Import lazily, because loading the S3 client takes about 0.1 s.
+  const { S3Bucket } = await import("./s3/s3-bucket.ts");
+  const { S3Store } = await import("./s3/s3-store.ts");
+  return new S3Store(await S3Bucket.open(settings, requestTimeoutMs), partBytes, clock);
+}

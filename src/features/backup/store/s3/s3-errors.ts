@@ -1,0 +1,216 @@
+import { getErrorCode, toSingleLine, VedetteError } from "../../../../base/errors.ts";
+import type { S3Settings } from "../../../../config/s3-url.ts";
+
+/** The details that an error of the S3 client provides. */
+interface S3ErrorDetails {
+  /** The S3 error code (`NoSuchBucket`) or the class name of the client's error. */
+  name: string;
+  /** The server's error message; empty if it sent none. */
+  message: string;
+  /** The Node.js error code, such as `ECONNREFUSED`. */
+  code: string;
+  status: number | null;
+  /** The bucket's actual region, if the request went to the wrong one. */
+  region: string | null;
+}
+
+interface Diagnosis {
+  reason: string;
+  next?: string;
+}
+
+const BAD_CREDENTIAL_ERRORS =
+  /^(InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|ExpiredToken|TokenRefreshRequired|AuthFailure)$/;
+const WRONG_REGION_ERRORS =
+  /^(PermanentRedirect|TemporaryRedirect|AuthorizationHeaderMalformed|IllegalLocationConstraintException)$/;
+/**
+ * The error names that the client uses for a response without a body (such as a reply to HEAD) or without an
+ * error code.
+ */
+const GENERIC_ERRORS = /^(|Error|Unknown|UnknownError|Forbidden|Unauthorized|\d+)$/;
+const OBJECT_LOCK_PATTERN = /\b(lock(ed)?|retention|legal hold|worm|immutable)\b/i;
+/** The maximum length of a quoted server message, in characters. */
+const MAX_MESSAGE_LENGTH = 300;
+const NO_CREDENTIAL_ERRORS = /^(CredentialsProviderError|TokenProviderError)$/;
+const UNREACHABLE_ERRORS =
+  /^(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EPIPE|TimeoutError|AbortError)$/;
+const CERTIFICATE_ERRORS = /CERT|SELF_SIGNED|UNABLE_TO_/;
+const REQUIRED_PERMISSIONS =
+  "s3:ListBucket, ListBucketMultipartUploads, GetObject, PutObject, DeleteObject and AbortMultipartUpload";
+
+/**
+ * Converts an error of the S3 client to a VedetteError with a readable cause and advice.
+ *
+ * @param action the failed action and its location
+ */
+export function createS3Error(action: string, settings: S3Settings, error: unknown): VedetteError {
+  if (error instanceof VedetteError) return error;
+  const { reason, next } = diagnose(error, settings) ?? { reason: "" };
+  return new VedetteError(reason === "" ? action : `${action}: ${reason}`, {
+    cause: replaceUnknownErrorMessage(error),
+    next,
+  });
+}
+
+/**
+ * Returns true if the error means that the object does not exist. A reply to HEAD has no body and so no error
+ * code; the client names its 404 `NotFound`.
+ */
+export function isS3NotFoundError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
+  return name === "NoSuchKey" || name === "NotFound" || (status === 404 && name !== "NoSuchBucket");
+}
+
+/**
+ * Returns true if a conditional write failed because the object already exists or another write conflicts
+ * with it.
+ */
+export function isS3ConflictError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
+  return status === 412 || name === "PreconditionFailed" || name === "ConditionalRequestConflict";
+}
+
+/** Returns true if the error is a network failure or timeout, so the server did not reply. */
+export function isStoreUnreachableError(error: unknown): boolean {
+  const { name, code } = getErrorDetails(error);
+  return UNREACHABLE_ERRORS.test(code) || UNREACHABLE_ERRORS.test(name);
+}
+
+/** Returns true if the server does not support the request or one of its headers. */
+export function isS3UnsupportedError(error: unknown): boolean {
+  const { name, status } = getErrorDetails(error);
+  return status === 501 || name === "NotImplemented" || name === "MethodNotAllowed";
+}
+
+function diagnose(error: unknown, settings: S3Settings): Diagnosis | null {
+  const details = getErrorDetails(error);
+  return (
+    diagnoseBucket(details, settings) ??
+    diagnoseCredentials(details, settings) ??
+    diagnoseServerError(details, settings) ??
+    diagnoseNetwork(error, details, settings)
+  );
+}
+
+function diagnoseBucket({ name, status, region }: S3ErrorDetails, { bucket }: S3Settings): Diagnosis | null {
+  if (name === "NoSuchBucket")
+    return {
+      reason: `there is no bucket ${bucket}`,
+      next: "create it, or check its name and the endpoint; Vedette creates no buckets",
+    };
+  if (name === "NoSuchUpload")
+    return {
+      reason: "the upload is gone: somebody has deleted the bucket, or has aborted what was not complete",
+      next: "see whether a lifecycle rule or a program does that, then try again",
+    };
+  if (WRONG_REGION_ERRORS.test(name) || status === 301)
+    return {
+      reason: `the bucket ${bucket} is in ${region === null ? "another region" : `the region ${region}`}`,
+      next: `set that region for the backups${region === null ? "" : `, or AWS_REGION=${region}`}`,
+    };
+  return null;
+}
+
+function diagnoseCredentials(
+  { name, status }: S3ErrorDetails,
+  { bucket, endpoint }: S3Settings,
+): Diagnosis | null {
+  if (NO_CREDENTIAL_ERRORS.test(name))
+    return {
+      reason: "no credentials found",
+      next: "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE with a profile in ~/.aws, or give this machine a role",
+    };
+  if (name === "RequestTimeTooSkewed")
+    return {
+      reason: "the clocks of this machine and the server differ",
+      next: "set the clock of this machine",
+    };
+  const credentialAdvice = `check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile: they must be of ${formatServerName(endpoint)}`;
+  if (BAD_CREDENTIAL_ERRORS.test(name))
+    return { reason: "the credentials were refused", next: credentialAdvice };
+  if (status === 401 || (status === 403 && GENERIC_ERRORS.test(name)))
+    return {
+      reason: "the credentials were refused",
+      next: `${credentialAdvice}, and may do ${REQUIRED_PERMISSIONS} in ${bucket}`,
+    };
+  return null;
+}
+
+/** Explains a rejection that has an S3 error code by quoting the server's own message. */
+function diagnoseServerError(
+  { name, message, status }: S3ErrorDetails,
+  { bucket, endpoint }: S3Settings,
+): Diagnosis | null {
+  if (status === null || status < 400 || GENERIC_ERRORS.test(name)) return null;
+  const reason = `${formatServerName(endpoint)} says ${name}${message === "" || message === name ? "" : `: ${message}`}`;
+  if (OBJECT_LOCK_PATTERN.test(message))
+    return {
+      reason,
+      next: "it goes once its lock has ended; backup.keep that keeps backups for longer than the lock asks for none before",
+    };
+  if (name === "InvalidObjectState")
+    return {
+      reason,
+      next: "the bucket has moved it to an archive class: have it restored there (aws s3api restore-object), then try again",
+    };
+  if (name !== "AccessDenied") return { reason };
+  return {
+    reason,
+    next: `the credentials are known there, and need ${REQUIRED_PERMISSIONS} in ${bucket}; reading a hidden backup also needs s3:GetObjectVersion`,
+  };
+}
+
+function diagnoseNetwork(
+  error: unknown,
+  { code, status }: S3ErrorDetails,
+  { endpoint }: S3Settings,
+): Diagnosis | null {
+  const server = formatServerName(endpoint);
+  if (isStoreUnreachableError(error))
+    return {
+      reason: `${server} does not answer`,
+      next: "check the endpoint and the network, then try again",
+    };
+  if (CERTIFICATE_ERRORS.test(code))
+    return {
+      reason: `the certificate of ${server} is not trusted`,
+      next: "NODE_EXTRA_CA_CERTS=/path/to/its-ca.pem makes it known",
+    };
+  return status === null ? null : { reason: `${server} answers with status ${status}` };
+}
+
+function formatServerName(endpoint: string | null): string {
+  if (endpoint === null) return "S3";
+  // Show only the origin, because the URL may contain credentials.
+  return URL.canParse(endpoint) ? new URL(endpoint).origin : "the endpoint";
+}
+
+function getErrorDetails(error: unknown): S3ErrorDetails {
+  const metadata = getProperty(error, "$metadata");
+  const headers = getProperty(getProperty(error, "$response"), "headers");
+  const status = getProperty(metadata, "httpStatusCode");
+  const region = getProperty(error, "Region") ?? getProperty(headers, "x-amz-bucket-region");
+  return {
+    name: error instanceof Error ? error.name : "",
+    message:
+      error instanceof Error && error.message !== "UnknownError"
+        ? toSingleLine(error.message).slice(0, MAX_MESSAGE_LENGTH)
+        : "",
+    code: getErrorCode(error) ?? "",
+    status: typeof status === "number" ? status : null,
+    region: typeof region === "string" && region !== "" ? region : null,
+  };
+}
+
+function getProperty(value: unknown, key: string): unknown {
+  return typeof value === "object" && value !== null ? Reflect.get(value, key) : undefined;
+}
+
+/**
+ * Replaces the message "UnknownError", which the client uses for every response without a body, with the
+ * error's name.
+ */
+function replaceUnknownErrorMessage(error: unknown): unknown {
+  if (error instanceof Error && error.message === "UnknownError") error.message = error.name;
+  return error;
+}

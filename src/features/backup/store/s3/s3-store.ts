@@ -1,0 +1,222 @@
+import { Readable } from "node:stream";
+import {
+  DeleteObjectCommand,
+  GetObjectCommand,
+  HeadObjectCommand,
+  ListMultipartUploadsCommand,
+  ListObjectsV2Command,
+  PutObjectCommand,
+  type ListMultipartUploadsCommandOutput,
+  type ListObjectsV2CommandOutput,
+} from "@aws-sdk/client-s3";
+import type { Clock } from "../../../../base/clock.ts";
+import { VedetteError } from "../../../../base/errors.ts";
+import { readBoundedText } from "../../../../base/bounded-text.ts";
+import {
+  requireStoreFileName,
+  isValidStoreFileName,
+  MAX_MANIFEST_BYTES,
+  type BackupStore,
+  type DeleteOutcome,
+  type StoredFile,
+  type StoreWriteOptions,
+} from "../backup-store.ts";
+import { getContentMd5Param, type S3Bucket } from "./s3-bucket.ts";
+import { isS3NotFoundError, isS3UnsupportedError } from "./s3-errors.ts";
+import { abortMultipartUpload, startMultipartUpload, uploadMultipart } from "./s3-upload.ts";
+import { listHiddenVersions, type HiddenVersion } from "./s3-versions.ts";
+import { DAY_MS } from "../../../../base/units.ts";
+
+/**
+ * The maximum number of pages in a listing, so that an endless listing cannot exhaust memory. An archive that
+ * is extended every second has about 600,000 files per week.
+ */
+const MAX_LIST_PAGES = 2_000;
+/**
+ * The maximum number of pages of incomplete uploads to clean up at once. The next backup handles the rest.
+ */
+const MAX_UPLOAD_LIST_PAGES = 10;
+/** The name of the upload that tests write access. It is aborted immediately and never becomes an object. */
+const PROBE_NAME = ".vedette-probe";
+
+/** A backup store in an S3 bucket. */
+export class S3Store implements BackupStore {
+  constructor(
+    private readonly bucket: S3Bucket,
+    private readonly partBytes: number,
+    private readonly clock: Clock,
+    private readonly hidden: ReadonlyMap<string, HiddenVersion> = new Map(),
+  ) {}
+
+  get location(): string {
+    return this.bucket.location;
+  }
+
+  async prepare(): Promise<void> {
+    // Avoid HeadBucket: its errors have no body that gives the reason, and credentials that are limited to
+    // one folder may not call it.
+    await this.listPage({ MaxKeys: 1 });
+    // Test write access without creating an object. Backups need multipart uploads anyway.
+    await abortMultipartUpload(this.bucket, await startMultipartUpload(this.bucket, PROBE_NAME));
+    // Backups work without permission to abort old uploads, and the bucket's lifecycle rules can clean them
+    // up instead.
+    await this.abortStaleUploads().catch(() => {});
+  }
+
+  /** Returns null, because a bucket has no known capacity. */
+  async getFreeBytes(): Promise<null> {
+    return null;
+  }
+
+  async list(): Promise<StoredFile[]> {
+    const files: StoredFile[] = [];
+    let token: string | undefined;
+    for (let pages = 1; pages === 1 || token !== undefined; pages += 1) {
+      const page = await this.listPage({ ContinuationToken: token });
+      const next = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+      if (pages === MAX_LIST_PAGES || (next !== undefined && next === token))
+        throw this.createEndlessListError();
+      token = next;
+      for (const { Key = "", Size = 0 } of page.Contents ?? []) {
+        // Web consoles create an object for the folder itself, which is not a valid file name.
+        const name = Key.slice(this.bucket.prefix.length);
+        if (isValidStoreFileName(name) && !this.hidden.has(name)) files.push({ name, bytes: Size });
+      }
+    }
+    for (const [name, { bytes }] of this.hidden) files.push({ name, bytes, isHidden: true });
+    return files.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async includeHidden(prefix: string): Promise<BackupStore> {
+    return new S3Store(
+      this.bucket,
+      this.partBytes,
+      this.clock,
+      await listHiddenVersions(this.bucket, prefix),
+    );
+  }
+
+  read(name: string, maxBytes = MAX_MANIFEST_BYTES): Promise<string | null> {
+    const object = this.getReadParams(name);
+    return this.bucket.sendOrNull(`reading ${name}`, isS3NotFoundError, async (client, options) => {
+      const { Body } = await client.send(new GetObjectCommand(object), options);
+      return Body instanceof Readable ? readBoundedText(Body, maxBytes) : "";
+    });
+  }
+
+  async open(name: string): Promise<Readable> {
+    const action = `reading ${name}`;
+    const object = this.getReadParams(name);
+    const { Body } = await this.bucket.send(action, async (client) => {
+      try {
+        return await client.send(new GetObjectCommand(object));
+      } catch (error) {
+        if (!isS3NotFoundError(error)) throw error;
+        throw new VedetteError(`${action} (${this.location}): there is no such file`, { cause: error });
+      }
+    });
+    if (!(Body instanceof Readable)) throw new Error("the S3 client gave no stream");
+    return Readable.from(this.translateStreamErrors(action, Body), { objectMode: false });
+  }
+
+  async create(name: string, content: Readable, { signal }: StoreWriteOptions): Promise<boolean> {
+    // Check first, because a server that ignores `If-None-Match` would overwrite the object.
+    if (await this.hasObject(this.getObjectParams("storing", name))) return false;
+    return uploadMultipart(this.bucket, name, content, { signal, partBytes: this.partBytes });
+  }
+
+  async replace(name: string, text: string): Promise<void> {
+    const Body = Buffer.from(text);
+    const input = {
+      ...this.getObjectParams("storing", name),
+      Body,
+      ContentLength: Body.length,
+      ...getContentMd5Param(Body),
+    };
+    await this.bucket.sendWithTimeout(`storing ${name}`, (client, options) =>
+      client.send(new PutObjectCommand(input), options),
+    );
+  }
+
+  async delete(name: string): Promise<DeleteOutcome> {
+    const object = this.getObjectParams("deleting", name);
+    const { DeleteMarker } = await this.bucket.sendWithTimeout(`deleting ${name}`, (client, options) =>
+      client.send(new DeleteObjectCommand(object), options),
+    );
+    return DeleteMarker === true ? "hidden" : "deleted";
+  }
+
+  private getReadParams(name: string): { Bucket: string; Key: string; VersionId: string | undefined } {
+    return { ...this.getObjectParams("reading", name), VersionId: this.hidden.get(name)?.versionId };
+  }
+
+  private getObjectParams(action: string, name: string): { Bucket: string; Key: string } {
+    return this.bucket.getObjectParams(requireStoreFileName(name, action, this.location));
+  }
+
+  private createEndlessListError(): VedetteError {
+    return new VedetteError(`listing (${this.location}): the list has no end`, {
+      next: "give the backups a folder of their own; or see what kind of server that is",
+    });
+  }
+
+  private async hasObject(object: { Bucket: string; Key: string }): Promise<boolean> {
+    const head = await this.bucket.sendOrNull(
+      `looking for ${object.Key}`,
+      isS3NotFoundError,
+      (client, options) => client.send(new HeadObjectCommand(object), options),
+    );
+    return head !== null;
+  }
+
+  private listPage(params: {
+    MaxKeys?: number;
+    ContinuationToken?: string | undefined;
+  }): Promise<ListObjectsV2CommandOutput> {
+    const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...params };
+    return this.bucket.sendWithTimeout("listing", (client, options) =>
+      client.send(new ListObjectsV2Command(input), options),
+    );
+  }
+
+  private async *translateStreamErrors(action: string, body: Readable): AsyncGenerator<Buffer> {
+    try {
+      for await (const chunk of body) yield chunk;
+    } catch (error) {
+      throw this.bucket.createError(action, error);
+    }
+  }
+
+  /**
+   * Aborts the incomplete uploads of killed backups. Keys do not identify the cluster, so only uploads older
+   * than a day are aborted: another cluster may be uploading to the same folder.
+   */
+  private async abortStaleUploads(): Promise<void> {
+    for (const { Key, UploadId, Initiated } of await this.listUploads()) {
+      if (Key === undefined || UploadId === undefined || Initiated === undefined) continue;
+      if (this.clock.now() - Initiated.getTime() < DAY_MS) continue;
+      await abortMultipartUpload(this.bucket, { Bucket: this.bucket.name, Key, UploadId }).catch(() => {});
+    }
+  }
+
+  private async listUploads(): Promise<NonNullable<ListMultipartUploadsCommandOutput["Uploads"]>> {
+    const uploads = [];
+    let marker = {};
+    for (let pages = 1; pages <= MAX_UPLOAD_LIST_PAGES; pages += 1) {
+      const page = await this.listUploadsPage(marker);
+      uploads.push(...(page?.Uploads ?? []));
+      if (page?.IsTruncated !== true) break;
+      marker = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
+    }
+    return uploads;
+  }
+
+  private listUploadsPage(marker: object): Promise<ListMultipartUploadsCommandOutput | null> {
+    const input = { Bucket: this.bucket.name, Prefix: this.bucket.prefix, Delimiter: "/", ...marker };
+    return this.bucket.sendOrNull(
+      "looking for what killed backups have left",
+      isS3UnsupportedError,
+      (client, options) => client.send(new ListMultipartUploadsCommand(input), options),
+    );
+  }
+}

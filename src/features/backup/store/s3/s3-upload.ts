@@ -1,0 +1,166 @@
+import {
+  AbortMultipartUploadCommand,
+  CompleteMultipartUploadCommand,
+  CreateMultipartUploadCommand,
+  UploadPartCommand,
+  type CompletedPart,
+} from "@aws-sdk/client-s3";
+import { PassThrough, pipeline, type Readable } from "node:stream";
+import { getContentMd5Param, type S3Bucket } from "./s3-bucket.ts";
+import { isS3ConflictError, isS3UnsupportedError } from "./s3-errors.ts";
+
+// This module does not use `Upload` from @aws-sdk/lib-storage. When aborted, that class returns immediately,
+// keeps sending the current parts, and cleans up in the background, or never if its stream stalls. A process
+// that then exits leaves parts that cost money.
+
+/** Identifies an incomplete multipart upload, which is visible only in the list of uploads. */
+export interface MultipartUpload {
+  Bucket: string;
+  Key: string;
+  UploadId: string | undefined;
+}
+
+/**
+ * Uploads `content` in parts of `partBytes`. Returns false if another writer has taken the name in the
+ * meantime.
+ *
+ * On failure, aborts the upload and destroys `content` if it was read from. Errors from `content` and
+ * `signal` are rethrown unchanged.
+ */
+export async function uploadMultipart(
+  bucket: S3Bucket,
+  name: string,
+  content: Readable,
+  { signal, partBytes }: { signal: AbortSignal; partBytes: number },
+): Promise<boolean> {
+  // An unhandled stream error would crash the process before reading starts. The reader still receives the
+  // error later.
+  content.on("error", () => {});
+  const target = await startMultipartUpload(bucket, name);
+  // Destroying `content` may never finish (for example, a blocked generator), but a PassThrough is destroyed
+  // immediately.
+  const source = new PassThrough();
+  pipeline(content, source, () => {});
+  const stop = () => source.destroy(new Error("aborted"));
+  signal.addEventListener("abort", stop);
+  try {
+    signal.throwIfAborted();
+    const parts = await sendAllParts(bucket, target, source, { signal, partBytes });
+    signal.throwIfAborted();
+    const stored = await completeUpload(bucket, target, parts);
+    if (!stored) await abortMultipartUpload(bucket, target);
+    return stored;
+  } catch (error) {
+    // Report the original error even if aborting the upload also fails.
+    await abortMultipartUpload(bucket, target).catch(() => {});
+    signal.throwIfAborted();
+    throw error;
+  } finally {
+    source.destroy();
+    signal.removeEventListener("abort", stop);
+  }
+}
+
+/**
+ * Starts a multipart upload. It takes no abort signal, because the ID of an upload that had already started
+ * would be lost.
+ */
+export async function startMultipartUpload(bucket: S3Bucket, name: string): Promise<MultipartUpload> {
+  const object = bucket.getObjectParams(name);
+  const { UploadId } = await bucket.sendWithTimeout(`beginning to store ${name}`, (client, options) =>
+    client.send(new CreateMultipartUploadCommand(object), options),
+  );
+  return { ...object, UploadId };
+}
+
+/** Aborts a multipart upload. Succeeds if the upload no longer exists. */
+export async function abortMultipartUpload(bucket: S3Bucket, target: MultipartUpload): Promise<void> {
+  const isGone = (error: unknown) => error instanceof Error && error.name === "NoSuchUpload";
+  await bucket.sendOrNull(`deleting what is stored of ${target.Key}`, isGone, (client, options) =>
+    client.send(new AbortMultipartUploadCommand(target), options),
+  );
+}
+
+/** Uploads all parts in order. One part is sent while the next one is filled. */
+async function sendAllParts(
+  bucket: S3Bucket,
+  target: MultipartUpload,
+  content: Readable,
+  { signal, partBytes }: { signal: AbortSignal; partBytes: number },
+): Promise<CompletedPart[]> {
+  const partController = new AbortController();
+  const abortSignal = AbortSignal.any([signal, partController.signal]);
+  const completedParts: CompletedPart[] = [];
+  let sending = Promise.resolve();
+  try {
+    for await (const body of splitIntoParts(content, partBytes)) {
+      await sending;
+      sending = sendPart(bucket, target, body, completedParts, abortSignal);
+      sending.catch((error: Error) => content.destroy(error));
+    }
+    await sending;
+    return completedParts;
+  } finally {
+    // Wait for the in-flight part, because a part that arrives after the upload is aborted would stay stored.
+    partController.abort();
+    await Promise.allSettled([sending]);
+  }
+}
+
+async function sendPart(
+  bucket: S3Bucket,
+  target: MultipartUpload,
+  Body: Buffer,
+  completedParts: CompletedPart[],
+  abortSignal: AbortSignal,
+): Promise<void> {
+  const PartNumber = completedParts.length + 1;
+  const { ETag } = await bucket.send(`storing part ${PartNumber} of ${target.Key}`, (client) =>
+    client.send(new UploadPartCommand({ ...target, PartNumber, Body, ...getContentMd5Param(Body) }), {
+      abortSignal,
+    }),
+  );
+  completedParts.push({ PartNumber, ETag });
+}
+
+/**
+ * Splits a stream into parts, alternating between two buffers. A yielded part is overwritten when the second
+ * part after it is requested.
+ */
+async function* splitIntoParts(content: Readable, partBytes: number): AsyncGenerator<Buffer> {
+  let [filling, other] = [Buffer.allocUnsafeSlow(partBytes), Buffer.allocUnsafeSlow(partBytes)];
+  let filled = 0;
+  let isFirst = true;
+  for await (const chunk of content) {
+    const bytes = Buffer.from(chunk);
+    for (let from = 0; from < bytes.length;) {
+      const copied = bytes.copy(filling, filled, from);
+      [filled, from] = [filled + copied, from + copied];
+      if (filled < partBytes) continue;
+      yield filling;
+      [filling, other, filled, isFirst] = [other, filling, 0, false];
+    }
+  }
+  if (filled > 0 || isFirst) yield filling.subarray(0, filled);
+}
+
+async function completeUpload(
+  bucket: S3Bucket,
+  target: MultipartUpload,
+  Parts: CompletedPart[],
+): Promise<boolean> {
+  const finish = (condition: { IfNoneMatch?: string }) =>
+    bucket.send(`completing ${target.Key}`, async (client) => {
+      const input = { ...target, ...condition, MultipartUpload: { Parts } };
+      await client.send(new CompleteMultipartUploadCommand(input));
+    });
+  try {
+    await finish({ IfNoneMatch: "*" });
+  } catch (error) {
+    const cause = error instanceof Error ? error.cause : undefined;
+    if (isS3ConflictError(cause)) return false;
+    if (!isS3UnsupportedError(cause)) throw error;
+    await finish({});
+  }
+  return true;
+}

@@ -1,0 +1,80 @@
+import { createHash } from "node:crypto";
+import { existsSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { gzipSync } from "node:zlib";
+import { generateIdentity } from "age-encryption";
+import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { createManifestFixture } from "../../../../test/support/backup-manifest.ts";
+import type { BackupManifest } from "../backup-manifest.ts";
+import { decodeBackupStream } from "../encoding/backup-encoding.ts";
+import { DirectoryStore } from "../store/directory-store.ts";
+import { DamagedBackupError, fetchRdb } from "./fetch-rdb.ts";
+
+const signal = new AbortController().signal;
+const computeSha256 = (bytes: Buffer) => createHash("sha256").update(bytes).digest("hex");
+
+describe("fetchRdb", () => {
+  let dir = "";
+  let rdb = "";
+  beforeEach(() => {
+    dir = mkdtempSync(join(tmpdir(), "vedette-fetch-"));
+    rdb = join(dir, "dump.rdb");
+  });
+  afterEach(() => rmSync(dir, { recursive: true }));
+
+  const getWrittenBytes = () => (existsSync(rdb) ? statSync(rdb).size : 0);
+
+  /** Stores 8 MB of zeros, which compress to a few kilobytes, and fetches them with a modified manifest. */
+  async function storeAndFetch(change: (original: BackupManifest) => Partial<BackupManifest>): Promise<void> {
+    const plain = Buffer.alloc(8 * 1024 * 1024);
+    const packed = gzipSync(plain, { level: 1 });
+    const store = new DirectoryStore(join(dir, "backups"));
+    await store.prepare("x");
+    const accurate = createManifestFixture("dump-1", {
+      file: "dump-1.rdb.gz",
+      compression: "gzip",
+      bytes: packed.length,
+      sha256: computeSha256(packed),
+      rdb: { bytes: plain.length, sha256: computeSha256(plain) },
+    });
+    await store.create(accurate.file, Readable.from([packed]), { cluster: "x", signal });
+    const manifest = { ...accurate, ...change(accurate) };
+    await fetchRdb({ store, manifest, identities: [], action: "verifying it", signal }, rdb);
+  }
+
+  it("downloads the complete file when the manifest is accurate", async () => {
+    await storeAndFetch(() => ({}));
+    expect(getWrittenBytes()).toBe(8 * 1024 * 1024);
+  });
+
+  it("reports damage and stops writing when the data decompresses to more than the manifest states", async () => {
+    const fetching = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 100, sha256 } }));
+    await expect(fetching).rejects.toBeInstanceOf(DamagedBackupError);
+    expect(getWrittenBytes()).toBeLessThanOrEqual(100);
+  });
+
+  it("reports damage when the stored file is larger than the manifest states", async () => {
+    await expect(storeAndFetch(() => ({ bytes: 100 }))).rejects.toBeInstanceOf(DamagedBackupError);
+  });
+
+  it("writes nothing when the size in the manifest exceeds the free disk space", async () => {
+    const huge = storeAndFetch(({ rdb: { sha256 } }) => ({ rdb: { bytes: 2 ** 52, sha256 } }));
+    await expect(huge).rejects.toThrow(/unpacked it has 4.5 PB, and .* has room for/);
+    expect(getWrittenBytes()).toBe(0);
+  });
+});
+
+it("rejects an endless age header without buffering it in memory", async () => {
+  let read = 0;
+  const generateEndlessHeader = function* () {
+    for (; read < 100; read += 1) yield Buffer.alloc(1024 * 1024, "x");
+  };
+  const from = { file: "dump-1.rdb.age", compression: "none", encryption: "age" } as const;
+  const identity = await generateIdentity();
+  await expect(decodeBackupStream(Readable.from(generateEndlessHeader()), from, [identity])).rejects.toThrow(
+    /none of the identities fits/,
+  );
+  expect(read).toBeLessThan(64);
+});

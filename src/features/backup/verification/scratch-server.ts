@@ -1,0 +1,261 @@
+import { spawn, type ChildProcess } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { connect, type RedisConnection } from "../../../redis/connection.ts";
+import { readCommandTable } from "../../../redis/command-table.ts";
+import { formatConfLine } from "../../../render/redis/conf-syntax.ts";
+import { describeExitReason } from "../../../runtimes/logs/log-errors.ts";
+import { parseLogLine } from "../../../runtimes/logs/log-lines.ts";
+import type { ConfLine } from "../../../config/conf-parser.ts";
+import type { Context } from "../../../engine/context.ts";
+import { selectSharedLoadSettings } from "../restore/load-settings.ts";
+import { pollIndefinitely } from "../../../base/clock.ts";
+import { restrictToAofCommands } from "./aof-command-allowlist.ts";
+
+const CONNECT_TIMEOUT_MS = 5_000;
+const STOP_TIMEOUT_MS = 5_000;
+const QUOTED_LOG_LINES = 6;
+
+/** The scratch server has read the data and rejected it. */
+export class DataRejectedError extends VedetteError {}
+
+/**
+ * The nodes' settings prevent a server from starting or from loading the data. The data itself may be valid.
+ */
+export class IncompatibleSettingsError extends VedetteError {}
+
+/** The host has too little memory for a second copy of the data. */
+export class InsufficientMemoryError extends VedetteError {
+  constructor(message: string) {
+    super(message, {
+      next: "do it while the cluster is down (vedette down), or on another machine: vedette backup verify",
+    });
+  }
+}
+
+export interface ScratchServerOptions {
+  /**
+   * The absolute path of an uncompressed, unencrypted RDB file. The scratch server writes to its directory.
+   */
+  rdb: string;
+  databases: number;
+  /**
+   * The settings that affect loading (see `selectLoadSettings`). Defaults to those that the topology defines
+   * for all nodes.
+   */
+  settings?: readonly ConfLine[];
+  /**
+   * Loads append-only files instead of the RDB file. `dir` is a Redis 7 AOF directory next to the RDB path,
+   * or null for a single file as before Redis 7.
+   */
+  appendOnly?: {
+    dir: string | null;
+    file: string;
+    /** The commands that the caller needs. The server disables all others that do more than read or write data. */
+    commands: readonly string[];
+  };
+  action: string;
+  signal: AbortSignal;
+}
+
+/**
+ * Loads data into a private, temporary server, runs `work` against it, and then stops it. The server listens
+ * only on a Unix socket in a private directory.
+ *
+ * It starts as a replica of an unreachable master, because a master drops expired keys while loading and the
+ * key counts could then not be compared.
+ * @throws `DataRejectedError` with the server's log output if the server cannot load the data
+ */
+export async function withScratchServer<T>(
+  ctx: Context,
+  options: ScratchServerOptions,
+  /** `socket` is the path at which the runtime's binaries reach the server. */
+  work: (redis: RedisConnection, socket: string) => Promise<T>,
+): Promise<T> {
+  const dir = dirname(options.rdb);
+  const binary = await ctx.runtime.resolveBinary("redis-server", { dir, expendable: true });
+  const { nodes } = ctx.topology.redis;
+  const settings = await restrictForAof(ctx, options, options.settings ?? selectSharedLoadSettings(nodes));
+  const conf = join(dir, "scratch.conf");
+  // Use a configuration file, because a command line is world-readable and module arguments may be secret.
+  await writeFile(conf, renderScratchConfig({ ...options, settings }, dir), { mode: 0o600 });
+  // Socket paths are limited to about 100 characters, so reach the directory through a short symlink.
+  const shortDir = await mkdtemp(join(tmpdir(), "vedette-"));
+  await symlink(dir, join(shortDir, "d"));
+  const server = spawn(binary.path, [...binary.args, conf], { stdio: "pipe" });
+  const getOutput = captureOutput(server);
+  try {
+    const redis = await waitUntilLoaded(server, join(shortDir, "d", SOCKET), options, getOutput);
+    try {
+      return await work(redis, join(ctx.runtime.isLocal ? join(shortDir, "d") : dir, SOCKET));
+    } finally {
+      redis.close();
+    }
+  } finally {
+    await stopServer(server);
+    await rm(shortDir, { recursive: true, force: true });
+    for (const path of [conf, join(dir, SOCKET)]) await rm(path, { force: true });
+  }
+}
+
+const SOCKET = "scratch.sock";
+
+/**
+ * Returns settings that allow only the commands that an AOF needs, because an AOF is untrusted input. Gets
+ * the command table from an empty scratch server.
+ */
+async function restrictForAof(
+  ctx: Context,
+  { rdb, appendOnly, action, signal }: ScratchServerOptions,
+  settings: readonly ConfLine[],
+): Promise<readonly ConfLine[]> {
+  if (appendOnly === undefined) return settings;
+  const empty = {
+    rdb: join(dirname(rdb), `${randomUUID()}.rdb`),
+    databases: 1,
+    settings: [],
+    action,
+    signal,
+  };
+  const table = await withScratchServer(ctx, empty, (redis) => readCommandTable(redis));
+  return restrictToAofCommands(settings, table, ["INFO", ...appendOnly.commands]);
+}
+
+function renderScratchConfig(
+  { rdb, databases, appendOnly, settings = [] }: ScratchServerOptions,
+  dir: string,
+): string {
+  const data: Record<string, string> =
+    appendOnly === undefined
+      ? { appendonly: "no" }
+      : {
+          appendonly: "yes",
+          appendfilename: appendOnly.file,
+          ...(appendOnly.dir !== null && { appenddirname: appendOnly.dir }),
+        };
+  const overrides = Object.entries({
+    port: "0",
+    dir,
+    unixsocket: SOCKET,
+    unixsocketperm: "700",
+    dbfilename: basename(rdb),
+    save: "",
+    databases: String(databases),
+    ...data,
+    "replica-serve-stale-data": "yes",
+    maxmemory: "0",
+    daemonize: "no",
+  }).map(([name, value]): ConfLine => ({ name, args: [value] }));
+  const lines = [...settings, ...overrides, { name: "replicaof", args: ["127.0.0.1", "1"] }];
+  return lines.map((line) => `${formatConfLine(line)}\n`).join("");
+}
+
+/** Creates the error that explains why a scratch server exited before it had loaded its data. */
+export function createScratchExitError(
+  action: string,
+  {
+    code,
+    exitSignal,
+    output,
+    cause,
+  }: { code: number | null; exitSignal: string | null; output: string; cause?: unknown },
+): VedetteError {
+  // `docker run` exits with 137 after SIGKILL.
+  if (exitSignal === "SIGKILL" || code === 137)
+    return new InsufficientMemoryError(
+      `${action}: the server for it was killed, as the kernel does when memory runs out`,
+    );
+  const type = /no matching module(?: type)? '([^']+)'/.exec(output)?.[1];
+  if (type !== undefined)
+    return new IncompatibleSettingsError(
+      `${action}: it has data of a module (${type}) that the nodes do not load`,
+      {
+        next: "name that module in vedette.yaml (redis.config.loadmodule), then do it again",
+      },
+    );
+  if (/Can't load module from|FATAL CONFIG FILE ERROR/.test(output)) {
+    const reason = describeExitReason(output.split("\n").map((line) => parseLogLine("", line, null)));
+    return new IncompatibleSettingsError(
+      `${action}: no server starts with the settings that the nodes have: ${reason}`,
+      {
+        next: "put that right (redis.config in vedette.yaml): the nodes would not start again either",
+      },
+    );
+  }
+  // Valkey's Lua module also logs "unknown command" at startup, without the words "append only file".
+  const aofError = output
+    .split("\n")
+    .findLast((line) => /append only file/.test(line) && /unknown command/i.test(line));
+  const command = /unknown command '([^']*)'/i.exec(aofError ?? "")?.[1];
+  if (command !== undefined)
+    return new DataRejectedError(
+      `${action}: the AOF contains the command ${command.replaceAll(/\p{C}/gu, "?").toUpperCase()}, which is unknown or not allowed in a restore; it was not run`,
+      {
+        next: "check who can write to that location, then restore an earlier time or a backup (vedette backup list); if it is a module command, load the module (redis.config.loadmodule)",
+      },
+    );
+  // A server that cannot load an RDB file runs `redis-check-rdb` on it and exits with that code, which is 0
+  // if the check finds no error (rdb.c, rdbReportError). `docker run` uses other codes for its own failures.
+  const isRejected = code === 1 || (code === 0 && output.includes("Internal error in RDB"));
+  if (isRejected)
+    return new DataRejectedError(`${action}: a server cannot load it${formatLastErrors(output)}`);
+  return new VedetteError(`${action}: the server for it did not stay${formatLastErrors(output)}`, { cause });
+}
+
+/** Formats the server's last warning and error log lines, one per line. */
+function formatLastErrors(output: string): string {
+  return output
+    .split("\n")
+    .filter((line) => /[#*] |rror|FATAL/.test(line))
+    .slice(-QUOTED_LOG_LINES)
+    .map((line) => `\n  ${line.slice(0, 300)}`)
+    .join("");
+}
+
+function captureOutput(server: ChildProcess): () => string {
+  let text = "";
+  for (const stream of [server.stdout, server.stderr])
+    stream?.setEncoding("utf8").on("data", (chunk: string) => (text = (text + chunk).slice(-8_000)));
+  return () => text;
+}
+
+async function waitUntilLoaded(
+  server: ChildProcess,
+  path: string,
+  { action, signal }: ScratchServerOptions,
+  getOutput: () => string,
+): Promise<RedisConnection> {
+  let failure: unknown = null;
+  server.once("error", (error) => (failure = error));
+  const hasExited = () => failure !== null || server.exitCode !== null || server.signalCode !== null;
+  return pollIndefinitely({ intervalMs: 50, signal }, async () => {
+    if (hasExited())
+      throw createScratchExitError(action, {
+        code: server.exitCode,
+        exitSignal: server.signalCode,
+        output: getOutput(),
+        cause: failure ?? undefined,
+      });
+    const redis = await connect({ host: "127.0.0.1", port: 0, path, timeoutMs: CONNECT_TIMEOUT_MS }).catch(
+      () => null,
+    );
+    if (redis === null) return null;
+    const info = await redis.call("INFO", "persistence").catch((error: unknown) => describeError(error));
+    if (/^loading:0/m.test(String(info))) return redis;
+    redis.close();
+    return null;
+  });
+}
+
+async function stopServer(server: ChildProcess): Promise<void> {
+  if (server.pid === undefined || server.exitCode !== null || server.signalCode !== null) return;
+  const exited = once(server, "exit");
+  server.kill("SIGTERM");
+  const killTimer = setTimeout(() => server.kill("SIGKILL"), STOP_TIMEOUT_MS);
+  await exited;
+  clearTimeout(killTimer);
+}

@@ -1,0 +1,207 @@
+import { createHash } from "node:crypto";
+import prettyBytes from "pretty-bytes";
+import { describeError } from "../../../base/errors.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { getMemoryInfo } from "../../../redis/info.ts";
+import { describeFreeMemory } from "../../../base/free-memory.ts";
+import { readFreeMemory } from "../../../engine/memory-headroom.ts";
+import type { Context } from "../../../engine/context.ts";
+import { isDigestSupported, parseKeyDigest, buildKeyDigestCommand, type KeyDigest } from "./key-digest.ts";
+import {
+  sumKeyCounts,
+  type ExpectedContents,
+  type KeyCounts,
+  type SampledKey,
+  type BackupVerification,
+} from "../backup-manifest.ts";
+import {
+  InsufficientMemoryError,
+  DataRejectedError,
+  withScratchServer,
+  type ScratchServerOptions,
+} from "./scratch-server.ts";
+import { getReplicationOffset, parseKeyCounts } from "../rdb-snapshot.ts";
+
+/** The tolerance for comparing expiry times, in ms. Servers before Redis 7 report only the remaining TTL. */
+const TTL_TOLERANCE_MS = 1_000;
+/**
+ * The version prefix of a digest of all keys. Digests without it included keys with a TTL, so they changed
+ * over time and cannot be compared.
+ */
+const FULL_DIGEST_PREFIX = "v2:";
+
+export interface VerifyRdbRequest {
+  expected: ExpectedContents;
+  /** The source's memory usage, in bytes. */
+  memoryBytes: number;
+  /** If set, computes a digest of all keys, and compares it with `digest` unless that is null. */
+  full: { digest: string | null } | null;
+}
+
+export interface VerifyRdbResult {
+  verified: BackupVerification;
+  /** The source's replication offset as recorded in the RDB file; null if it has none. */
+  offset: number | null;
+  /** The memory usage of the server that loaded the RDB file, in bytes; 0 if loading failed. */
+  memoryBytes: number;
+  /** The key counts in the RDB file; null if the server could not load it. */
+  counts: KeyCounts | null;
+}
+
+/**
+ * Loads an RDB file into a scratch server and compares it with the contents of its source. Throws if memory
+ * is insufficient or no server can be started.
+ */
+export async function verifyRdb(
+  ctx: Context,
+  options: ScratchServerOptions,
+  request: VerifyRdbRequest,
+): Promise<VerifyRdbResult> {
+  assertFreeMemory(ctx, options.action, request.memoryBytes);
+  const startedAt = ctx.clock.monotonic();
+  const at = new Date(ctx.clock.now()).toISOString();
+  const comparison = await withScratchServer(ctx, options, (redis) =>
+    compareWithExpected(ctx, redis, request),
+  ).catch((error: unknown) => {
+    if (options.signal.aborted || !(error instanceof DataRejectedError)) throw error;
+    const emptyResult = { keys: {}, samples: 0, digest: null, offset: null, memoryBytes: 0, counts: null };
+    return { problems: [error.message], ...emptyResult };
+  });
+  const { offset, memoryBytes, counts, ...result } = comparison;
+  const ms = Math.round(ctx.clock.monotonic() - startedAt);
+  return { verified: { ok: result.problems.length === 0, at, ...result, ms }, offset, memoryBytes, counts };
+}
+
+/**
+ * Throws if free memory is less than `bytes` plus 10%. If memory runs out, the kernel may kill the master.
+ */
+export function assertFreeMemory({ runtime }: Context, action: string, bytes: number): void {
+  const free = readFreeMemory(runtime);
+  if (free.bytes >= bytes * 1.1) return;
+  throw new InsufficientMemoryError(
+    `${action}: it takes about ${prettyBytes(bytes)} of memory, and ${describeFreeMemory(free)}`,
+  );
+}
+
+async function compareWithExpected(
+  ctx: Context,
+  redis: RedisConnection,
+  { expected, full }: VerifyRdbRequest,
+): Promise<
+  Pick<BackupVerification, "problems" | "keys" | "samples" | "digest"> & Omit<VerifyRdbResult, "verified">
+> {
+  const info = await queryInfo(redis);
+  const counts = parseKeyCounts(info);
+  const { keys, expires } = counts;
+  const problems = [
+    ...describeCountMismatches("keys", expected.keys, keys),
+    ...describeCountMismatches("keys with a lifetime", expected.expires, expires),
+  ];
+  const now = ctx.clock.now();
+  // Manifests of earlier versions contain samples of unknown types, with a constant digest.
+  const comparable = expected.samples.filter(
+    ({ type, expiresAt }) => isDigestSupported(type) && (expiresAt === -1 || expiresAt > now + 60_000),
+  );
+  let samples = 0;
+  for (const sample of comparable) {
+    const mismatches = await compareSample(redis, sample);
+    if (mismatches === null) continue;
+    samples += 1;
+    problems.push(...mismatches);
+  }
+  const digest = full === null ? null : await computeFullDigest(redis, counts);
+  if (digest !== null && isComparableDigest(full?.digest) && digest !== full.digest)
+    problems.push("the digest over all keys is another one");
+  const memoryBytes = getMemoryInfo(info).usedBytes ?? 0;
+  return { problems, keys, samples, digest, offset: getReplicationOffset(info), memoryBytes, counts };
+}
+
+/** Returns true if a stored digest of all keys can be compared with one that this version computes. */
+export function isComparableDigest(digest: string | null | undefined): digest is string {
+  return digest?.startsWith(FULL_DIGEST_PREFIX) === true;
+}
+
+function describeCountMismatches(
+  label: string,
+  expected: Record<string, number>,
+  actual: Record<string, number>,
+): string[] {
+  const names = [...new Set([...Object.keys(expected), ...Object.keys(actual)])].toSorted();
+  return names
+    .filter((db) => (expected[db] ?? 0) !== (actual[db] ?? 0))
+    .map((db) => `${db}: ${actual[db] ?? 0} ${label}, and the source had ${expected[db] ?? 0}`);
+}
+
+/**
+ * Returns the mismatches for a sampled key, or null if it cannot be compared because hash fields have expired
+ * since the backup.
+ */
+async function compareSample(redis: RedisConnection, expected: SampledKey): Promise<string[] | null> {
+  await redis.call("SELECT", expected.db);
+  const command = buildKeyDigestCommand(expected.key, { fieldTtls: expected.fieldTtls !== undefined });
+  const [reply, time] = await redis.callPipelined([command, ["TIME"]]);
+  const [seconds, micros] = time as [string, string];
+  const actual = parseKeyDigest(reply);
+  const name = `key ${JSON.stringify(expected.key)} of db${expected.db}`;
+  if (actual.status === "absent") return [`${name} is missing`];
+  if (actual.type !== null && actual.type !== expected.type)
+    return [`${name} is a ${actual.type}, and was a ${expected.type}`];
+  if (actual.status === "unknown") return [`${name} could not be read: ${describeError(reply)}`];
+  if (actual.hasExpiredFields) return null;
+  if (actual.digest !== expected.digest && !(await hasSameLongScores(redis, expected)))
+    return [`${name} has another value`];
+  if (actual.fieldTtls?.digest !== expected.fieldTtls?.digest) return [`${name} has different field TTLs`];
+  const expiresAt = Number(seconds) * 1000 + Number(micros) / 1000 + actual.ttlMs;
+  const hasSameTtl =
+    actual.ttlMs < 0
+      ? expected.expiresAt === -1
+      : Math.abs(expiresAt - expected.expiresAt) < TTL_TOLERANCE_MS;
+  return hasSameTtl ? [] : [`${name} has another lifetime`];
+}
+
+/** Returns true if a sorted set matches a sample from Redis before 7.2, which formats scores differently. */
+async function hasSameLongScores(
+  redis: RedisConnection,
+  { key, type, digest }: SampledKey,
+): Promise<boolean> {
+  if (type !== "zset") return false;
+  const actual = parseKeyDigest(await redis.call(...buildKeyDigestCommand(key, { longScores: true })));
+  return actual.status === "known" && actual.digest === digest;
+}
+
+/**
+ * Computes a digest of all keys that cannot expire. Combines them with XOR, which needs neither ordering nor
+ * extra memory.
+ */
+async function computeFullDigest(redis: RedisConnection, counts: KeyCounts): Promise<string> {
+  const options = { fieldTtls: sumKeyCounts(counts.hashesWithFieldTtls) > 0, longScores: true };
+  const sum = Buffer.alloc(16);
+  for (const db of Object.keys(counts.keys)) {
+    await redis.call("SELECT", db.slice(2));
+    let cursor = "0";
+    do {
+      const [next, keys] = (await redis.call("SCAN", cursor, "COUNT", 500)) as [string, string[]];
+      const replies = await redis.callPipelined(
+        keys.map((key) => buildKeyDigestCommand(key, options)),
+        60_000,
+      );
+      keys.forEach((key, i) => {
+        if (replies[i] instanceof Error) throw replies[i];
+        const found = parseKeyDigest(replies[i]);
+        if (isStable(found)) xorHashInto(sum, `${db}|${key}|${found.type}|${found.digest}`);
+      });
+      cursor = next;
+    } while (cursor !== "0");
+  }
+  return FULL_DIGEST_PREFIX + sum.toString("hex");
+}
+
+/** Returns true if a key's digest cannot change over time. The server hides expired keys and fields. */
+function isStable(key: KeyDigest): key is Extract<KeyDigest, { status: "known" }> {
+  return key.status === "known" && key.ttlMs < 0 && !key.hasExpiredFields && key.fieldTtls === undefined;
+}
+
+function xorHashInto(sum: Buffer, text: string): void {
+  const hash = createHash("md5").update(text).digest();
+  for (let i = 0; i < sum.length; i++) sum[i] = (sum[i] ?? 0) ^ (hash[i] ?? 0);
+}

@@ -1,0 +1,93 @@
+import { join } from "node:path";
+import { describeError } from "../../base/errors.ts";
+import { withTaskLock, type Context } from "../../engine/context.ts";
+import {
+  createFailedVerification,
+  serializeManifest,
+  type BackupManifest,
+  type BackupVerification,
+} from "./backup-manifest.ts";
+import type { BackupStore } from "./store/backup-store.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
+import { DamagedBackupError, fetchRdb, type FetchRdbRequest } from "./verification/fetch-rdb.ts";
+import { isComparableDigest, verifyRdb } from "./verification/verify-rdb.ts";
+import { createMissingIdentityError } from "./encoding/backup-encoding.ts";
+
+export interface VerifyBackupsRequest {
+  store: BackupStore;
+  backups: readonly BackupManifest[];
+  /** The age identities that decrypt encrypted backups. */
+  identities: readonly string[];
+  /** If true, computes a digest of all keys instead of reading only samples. */
+  full: boolean;
+}
+
+/**
+ * Verifies backups one at a time, records each result in the manifest, and returns the updated manifests.
+ *
+ * If one of several backups cannot be checked, the error is reported, that backup is returned as unverified,
+ * and the others are still verified.
+ */
+export async function verifyBackups(
+  ctx: Context,
+  { store, backups, identities, full }: VerifyBackupsRequest,
+  signal: AbortSignal,
+): Promise<BackupManifest[]> {
+  const undecryptable =
+    identities.length > 0 ? undefined : backups.find(({ encryption }) => encryption !== null);
+  if (undecryptable !== undefined) throw createMissingIdentityError(`verifying ${undecryptable.id}`);
+  return withTaskLock(ctx, "backup", async () => {
+    const results: BackupManifest[] = [];
+    for (const manifest of backups) {
+      const fetch = { store, manifest, identities, action: `verifying ${manifest.id}`, signal };
+      const verify = (dir: string) => verifyStored(ctx, fetch, join(dir, "dump.rdb"), full);
+      try {
+        results.push(await withWorkDir(ctx.topology, "backup", verify));
+      } catch (error) {
+        if (signal.aborted || backups.length === 1) throw error;
+        ctx.report(describeError(error));
+        results.push({ ...manifest, verified: null });
+      }
+    }
+    return results;
+  });
+}
+
+/** Downloads and loads a backup, and writes the verification result to its manifest. */
+async function verifyStored(
+  ctx: Context,
+  fetch: FetchRdbRequest,
+  rdb: string,
+  full: boolean,
+): Promise<BackupManifest> {
+  const { manifest, action, signal, store } = fetch;
+  const result = await loadStored(ctx, fetch, rdb, full);
+  // The first digest stays the reference. Otherwise a repeated run would compare a mismatch with itself and pass.
+  const reference = manifest.verified?.digest;
+  const verified = isComparableDigest(reference) ? { ...result, digest: reference } : result;
+  const updated: BackupManifest = { ...manifest, verified };
+  signal.throwIfAborted();
+  await store.replace(`${manifest.id}.json`, serializeManifest(updated));
+  ctx.report(`${action}: ${verified.ok ? "good" : verified.problems.join("; ")}`);
+  return updated;
+}
+
+async function loadStored(
+  ctx: Context,
+  fetch: FetchRdbRequest,
+  rdb: string,
+  full: boolean,
+): Promise<BackupVerification> {
+  const { manifest, action, signal } = fetch;
+  const startedAt = ctx.clock.monotonic();
+  try {
+    await fetchRdb(fetch, rdb);
+  } catch (error) {
+    if (signal.aborted || !(error instanceof DamagedBackupError)) throw error;
+    return createFailedVerification(ctx.clock, startedAt, error.message);
+  }
+  const { expected, memoryBytes, databases, verified } = manifest;
+  const load = { rdb, databases, action, signal };
+  const reference = full ? { digest: verified?.digest ?? null } : null;
+  return (await verifyRdb(ctx, load, { expected, memoryBytes, full: reference })).verified;
+}

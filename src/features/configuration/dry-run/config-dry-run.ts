@@ -1,0 +1,270 @@
+import { createHash, randomUUID } from "node:crypto";
+import { statSync } from "node:fs";
+import * as z from "zod";
+import type { AcceptedPasswords } from "../../../runtimes/credentials.ts";
+import type { ValidationSandbox } from "../../../runtimes/validation-sandbox.ts";
+import { listAllNodes, type Topology, type Directive } from "../../../config/topology.ts";
+import { ACL_USERS, type UserPasswords } from "../../../config/acl-users.ts";
+import {
+  formatConfigProblem,
+  sortProblemsByPosition,
+  TopologyError,
+  formatFoundValue,
+  type ConfigProblem,
+} from "../../../config/config-problems.ts";
+import type { Context } from "../../../engine/context.ts";
+import { findFailingSettings, type AttributedFailure, type ConfigTestRunner } from "./isolate-settings.ts";
+import {
+  CONFIG_FAILURE_KINDS,
+  findConfigFailures,
+  parseConfigTestOutput,
+  type ConfigFailure,
+} from "./config-test-failures.ts";
+import { checkAnnouncedNames } from "./announced-names.ts";
+import { renderConfigTestFiles, listConfigTests, getSettingId, type ConfigTestFiles } from "./config-test.ts";
+import { getDirectiveShape, listKnownDirectives } from "../../../config/directives.ts";
+import { formatDisplayPath } from "../../../config/load-topology.ts";
+import { isSensitiveDirective } from "../../../config/reserved-directives.ts";
+import { formatTypoSuggestion } from "../../../base/typo-suggestions.ts";
+import { tryParseJson } from "../../../base/file-reads.ts";
+
+/**
+ * Validates the topology's configurations on real servers. Each distinct configuration is started, exercised
+ * with the commands of Vedette, replicas and Sentinels, rewritten by the server, and restarted. Passing
+ * results are cached until the files change.
+ *
+ * @returns a problem for every key that the servers cannot work with, in file order
+ */
+export async function runConfigDryRun(
+  ctx: Pick<Context, "topology" | "secrets">,
+  sandbox: ValidationSandbox,
+): Promise<ConfigProblem[]> {
+  return sortProblemsByPosition([
+    ...(await checkAnnouncedNames(ctx.topology)),
+    ...(await testConfigurations(ctx, sandbox)),
+  ]);
+}
+
+async function testConfigurations(
+  { topology, secrets: configuredSecrets }: Pick<Context, "topology" | "secrets">,
+  sandbox: ValidationSandbox,
+): Promise<ConfigProblem[]> {
+  // The cache key must be stable, but a server that listens on a port needs a password that cannot be guessed.
+  const cacheKey = computeCacheKey(
+    sandbox,
+    withPlaceholderPasswords(configuredSecrets, topology, "rehearsal"),
+  );
+  const secrets = withPlaceholderPasswords(configuredSecrets, topology, randomUUID());
+  // Run the tests if there is no cached result, or if another version wrote it in a different format.
+  const cached = cachedFailuresSchema.safeParse(tryParseJson(sandbox.readCache(cacheKey))).data ?? null;
+  const failures =
+    cached ??
+    (await findFailingSettings(
+      listConfigTests(sandbox.view, secrets),
+      createCachingTestRunner(sandbox, secrets),
+    ));
+  const problems = failures.map((attributed) => toConfigProblem(topology, attributed));
+  if (cached === null && problems.every(({ level }) => level === "info"))
+    sandbox.writeCache(cacheKey, JSON.stringify(failures));
+  return problems;
+}
+
+const cachedFailuresSchema = z.array(
+  z.object({
+    setting: z.string().nullable(),
+    failure: z.object({
+      kind: z.enum(CONFIG_FAILURE_KINDS),
+      message: z.string(),
+      configLine: z.string().nullable(),
+    }),
+  }),
+);
+
+/**
+ * Adds placeholder passwords if none exist yet. They are generated at the first start, but the config dry run
+ * must test the ACL users before that.
+ */
+function withPlaceholderPasswords(
+  secrets: AcceptedPasswords,
+  { security }: Topology,
+  password: string,
+): AcceptedPasswords {
+  if (security.auth === "off" || secrets.passwords !== null) return secrets;
+  const passwords = Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
+  return { ...secrets, passwords };
+}
+
+/**
+ * Runs the config dry run, and rejects a topology with which nodes would not start or would not survive a
+ * failover or restart.
+ *
+ * @throws {TopologyError} listing every key at fault; the cluster is unchanged
+ */
+export async function assertConfigDryRunPasses(ctx: Context): Promise<void> {
+  const problems = await runConfigDryRun(ctx, await ctx.runtime.getValidationSandbox());
+  const errors = problems.filter(({ level }) => level === "error");
+  if (errors.length > 0) throw new TopologyError(errors);
+  for (const problem of problems) ctx.report(formatConfigProblem(problem));
+}
+
+/** Creates a test runner that runs each distinct configuration only once, unless asked to skip its cache. */
+function createCachingTestRunner(sandbox: ValidationSandbox, secrets: AcceptedPasswords): ConfigTestRunner {
+  const cache = new Map<string, ConfigFailure[]>();
+  return async (tests, { skipCache } = { skipCache: false }) => {
+    const fileSets = tests.map((test) => renderConfigTestFiles(sandbox.view, test, secrets));
+    const cacheKeys = fileSets.map((files) => JSON.stringify([...files]));
+    const pending = new Map(
+      cacheKeys.map((name, i): [string, ConfigTestFiles] => [name, fileSets[i] ?? new Map()]),
+    );
+    for (const name of pending.keys()) if (!skipCache && cache.has(name)) pending.delete(name);
+    if (pending.size > 0) {
+      const results = await runConfigTests(sandbox, [...pending.values()], secrets.passwords !== null);
+      [...pending.keys()].forEach((name, i) => cache.set(name, results[i] ?? []));
+    }
+    return cacheKeys.map((name) => cache.get(name) ?? []);
+  };
+}
+
+async function runConfigTests(
+  sandbox: ValidationSandbox,
+  tests: readonly ConfigTestFiles[],
+  hasPassword: boolean,
+): Promise<ConfigFailure[][]> {
+  const files = tests.flatMap((test, i) =>
+    [...test].map(([name, text]): [string, string] => [`${i}/${name}`, text]),
+  );
+  const outputs = parseConfigTestOutput(await sandbox.run(new Map(files)));
+  return tests.map((_, i) => findConfigFailures(outputs.get(String(i)) ?? {}, hasPassword));
+}
+
+/** Increase this when `assets/rehearse.sh` gains a check, so that cached results expire. */
+const CHECKS_VERSION = 2;
+
+/** Returns a hash of all inputs that the result of the config dry run depends on. */
+function computeCacheKey({ view, serverBuildId }: ValidationSandbox, secrets: AcceptedPasswords): string {
+  const referencedFiles = fingerprintReferencedFiles(
+    listAllNodes(view).flatMap(({ directives }) => directives),
+  );
+  const files = listConfigTests(view, secrets).flatMap((test) => [
+    ...renderConfigTestFiles(view, test, secrets),
+  ]);
+  return createHash("sha256")
+    .update(JSON.stringify([CHECKS_VERSION, serverBuildId, referencedFiles, files]))
+    .digest("hex");
+}
+
+/**
+ * Returns the path, size, modification time and mode of each file that the configuration refers to (users,
+ * modules, scripts, certificates), so that a change invalidates the cache.
+ */
+function fingerprintReferencedFiles(directives: readonly Directive[]): string[] {
+  const paths = directives.flatMap(({ args, origin }) => (origin.from === "file" ? args : []));
+  return [...new Set(paths)].flatMap((path) => {
+    const stats = path.includes("/") ? statSync(path, { throwIfNoEntry: false }) : undefined;
+    return stats?.isFile() === true ? [`${path} ${stats.size} ${stats.mtimeMs} ${stats.mode}`] : [];
+  });
+}
+
+/** Converts a failure and the setting that causes it to a validation problem of the configuration file. */
+function toConfigProblem(topology: Topology, { setting, failure }: AttributedFailure): ConfigProblem {
+  const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
+  const [node] = listAllNodes(topology).filter(({ directives }) =>
+    directives.some((each) => getSettingId(each) === setting),
+  );
+  const lines = node?.directives.filter((each) => getSettingId(each) === setting) ?? [];
+  const [directive] = lines;
+  if (setting === null || directive?.origin.from !== "file")
+    return toApplicationUserProblem(file, topology, failure) ?? toServerProblem(file, failure);
+  const { key, line, column, included } = directive.origin;
+  const name = getDirectiveName(directive);
+  return {
+    level: failure.kind === "impaired" ? "info" : "error",
+    file,
+    line,
+    column,
+    key,
+    found: isSensitiveDirective(name) ? null : formatFoundValue(lines.map(getDirectiveValue).join(", ")),
+    message:
+      included === undefined ? describeFailure(failure) : `${included} ${name}: ${describeFailure(failure)}`,
+    hint: suggestDirective(key, name, failure) ?? getFailureHint(name, directive, failure),
+  };
+}
+
+/**
+ * Returns a problem for `security.application` if the server rejected that user's ACL rules, or null. Only
+ * the server knows which commands and categories exist.
+ */
+function toApplicationUserProblem(
+  file: string,
+  { security }: Topology,
+  failure: ConfigFailure,
+): ConfigProblem | null {
+  const { name, commands } = security.application;
+  const isAboutUser = failure.message.includes(`'${name}'`) || /command or category/i.test(failure.message);
+  if (security.auth !== "acl" || failure.kind !== "refused" || !isAboutUser) return null;
+  return {
+    level: "error",
+    file,
+    line: null,
+    column: null,
+    key: "security.application",
+    found: formatFoundValue(commands.join(" ")),
+    message: describeFailure(failure),
+    hint: "ACL CAT lists the categories; commands are written +get, categories +@read",
+  };
+}
+
+/**
+ * Returns a problem for a failure that occurs without any user setting, so the configuration file is not at
+ * fault. It is an error only if the server does not start, since a server that starts may still work.
+ */
+function toServerProblem(file: string, failure: ConfigFailure): ConfigProblem {
+  const location = { file, line: null, column: null, key: null, found: null };
+  const hint = "it happens without any key of this file: Vedette needs Redis 7.0 or newer, or Valkey";
+  const text = `with Vedette's own settings: ${describeFailure(failure)}`;
+  return { ...location, level: failure.kind === "refused" ? "error" : "info", message: text, hint };
+}
+
+/** Returns the name of a directive. For `sentinel notification-script …`, that is `notification-script`. */
+function getDirectiveName({ name, args }: Directive): string {
+  return name === "sentinel" ? (args[0] ?? name) : name;
+}
+
+function getDirectiveValue({ name, args }: Directive): string {
+  return (name === "sentinel" ? args.slice(2) : args).join(" ");
+}
+
+function describeFailure({ kind, message }: ConfigFailure): string {
+  switch (kind) {
+    case "refused":
+      return `the server does not start with it: ${message}`;
+    case "open":
+      return "everybody is let in without the password";
+    case "locked":
+      return `keeps Vedette, replicas or Sentinels from what they must do: ${message}`;
+    case "unwritable":
+      return `the server cannot start again from what it writes back: ${message}`;
+    case "forgets":
+      return "loses what was written as soon as the node is restarted";
+    case "impaired":
+      return `keeps these from working: ${message}`;
+  }
+}
+
+/** Suggests a similar directive name for one that neither the server nor Vedette knows. */
+function suggestDirective(key: string, name: string, { kind }: ConfigFailure): string | null {
+  const file = key.startsWith("redis.") ? "redis" : "sentinel";
+  if (kind !== "refused" || getDirectiveShape(file, name) !== null) return null;
+  return formatTypoSuggestion(name, listKnownDirectives(file));
+}
+
+function getFailureHint(name: string, { args }: Directive, { kind }: ConfigFailure): string {
+  if (name === "aclfile" && kind !== "refused")
+    return "its `user default` must have the password of security.passwordFile and every right: user default on >PASSWORD ~* &* +@all";
+  if (name === "rename-command")
+    return "leave it out; ACL users (redis.config.user) can be kept from a command";
+  if (name.endsWith("-script") && kind === "unwritable") return "choose a path without spaces and quotes";
+  if (args.some((path) => /^[^/]+\/|\.(?:conf|acl|so)$/.test(path) && !path.startsWith("/")))
+    return "give the whole path, from / on: servers work in directories of their own";
+  return "`vedette validate` tries it again";
+}

@@ -1,0 +1,76 @@
+import { existsSync } from "node:fs";
+import { dirname, relative, resolve } from "node:path";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { createFileIfAbsent, writePublicFileAtomic } from "../../engine/write-files.ts";
+import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import { renderConfigTemplate } from "../../config/config-template.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import type { Io } from "../../terminal/io.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+
+/**
+ * The prompt text for each `--security` value. The first is the default, both at the prompt and when there is
+ * no prompt.
+ */
+const SECURITY_CHOICES = {
+  off: "anybody on this machine, without a password (security: off)",
+  on: "clients with a password, over TLS; all that it needs is made (security: on)",
+} as const;
+
+/** Implements `vedette init`: writes a commented configuration file with every default value. */
+export async function runInitCommand({ io, options }: Invocation): Promise<number> {
+  const displayPath = options.out ?? options.file ?? "vedette.yaml";
+  const file = resolve(displayPath);
+  const directory = dirname(file);
+  if (!existsSync(directory)) {
+    throw new VedetteError(`writing ${displayPath}: there is no directory ${directory}`, {
+      next: `type \`mkdir -p ${directory}\``,
+    });
+  }
+  const createExistsError = () =>
+    new UsageError(`writing ${displayPath}: it is there already, and was not touched`, {
+      next: "replace it with --force, or write elsewhere with --out FILE",
+    });
+  if (!options.force && existsSync(file)) throw createExistsError(); // fail before prompting
+  const security = await resolveSecurityChoice(io, options);
+  if (security === null) {
+    io.log("nothing was written");
+    return 1;
+  }
+  const text = renderConfigTemplate(getRelativeSchemaPath(directory), security === "on");
+  if (options.force) writePublicFileAtomic(file, text);
+  else if (!createFileIfAbsent(file, text)) throw createExistsError();
+  const flag = displayPath === "vedette.yaml" ? "" : ` -f ${displayPath}`;
+  io.out(
+    `wrote ${displayPath}: every key with its default${security === "on" ? ", but security: on" : ""}. Edit it, then: vedette validate${flag} && vedette up${flag}`,
+  );
+  if (security === "on")
+    io.out(`Connection details for your application, with code to paste: vedette connect-info${flag}`);
+  return 0;
+}
+
+/**
+ * Returns the security setting from `--security`, a prompt, or the default. Returns null if the user cancels
+ * the prompt.
+ */
+async function resolveSecurityChoice(io: Io, { security, yes }: CliOptions): Promise<"on" | "off" | null> {
+  if (security === "on" || security === "off") return security;
+  if (security !== undefined)
+    throw new UsageError(`reading --security ${security}: it is on or off`, {
+      next: "other settings of security go into the file: docs/security.md",
+    });
+  if (!io.interactive || yes) return "off";
+  const { promptChoice } = await import("../../terminal/prompts.ts");
+  const answer = await promptChoice("Who may use this Redis?", Object.values(SECURITY_CHOICES));
+  if (answer === null) return null;
+  return answer === SECURITY_CHOICES.on ? "on" : "off";
+}
+
+/**
+ * Returns the relative path of the JSON Schema for editors. Returns null if the schema is outside the project
+ * directory, because such a path would not work on other hosts.
+ */
+function getRelativeSchemaPath(directory: string): string | null {
+  const path = relative(directory, resolvePackageFile("schema/vedette.schema.json"));
+  return path.startsWith("..") ? null : `./${path}`;
+}

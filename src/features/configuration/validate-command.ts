@@ -1,0 +1,118 @@
+import { basename } from "node:path";
+import { UsageError, VedetteError, describeError } from "../../base/errors.ts";
+import { runConfigDryRun } from "./dry-run/config-dry-run.ts";
+import { createDockerSandbox } from "../../runtimes/docker/docker-sandbox.ts";
+import { DockerEngine, resolveDockerSocket } from "../../runtimes/docker/docker-engine.ts";
+import { createLocalSandbox } from "../../runtimes/local/local-sandbox.ts";
+import type { Secrets } from "../../runtimes/credentials.ts";
+import type { ValidationSandbox } from "../../runtimes/validation-sandbox.ts";
+import { requireRedisBinaries, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
+import { checkUserCertificates } from "../../runtimes/host/user-certificates.ts";
+import { readSecrets } from "../../runtimes/host/cluster-secrets.ts";
+import { UntrustedBinariesError } from "../../runtimes/host/trusted-binaries.ts";
+import { checkTopology, formatDisplayPath } from "../../config/load-topology.ts";
+import type { ResolvedTopology, Topology } from "../../config/topology.ts";
+import {
+  formatConfigProblem,
+  sortProblemsByPosition,
+  type ConfigProblem,
+} from "../../config/config-problems.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { printJson, type Io } from "../../terminal/io.ts";
+import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+
+/**
+ * Implements `vedette validate`: checks the configuration file and tests it on a real server. Returns 2 if it
+ * is invalid.
+ */
+export async function runValidateCommand({ io, options }: Invocation): Promise<number> {
+  const result = await validateConfig(options);
+  const ok = "topology" in result;
+  const problems = ok ? result.advice : result.problems;
+  if (options.json) printJson(io, { schema: 1, ok, problems });
+  else if (ok) printValidConfig(io, result);
+  else for (const problem of problems) io.out(formatConfigProblem(problem));
+  return ok ? 0 : 2;
+}
+
+async function validateConfig(
+  options: CliOptions,
+): Promise<ResolvedTopology | { problems: readonly ConfigProblem[] }> {
+  const { file = null, runtime } = options;
+  const runtimeKind = runtime === undefined ? undefined : parseRuntimeKind(runtime);
+  const { resolved, errors } = checkTopology(file, process.cwd(), runtimeKind);
+  const dryRunProblems = resolved === null ? [] : await dryRunConfig(resolved);
+  if (resolved !== null && errors.length === 0 && dryRunProblems.every(({ level }) => level === "info"))
+    return { ...resolved, advice: [...resolved.advice, ...dryRunProblems] };
+  return { problems: sortProblemsByPosition([...errors, ...dryRunProblems]) };
+}
+
+function printValidConfig(io: Io, { topology, advice }: ResolvedTopology): void {
+  const { redis, sentinel, file } = topology;
+  const replicas = redis.nodes.length - 1;
+  const source = file === null ? "no vedette.yaml here, so the built-in defaults" : basename(file);
+  const counts = `1 master, ${replicas} ${replicas === 1 ? "replica" : "replicas"}, ${sentinel.nodes.length} Sentinels, quorum ${sentinel.quorum}`;
+  io.out(`${io.colors.green("ok")}  ${source}: cluster ${topology.name}, ${counts}`);
+  for (const problem of advice) io.out(`${io.colors.dim("info")}  ${formatConfigProblem(problem)}`);
+}
+
+/**
+ * Returns the problems that real servers find in the configuration, and that OpenSSL finds in its
+ * certificates. Leaves no files behind and downloads nothing. If no server is available, reports that as an
+ * informational problem.
+ */
+async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<ConfigProblem[]> {
+  const locateKey = (key: string | null): Omit<ConfigProblem, "level" | "message" | "hint"> => {
+    const origin = key === null ? undefined : origins.get(key);
+    const { line, column } = origin?.from === "file" ? origin : { line: null, column: null };
+    const file = topology.file === null ? "vedette.yaml" : formatDisplayPath(topology.file, process.cwd());
+    return { file, line, column, key, found: null };
+  };
+  let secrets: Secrets;
+  try {
+    secrets = readSecrets(topology);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    return [
+      {
+        ...locateKey("security.passwordFile"),
+        level: "error",
+        message: describeError(error),
+        hint: error.next,
+      },
+    ];
+  }
+  // On Kubernetes the certificates are in a Secret, not in local files.
+  const certProblems =
+    topology.runtime === "kubernetes" ? [] : await checkUserCertificates(topology, Date.now());
+  const problems = certProblems.map(({ part, file, reason, next, blocksStart }): ConfigProblem => {
+    const message = `${file}: ${reason}`;
+    return {
+      ...locateKey(`security.certificates.${part}`),
+      level: blocksStart ? "error" : "info",
+      message,
+      hint: next,
+    };
+  });
+  let sandbox: ValidationSandbox;
+  try {
+    sandbox = await openValidationSandbox(topology);
+  } catch (error) {
+    if (!(error instanceof VedetteError)) throw error;
+    if (error instanceof UntrustedBinariesError)
+      return [
+        ...problems,
+        { ...locateKey("programs"), level: "error", message: error.message, hint: error.next },
+      ];
+    const message = `no server has tried this configuration: ${describeError(error)}`;
+    return [...problems, { ...locateKey(null), level: "info", message, hint: error.next }];
+  }
+  return [...problems, ...(await runConfigDryRun({ topology, secrets }, sandbox))];
+}
+
+async function openValidationSandbox(topology: Topology): Promise<ValidationSandbox> {
+  if (topology.runtime === "docker")
+    return createDockerSandbox(new DockerEngine(resolveDockerSocket(process.env)), topology);
+  return createLocalSandbox(topology, requireRedisBinaries(getEnvWithBinariesPath(topology)));
+}

@@ -1,0 +1,156 @@
+import type { Address } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { getCredentialsForAddress } from "../../redis/access.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import {
+  parseMasterAddress,
+  parseSentinelPeers,
+  parseSentinelReplicas,
+} from "../../redis/sentinel-replies.ts";
+import {
+  createNatMap,
+  findNodeByAddress,
+  type ClusterNode,
+  type NodeId,
+  type SentinelNode,
+  type Topology,
+} from "../../config/topology.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../engine/context.ts";
+import { withConnection } from "../../redis/connection.ts";
+
+export type AddressRole = "master" | "replica" | "sentinel";
+
+/** An address that Sentinels advertise to clients, and the result of probing it from this host. */
+export interface AddressStatus extends Address {
+  /** The node at this address, or null if the address is not in the topology. */
+  node: NodeId | null;
+  role: AddressRole;
+  advertisedBy: NodeId[];
+  /** Time to connect and receive a reply to PING, in ms, or null if the probe failed. */
+  pingMs: number | null;
+  error: string | null;
+  /**
+   * Another address of the same node that is reachable from this host. Set only if the advertised address is
+   * not.
+   */
+  fallbackAddress: Address | null;
+}
+
+export interface AddressReport {
+  /** For each Sentinel, the address at which it was queried and the error if it did not reply. */
+  sentinels: { node: NodeId; address: Address; error: string | null }[];
+  addresses: AddressStatus[];
+}
+
+interface AdvertisedAddress extends Address {
+  role: AddressRole;
+  sentinel: NodeId;
+}
+
+/**
+ * Queries every Sentinel for the addresses that it gives to clients, and probes each address from this host.
+ */
+export async function probeAdvertisedAddresses(ctx: Context): Promise<AddressReport> {
+  const replies = await Promise.all(
+    ctx.topology.sentinel.nodes.map((node) => querySentinelAddresses(ctx, node)),
+  );
+  const advertised = replies.flatMap((reply) => reply.advertised);
+  const distinct = new Map(advertised.map((each) => [`${each.role} ${each.host} ${each.port}`, each]));
+  return {
+    sentinels: replies.map(({ node, address, error }) => ({ node, address, error })),
+    addresses: await Promise.all([...distinct.values()].map((each) => probeAddress(ctx, each, advertised))),
+  };
+}
+
+/**
+ * Returns the `natMap` that ioredis and node-redis clients on this host need, or null if they need none. The
+ * map covers every node, including those that are currently down.
+ */
+export function getRequiredNatMap(
+  topology: Topology,
+  { addresses }: AddressReport,
+): Record<string, Address> | null {
+  if (addresses.every(({ fallbackAddress }) => fallbackAddress === null)) return null;
+  return createNatMap(topology);
+}
+
+async function querySentinelAddresses(ctx: Context, node: SentinelNode) {
+  const { name } = ctx.topology;
+  const sentinel = { node: node.id, address: node.connectAddress };
+  try {
+    const [master, replicas, peers] = await withNode(ctx, node, (redis) =>
+      redis.callPipelined([
+        ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+        ["SENTINEL", "REPLICAS", name],
+        ["SENTINEL", "SENTINELS", name],
+      ]),
+    );
+    const masterAddress = parseMasterAddress(master);
+    const toAdvertised = (role: AddressRole, { host, port }: Address): AdvertisedAddress => ({
+      role,
+      host,
+      port,
+      sentinel: node.id,
+    });
+    return {
+      ...sentinel,
+      error: null,
+      advertised: [
+        ...(masterAddress === null ? [] : [toAdvertised("master", masterAddress)]),
+        ...parseSentinelReplicas(replicas).map((each) => toAdvertised("replica", each)),
+        ...parseSentinelPeers(peers).map((each) => toAdvertised("sentinel", each)),
+      ],
+    };
+  } catch (error) {
+    return { ...sentinel, error: describeError(error), advertised: [] };
+  }
+}
+
+async function probeAddress(
+  ctx: Context,
+  { host, port, role }: AdvertisedAddress,
+  advertised: readonly AdvertisedAddress[],
+): Promise<AddressStatus> {
+  const node = findNodeByAddress(ctx.topology, host, port);
+  const probe = await ping(ctx, { host, port });
+  const matching = advertised.filter(
+    (each) => each.role === role && each.host === host && each.port === port,
+  );
+  return {
+    host,
+    port,
+    node: node?.id ?? null,
+    role,
+    advertisedBy: matching.map(({ sentinel }) => sentinel),
+    ...probe,
+    fallbackAddress: probe.error === null || node === null ? null : await findFallbackAddress(ctx, node),
+  };
+}
+
+async function findFallbackAddress(
+  ctx: Context,
+  { host, port, connectAddress }: ClusterNode,
+): Promise<Address | null> {
+  if (connectAddress.host === host && connectAddress.port === port) return null;
+  return (await ping(ctx, connectAddress)).error === null ? connectAddress : null;
+}
+
+async function ping(
+  ctx: Context,
+  address: Address,
+): Promise<{ pingMs: number | null; error: string | null }> {
+  const startedAt = ctx.clock.monotonic();
+  try {
+    const access = getCredentialsForAddress(ctx.topology, address, ctx.access);
+    await withConnection({ ...address, ...access, timeoutMs: QUERY_TIMEOUT_MS }, (redis) =>
+      redis.call("PING").catch((error: unknown) => {
+        // An authentication error also proves reachability, if the address is foreign and no password was
+        // sent.
+        if (access === ctx.access || !(error instanceof RedisError) || error.kind !== "auth") throw error;
+      }),
+    );
+    return { pingMs: ctx.clock.monotonic() - startedAt, error: null };
+  } catch (error) {
+    return { pingMs: null, error: describeError(error) };
+  }
+}

@@ -1,0 +1,61 @@
+import { UsageError } from "../../base/errors.ts";
+import { selectConnectionTarget, type NodeSelector } from "../../engine/choose-node.ts";
+import { requireNode } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { listAllNodes, type Topology } from "../../config/topology.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { openContext } from "../../terminal/open-context.ts";
+import { runRedisCli, buildRedisCliCommand } from "../../terminal/redis-cli.ts";
+
+/** Implements `vedette connect`: opens redis-cli on a node selected by name or by `--role`. */
+export async function runConnectCommand(invocation: Invocation): Promise<number> {
+  return connectToNode(invocation, (topology) =>
+    parseNodeRequest(topology, invocation.args[0], invocation.options.role),
+  );
+}
+
+/** Implements `vedette connect-master`: opens redis-cli on the current master. */
+export async function runConnectMasterCommand(invocation: Invocation): Promise<number> {
+  return connectToNode(invocation, () => ({ role: "master" }));
+}
+
+/**
+ * Selects a node, prints its name and current role, and runs redis-cli on it. Returns redis-cli's exit code.
+ */
+async function connectToNode(
+  { io, options, passthroughArgs }: Invocation,
+  getRequest: (topology: Topology) => NodeSelector,
+): Promise<number> {
+  const ctx = openContext(io, options);
+  const request = getRequest(ctx.topology);
+  const selected = selectConnectionTarget(ctx.topology, await observeCluster(ctx), request);
+  io.log(selected.description);
+  const terminal = process.stdin.isTTY && process.stdout.isTTY;
+  const binary = await ctx.runtime.resolveBinary("redis-cli", { terminal });
+  return runRedisCli(
+    buildRedisCliCommand(binary, requireNode(ctx.topology, selected.node), ctx.access, passthroughArgs),
+  );
+}
+
+function parseNodeRequest(
+  topology: Topology,
+  node: string | undefined,
+  role: string | undefined,
+): NodeSelector {
+  const names = listAllNodes(topology)
+    .map(({ id }) => id)
+    .join(", ");
+  if (node !== undefined && role !== undefined) {
+    throw new UsageError(`connecting to ${node} with --role ${role}: name a node or a role, not both`);
+  }
+  if (node !== undefined) return { node: requireNode(topology, node).id };
+  if (role === undefined) {
+    throw new UsageError("connecting: to which node?", {
+      next: `name one of ${names}; or --role master, --role replica`,
+    });
+  }
+  if (role === "master" || role === "replica") return { role };
+  throw new UsageError(`reading --role ${role}: it takes master or replica`, {
+    next: `or name a node: ${names}`,
+  });
+}

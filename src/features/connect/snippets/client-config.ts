@@ -1,0 +1,143 @@
+import type { Topology } from "../../../config/topology.ts";
+import {
+  describeSecretSource,
+  getSecretFilePath,
+  getTlsFiles,
+  type SecretSource,
+} from "../../../config/settings/security-settings.ts";
+import { getUsersSecretName } from "../../../render/kubernetes/object-helpers.ts";
+import { shellQuoteIfNeeded } from "../../../base/shell-quote.ts";
+
+/** A host and port that clients connect to. */
+export interface Address {
+  host: string;
+  port: number;
+}
+
+/** The settings that a client needs to connect to the cluster, independent of its language. */
+export interface ClientConnectionConfig {
+  /** The master name that the Sentinels monitor. */
+  name: string;
+  /** The addresses at which the client reaches the Sentinels. */
+  sentinels: Address[];
+  /** The address at which the client reaches the current master, or null if no master is known. */
+  master: Address | null;
+  /**
+   * Maps each address that the Sentinels advertise to the one that the client must use. Empty if they are all
+   * the same.
+   */
+  nat: { advertised: Address; reachable: Address }[];
+  /** The credentials for both nodes and Sentinels; null without authentication. */
+  auth: ClientCredentials | null;
+  /**
+   * The TLS files, as absolute local paths or, if `secret` is set, as keys of that Kubernetes Secret. Null
+   * for plaintext.
+   */
+  tls: { ca: string; client: { cert: string; key: string } | null; secret?: string } | null;
+  timeouts: ClientTimeouts;
+}
+
+export interface ClientCredentials {
+  /** Null if the cluster uses a single shared password instead of ACL users. */
+  username: string | null;
+  /** The environment variable that holds the password. */
+  variable: string;
+  /** A human-readable description of where the password is stored. */
+  source: string;
+  /** A shell command that prints the password; null if the variable already holds it. */
+  command: string | null;
+}
+
+/** The recommended client timeouts, in ms. */
+export interface ClientTimeouts {
+  /** The timeout for opening a connection. */
+  connectMs: number;
+  /** The timeout for a reply. A server that takes longer is treated as frozen or unreachable. */
+  replyMs: number;
+  /** The total timeout for a command, including a failover. */
+  failoverMs: number;
+}
+
+/** The addresses that a client must use, which depend on where in the network it runs. */
+export type ClientAddresses = Pick<ClientConnectionConfig, "sentinels" | "master" | "nat">;
+
+const PASSWORD_VARIABLE = "REDIS_PASSWORD";
+const CONNECT_TIMEOUT_MS = 1_000;
+/** The maximum reply timeout, in ms. It is long enough for a slow command on a busy server. */
+const MAX_REPLY_TIMEOUT_MS = 2_000;
+/**
+ * The time from the Sentinels marking the master down until a new master accepts writes, with a margin (ms).
+ */
+const PROMOTION_MS = 5_000;
+
+/**
+ * Returns the connection settings for clients: the given addresses, plus credentials, TLS files and timeouts
+ * from the topology.
+ */
+export function buildClientConnectionConfig(
+  topology: Topology,
+  addresses: ClientAddresses,
+): ClientConnectionConfig {
+  const { downAfterMs } = topology.sentinel;
+  return {
+    name: topology.name,
+    ...addresses,
+    auth: getClientCredentials(topology),
+    tls: getClientTlsFiles(topology),
+    timeouts: {
+      connectMs: CONNECT_TIMEOUT_MS,
+      replyMs: Math.min(MAX_REPLY_TIMEOUT_MS, Math.max(CONNECT_TIMEOUT_MS, downAfterMs)),
+      failoverMs: downAfterMs + PROMOTION_MS,
+    },
+  };
+}
+
+/**
+ * Returns the client addresses from the topology alone, assuming that the initial master is still the master.
+ */
+export function getInitialClientAddresses(topology: Topology): ClientAddresses {
+  const nodes = [...topology.redis.nodes, ...topology.sentinel.nodes];
+  const needsNat = nodes.some(
+    ({ host, port, connectAddress }) => host !== connectAddress.host || port !== connectAddress.port,
+  );
+  return {
+    sentinels: topology.sentinel.nodes.map(({ connectAddress }) => connectAddress),
+    master: topology.redis.nodes[0].connectAddress,
+    nat: needsNat
+      ? nodes.map(({ host, port, connectAddress }) => ({
+          advertised: { host, port },
+          reachable: connectAddress,
+        }))
+      : [],
+  };
+}
+
+function getClientCredentials(topology: Topology): ClientCredentials | null {
+  const { security, runtime } = topology;
+  const { auth, password, application } = security;
+  if (auth === "off" || password === null) return null;
+  const username = auth === "acl" ? application.name : null;
+  if (runtime === "kubernetes") {
+    const secret = getUsersSecretName(topology);
+    const command = `kubectl get secret ${secret} -o jsonpath='{.data.${username ?? "password"}}' | base64 -d`;
+    return { username, variable: PASSWORD_VARIABLE, source: `the Secret ${secret}`, command };
+  }
+  return {
+    username,
+    variable: password.from === "environment" ? password.name : PASSWORD_VARIABLE,
+    source: getSecretFilePath(password) ?? describeSecretSource(password),
+    command: buildPasswordCommand(password),
+  };
+}
+
+function buildPasswordCommand(password: SecretSource): string | null {
+  if (password.from === "environment") return null;
+  return password.from === "command" ? password.command : `cat ${shellQuoteIfNeeded(password.path)}`;
+}
+
+function getClientTlsFiles({ security: { tls } }: Topology): ClientConnectionConfig["tls"] {
+  if (tls === null) return null;
+  if (tls.secret !== undefined) return { ca: "ca.crt", client: null, secret: tls.secret.name };
+  const { ca, cert, key } = getTlsFiles(tls, "client");
+  return { ca, client: tls.clients === "required" ? { cert, key } : null };
+}

@@ -1,0 +1,109 @@
+import { execFileSync, spawnSync } from "node:child_process";
+import { transformSync } from "esbuild";
+import { describe, expect, it } from "vitest";
+import { parseTopology } from "../../../config/load-topology.ts";
+import { CLIENT_SNIPPETS } from "./client-snippets.ts";
+import {
+  buildClientConnectionConfig,
+  getInitialClientAddresses,
+  type ClientConnectionConfig,
+} from "./client-config.ts";
+import { countRetriesForDuration } from "./snippet-helpers.ts";
+
+function createClientConfig(yaml: string): ClientConnectionConfig {
+  const { topology } = parseTopology(yaml, "/srv/shop/vedette.yaml", "vedette.yaml");
+  return buildClientConnectionConfig(topology, getInitialClientAddresses(topology));
+}
+
+const SECURED_YAML = "security: { auth: acl, tls: on, clientCertificates: required }\nname: shop\n";
+const CLUSTERS: Record<string, ClientConnectionConfig> = {
+  secured: createClientConfig(SECURED_YAML),
+  "password-translated": createClientConfig(
+    "runtime: docker\nredis: { replicas: 1 }\nsecurity: { auth: password, passwordEnv: SHOP_REDIS }\n",
+  ),
+  "secured-translated": createClientConfig(`runtime: docker\nredis: { replicas: 1 }\n${SECURED_YAML}`),
+};
+const getGoldenPath = (name: string) =>
+  new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
+
+describe.each(Object.entries(CLUSTERS))("client snippets for a %s cluster", (variant, cluster) => {
+  it("matches the golden file", async () => {
+    const text = CLIENT_SNIPPETS.map(({ name, render }) => `=== ${name}\n${render(cluster)}\n`).join("\n");
+    await expect(text).toMatchFileSnapshot(getGoldenPath(`clients-${variant}`));
+  });
+
+  it.each(CLIENT_SNIPPETS.filter(({ language }) => language === "js"))(
+    "renders valid JavaScript for $name",
+    ({ render }) => {
+      expect(() => transformSync(render(cluster), { format: "esm" })).not.toThrow();
+    },
+  );
+
+  it.each(CLIENT_SNIPPETS.filter(({ language }) => language === "sh"))(
+    "renders valid shell syntax for $name",
+    ({ render }) => {
+      expect(execFileSync("sh", ["-n"], { input: render(cluster), encoding: "utf8" })).toBe("");
+    },
+  );
+
+  it.skipIf(spawnSync("python3", ["--version"]).status !== 0)("renders valid Python for redis-py", () => {
+    const python = CLIENT_SNIPPETS.find(({ name }) => name === "redis-py")?.render(cluster) ?? "";
+    const parse = "import ast, sys; ast.parse(sys.stdin.read())";
+    expect(execFileSync("python3", ["-c", parse], { input: python, encoding: "utf8" })).toBe("");
+  });
+});
+
+describe("client connection settings", () => {
+  it("omits authentication, TLS and NAT mapping when none is configured", () => {
+    expect(createClientConfig("")).toMatchObject({ name: "mymaster", auth: null, tls: null, nat: [] });
+    for (const { render } of CLIENT_SNIPPETS)
+      expect(render(createClientConfig(""))).not.toMatch(/password|tls|ssl|nat\b/i);
+  });
+
+  it("shows how to fetch the CA certificate from Kubernetes", () => {
+    const cluster = createClientConfig("name: cache\nruntime: kubernetes\nsecurity: on");
+    expect(cluster.tls).toEqual({ ca: "ca.crt", client: null, secret: "cache-tls" });
+    for (const { name, render } of CLIENT_SNIPPETS)
+      expect(render(cluster), name).toContain("kubectl get secret cache-tls -o jsonpath='{.data.ca\\.crt}'");
+  });
+
+  it("uses the configured password variable and names the password's source", () => {
+    expect(
+      createClientConfig("security: { auth: acl, passwordEnv: SHOP, application: { name: web } }").auth,
+    ).toEqual({
+      username: "web",
+      variable: "SHOP",
+      source: "$SHOP",
+      command: null,
+    });
+    expect(createClientConfig("security: { auth: password }").auth).toEqual({
+      username: null,
+      variable: "REDIS_PASSWORD",
+      source: "/srv/shop/.vedette/mymaster/secrets/password",
+      command: "cat /srv/shop/.vedette/mymaster/secrets/password",
+    });
+  });
+
+  it("includes a client certificate only when the nodes require one", () => {
+    expect(createClientConfig("security: { auth: acl, tls: on }").tls?.client).toBeNull();
+    expect(createClientConfig(SECURED_YAML).tls?.client?.cert).toBe("/srv/shop/.vedette/shop/tls/client.crt");
+  });
+
+  it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
+    expect(createClientConfig("").timeouts).toEqual({ connectMs: 1_000, replyMs: 2_000, failoverMs: 10_000 });
+    expect(createClientConfig("failover: fast").timeouts).toEqual({
+      connectMs: 1_000,
+      replyMs: 1_000,
+      failoverMs: 6_000,
+    });
+    expect(countRetriesForDuration(10_000)).toBe(13);
+    expect(countRetriesForDuration(1_000)).toBe(4);
+  });
+
+  it("puts an IPv6 address in brackets in a URL", () => {
+    const cluster = { ...createClientConfig(""), master: { host: "fd00::1", port: 6379 } };
+    expect(CLIENT_SNIPPETS.find(({ name }) => name === "url")?.render(cluster)).toContain(
+      "redis://[fd00::1]:6379/0",
+    );
+  });
+});

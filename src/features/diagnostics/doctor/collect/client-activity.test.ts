@@ -1,0 +1,35 @@
+import { expect, it } from "vitest";
+import { findMisdirectedClients, diffRejectionCounters } from "./client-activity.ts";
+
+it("identifies clients that write to a replica by the last command of each connection", () => {
+  const formatClientLine = (addr: string, name: string, flags: string, cmd: string) =>
+    `id=7 addr=${addr} laddr=127.0.0.1:6380 fd=9 name=${name} age=9 idle=0 flags=${flags} db=0 cmd=${cmd} user=default`;
+  const list = [
+    formatClientLine("10.0.0.5:4000", "worker", "N", "set"),
+    formatClientLine("10.0.0.6:4000", "", "N", "xgroup|create"),
+    formatClientLine("10.0.0.7:4000", "", "N", "get"),
+    formatClientLine("10.0.0.8:6379", "", "M", "set"), // the replica's master, which streams all writes to it
+  ];
+  expect(findMisdirectedClients(list.join("\n"))).toEqual([
+    { client: "10.0.0.5:4000 (worker)", command: "SET" },
+    { client: "10.0.0.6:4000", command: "XGROUP|CREATE" },
+  ]);
+});
+
+it("counts the rejections between two samples, and none if the process has changed", () => {
+  const before = { process_id: 7, errorstat_READONLY: 3, errorstat_ERR: 1, rejected_connections: 0 };
+  const now = {
+    ...before,
+    errorstat_READONLY: 10,
+    errorstat_OOM: 2,
+    errorstat_ERR: 9,
+    rejected_connections: 1,
+  };
+  expect(diffRejectionCounters(before, now)).toEqual([
+    { reason: "READONLY", count: 7 },
+    { reason: "maxclients", count: 1 },
+    { reason: "OOM", count: 2 },
+  ]);
+  expect(diffRejectionCounters(before, { ...now, process_id: 8 })).toEqual([]);
+  expect(diffRejectionCounters(undefined, now)).toEqual([]);
+});

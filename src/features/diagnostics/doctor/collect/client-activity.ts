@@ -1,0 +1,174 @@
+import { queryNodeBatch, type BatchCommand } from "../../../../cluster/batch-query.ts";
+import type { Snapshot } from "../../../../cluster/snapshot.ts";
+import { WRITE_COMMANDS } from "../../../../render/monitoring/write-commands.ts";
+import type { NodeId, RedisNode } from "../../../../config/topology.ts";
+import { QUERY_TIMEOUT_MS, type Context } from "../../../../engine/context.ts";
+import {
+  parseInfoMetrics,
+  parseClientList,
+  parseSlowCommands,
+} from "../../../../engine/parse-diagnostics.ts";
+import { HOUR_MS } from "../../../../base/units.ts";
+
+/**
+ * A client that writes to a replica, because it kept its connection to a former master or does not use master
+ * discovery.
+ */
+export interface MisdirectedClient {
+  /** The client's address, such as `10.0.0.5:50412`, followed by its name if it has one. */
+  client: string;
+  command: string;
+}
+
+export interface RejectionCount {
+  node: NodeId;
+  /** The error code, such as `READONLY`, or `maxclients` for rejected connections. */
+  reason: string;
+  count: number;
+}
+
+export interface ClientsStatus {
+  /** Rejections in the last hour, limited to the time during which the nodes were polled. */
+  rejections: RejectionCount[];
+  /** Clients that are currently writing to a replica. */
+  misdirected: (MisdirectedClient & { node: NodeId })[];
+}
+
+/** Returns the clients in a replica's `CLIENT LIST` reply whose last command was a write. */
+export function findMisdirectedClients(reply: unknown): MisdirectedClient[] {
+  const writes = new Set(WRITE_COMMANDS);
+  return parseClientList(reply)
+    .filter(({ cmd = "", flags = "" }) => writes.has(cmd.toLowerCase()) && !/[MS]/.test(flags))
+    .map(({ addr = "?", name = "", cmd = "" }) => ({
+      client: name === "" ? addr : `${addr} (${name})`,
+      command: cmd.toUpperCase(),
+    }));
+}
+
+/**
+ * Matches the `errorstats` counters for commands that the server rejected. Errors caused by an invalid
+ * command are the client's problem and do not count.
+ */
+const REJECTION_STAT_PATTERN =
+  /^errorstat_(READONLY|NOREPLICAS|MISCONF|OOM|LOADING|BUSY|MASTERDOWN|NOAUTH|NOPERM|WRONGPASS)$/;
+
+/**
+ * The `INFO` sections that contain the counters. Each needs its own command, because `INFO` accepts several
+ * sections only since Redis 7.0.
+ */
+const COUNTER_QUERIES: BatchCommand[] = [
+  ["INFO", "server"],
+  ["INFO", "stats"],
+  ["INFO", "errorstats"],
+];
+
+/** Tracks rejected commands and connections by polling the error counters of each node. */
+export class RejectionTracker {
+  private recentRejections: (RejectionCount & { at: number })[] = [];
+  private readonly previousCounters = new Map<NodeId, Record<string, number>>();
+
+  constructor(private readonly ctx: Context) {}
+
+  async poll({ nodes, master }: Pick<Snapshot, "nodes" | "master">): Promise<ClientsStatus> {
+    const runningNodes = this.ctx.topology.redis.nodes.filter(({ id }) =>
+      nodes.some(({ node, state }) => node === id && state === "up"),
+    );
+    const statuses = await Promise.all(
+      runningNodes.map((node) => this.pollNode(node, node.id !== master?.node)),
+    );
+    const at = this.ctx.clock.monotonic();
+    this.recentRejections = [
+      ...this.recentRejections.filter((each) => each.at > at - HOUR_MS),
+      ...statuses.flatMap(({ rejections }) => rejections.map((each) => ({ ...each, at }))),
+    ];
+    return {
+      rejections: sumRejections(this.recentRejections),
+      misdirected: statuses.flatMap(({ misdirected }) => misdirected),
+    };
+  }
+
+  private async pollNode(node: RedisNode, isReplica: boolean): Promise<ClientsStatus> {
+    const options = { ...this.ctx, timeoutMs: QUERY_TIMEOUT_MS };
+    const response = await queryNodeBatch(node, COUNTER_QUERIES, options);
+    if ("error" in response) return { rejections: [], misdirected: [] };
+    const metrics = parseInfoMetrics(response.replies.join("\r\n"));
+    const rejections = diffRejectionCounters(this.previousCounters.get(node.id), metrics).map((each) => ({
+      node: node.id,
+      ...each,
+    }));
+    this.previousCounters.set(node.id, metrics);
+    // `CLIENT LIST` blocks a server with thousands of clients, so run it only on a replica that has just
+    // rejected writes.
+    if (!isReplica || !rejections.some(({ reason }) => reason === "READONLY"))
+      return { rejections, misdirected: [] };
+    const list = await queryNodeBatch(node, [["CLIENT", "LIST", "TYPE", "normal"]], options);
+    const misdirected = "error" in list ? [] : findMisdirectedClients(list.replies[0]);
+    return { rejections, misdirected: misdirected.map((each) => ({ node: node.id, ...each })) };
+  }
+}
+
+function sumRejections(rejections: readonly RejectionCount[]): RejectionCount[] {
+  const totals = new Map<string, RejectionCount>();
+  for (const { node, reason, count } of rejections) {
+    const key = `${node} ${reason}`;
+    totals.set(key, { node, reason, count: count + (totals.get(key)?.count ?? 0) });
+  }
+  return [...totals.values()].toSorted((a, b) => b.count - a.count);
+}
+
+/**
+ * Returns the rejections that occurred between two samples of a node's `INFO` counters. Ignores counters that
+ * were reset by a restart or by `CONFIG RESETSTAT`.
+ */
+export function diffRejectionCounters(
+  before: Record<string, number> | undefined,
+  now: Record<string, number>,
+): Omit<RejectionCount, "node">[] {
+  if (before === undefined || before["process_id"] !== now["process_id"]) return [];
+  return Object.entries(now).flatMap(([name, count]) => {
+    const reason = name === "rejected_connections" ? "maxclients" : REJECTION_STAT_PATTERN.exec(name)?.[1];
+    const increase = count - (before[name] ?? 0);
+    return reason === undefined || increase <= 0 ? [] : [{ reason, count: increase }];
+  });
+}
+
+/**
+ * Slow log statistics for one command on one node. Only the command name is kept, because the arguments are
+ * user data.
+ */
+export interface SlowCommandSummary {
+  node: NodeId;
+  command: string;
+  count: number;
+  /** Total duration of all slow executions, in ms. */
+  totalMs: number;
+  longestMs: number;
+}
+
+const SLOWLOG_ENTRY_LIMIT = 128;
+
+/**
+ * Summarizes the last hour of every node's slow log by command, sorted by total duration in descending order.
+ */
+export async function summarizeSlowCommands(ctx: Context): Promise<SlowCommandSummary[]> {
+  const { topology, clock } = ctx;
+  const sums = new Map<string, SlowCommandSummary>();
+  await Promise.all(
+    topology.redis.nodes.map(async (node) => {
+      const response = await queryNodeBatch(node, [["SLOWLOG", "GET", SLOWLOG_ENTRY_LIMIT]], {
+        ...ctx,
+        timeoutMs: QUERY_TIMEOUT_MS,
+      });
+      for (const { time, ms, command } of "error" in response ? [] : parseSlowCommands(response.replies[0])) {
+        if (time < clock.now() - HOUR_MS) continue;
+        const key = `${node.id} ${command}`;
+        const sum = sums.get(key) ?? { node: node.id, command, count: 0, totalMs: 0, longestMs: 0 };
+        sums.set(key, sum);
+        sum.count += 1;
+        sum.totalMs += ms;
+        sum.longestMs = Math.max(sum.longestMs, ms);
+      }
+    }),
+  );
+  return [...sums.values()].toSorted((a, b) => b.totalMs - a.totalMs);
+}

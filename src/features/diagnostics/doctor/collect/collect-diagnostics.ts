@@ -1,0 +1,212 @@
+import { realpath } from "node:fs/promises";
+import { createConnection } from "node:net";
+import { pollUntil } from "../../../../base/clock.ts";
+import type { ClusterDiagnostics, SentinelDiagnostics } from "../../../../cluster/diagnostic-data.ts";
+import type { Snapshot, Address } from "../../../../cluster/snapshot.ts";
+import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../../config/topology.ts";
+import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../../../engine/context.ts";
+import { observeCluster } from "../../../../engine/observe-cluster.ts";
+import { detectInstalledServer } from "../../../../engine/installed-server.ts";
+import { isProxyRoutingToMaster } from "../../../../engine/proxy-probe.ts";
+import { collectAccessDiagnostics } from "./collect-access.ts";
+import { collectBackupDiagnostics } from "../../../backup/backup-diagnostics.ts";
+import { collectHostDiagnostics } from "./collect-host.ts";
+import { startNodeDiagnostics, readNodeLogTail, type NodeDiagnosticsCollector } from "./collect-node.ts";
+import { collectServiceDiagnostics } from "./collect-systemd-unit.ts";
+import { parseSentinelMaster } from "../../../../redis/sentinel-replies.ts";
+import { parseKeyValueReply } from "../../../../engine/parse-diagnostics.ts";
+import { describeError } from "../../../../base/errors.ts";
+import { isSameAddress } from "../../../../config/names-and-addresses.ts";
+
+export interface DiagnosticsOptions {
+  /** Time between the two samples from which rates are computed, in ms. */
+  sampleIntervalMs: number;
+  /** The directory that contains the host's `/proc` and `/sys`. */
+  root: string;
+}
+
+/** How long to wait for the proxy to route to a master, in ms. */
+const PROXY_CHECK_TIMEOUT_MS = 2_000;
+
+/**
+ * Collects detailed diagnostics on settings, logs, load, the host and backups, without changing anything.
+ *
+ * Takes slightly more than a second, because rates need two samples. Nodes that are down or reject the
+ * connection are omitted; the snapshot reports their state.
+ */
+export async function collectDiagnostics(
+  ctx: Context,
+  { sampleIntervalMs = 1_000, root = "/" }: Partial<DiagnosticsOptions> = {},
+): Promise<{ snapshot: Snapshot; diagnostics: ClusterDiagnostics }> {
+  const started = await Promise.all(ctx.topology.redis.nodes.map((node) => startNodeDiagnostics(ctx, node)));
+  const collectors = started.filter((each) => each !== null);
+  try {
+    const startedAt = ctx.clock.monotonic();
+    const [backups, installed, sentinels] = await Promise.all([
+      collectBackupDiagnostics(ctx),
+      detectInstalledServer(ctx).catch(() => null),
+      Promise.all(ctx.topology.sentinel.nodes.map((node) => collectSentinelDiagnostics(ctx, node))),
+    ]);
+    // allow-sleep: rates are measured over this interval
+    await ctx.clock.sleep(sampleIntervalMs - (ctx.clock.monotonic() - startedAt));
+    const snapshot = await observeCluster(ctx);
+    const healthChecks = await ctx.runtime.getHealthCheckCommands();
+    const hasDataByNode = await checkDataFiles(ctx);
+    const finish = (collector: NodeDiagnosticsCollector) => {
+      const status = snapshot.nodes.find(({ node }) => node === collector.id);
+      return collector.finish({
+        pid: status?.pid ?? null,
+        masterHost: status?.replicaOf?.host ?? null,
+        shouldSampleKeys: selectNodeToSample(snapshot) === collector.id,
+        healthCheck: healthChecks.get(collector.id) ?? null,
+        files: hasDataByNode.get(collector.id) ?? null,
+        root,
+      });
+    };
+    const nodes = await Promise.all(collectors.filter(({ id }) => isManagedAndUp(snapshot, id)).map(finish));
+    const diagnostics: ClusterDiagnostics = {
+      collectedAt: ctx.clock.now(),
+      host: collectHostDiagnostics(root),
+      nodes: nodes.filter((each) => each !== null),
+      sentinels: sentinels
+        .filter((each) => each !== null)
+        .filter(({ node }) => isManagedAndUp(snapshot, node)),
+      access: await collectAccessDiagnostics(ctx, snapshot),
+      unreachableAddresses: await findUnreachableAddresses(ctx, snapshot),
+      proxyReachesMaster: await checkProxyReachesMaster(ctx, snapshot),
+      backups,
+      installed,
+      service: collectServiceDiagnostics(ctx.topology, snapshot, root),
+      serverPath: await findServerPath(ctx),
+    };
+    return { snapshot, diagnostics };
+  } finally {
+    for (const collector of collectors) collector.close();
+  }
+}
+
+async function findServerPath({ runtime }: Context): Promise<string | null> {
+  if (!runtime.isLocal) return null;
+  try {
+    return await realpath((await runtime.resolveBinary("redis-server")).path);
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Returns whether the proxy routes to a master, or null if no proxy is running. Retries briefly, because the
+ * proxy may have just started or may still be discovering a new master.
+ */
+async function checkProxyReachesMaster(ctx: Context, { auxServices }: Snapshot): Promise<boolean | null> {
+  const isRunning = auxServices.some(({ kind, state }) => kind === "proxy" && state === "running");
+  if (!isRunning) return null;
+  const pollOptions = { timeoutMs: PROXY_CHECK_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock };
+  return (await pollUntil(() => isProxyRoutingToMaster(ctx), pollOptions)) === true;
+}
+
+/**
+ * Returns true if the snapshot shows the node or Sentinel as up. A reply alone is not enough, because a
+ * foreign server may be listening at its address.
+ */
+function isManagedAndUp(snapshot: Snapshot, id: NodeId): boolean {
+  return isNodeUp(snapshot, id) || snapshot.sentinels.some(({ node, up }) => node === id && up);
+}
+
+/**
+ * Returns whether each node has data files. The map is empty for containers, whose volumes are only read when
+ * a container starts.
+ */
+async function checkDataFiles({ runtime }: Context): Promise<ReadonlyMap<NodeId, boolean>> {
+  if (!runtime.isLocal) return new Map();
+  const { redis } = await runtime.readRecords();
+  return new Map(redis.map(({ node, hasData }) => [node, hasData]));
+}
+
+/**
+ * Selects the node whose keys are sampled. Prefers a replica, so that sampling does not delay the master's
+ * clients.
+ */
+function selectNodeToSample({ nodes, master }: Snapshot): string | null {
+  const replica = nodes.find(
+    ({ role, link, state }) => state === "up" && role === "replica" && link === "up",
+  );
+  return replica?.node ?? master?.node ?? null;
+}
+
+/** Collects a Sentinel's settings and recent log lines. Returns null if it does not reply. */
+async function collectSentinelDiagnostics(
+  ctx: Context,
+  node: SentinelNode,
+): Promise<SentinelDiagnostics | null> {
+  try {
+    const [reply, settings] = await withNode(ctx, node, (redis) =>
+      redis.callPipelined([
+        ["SENTINEL", "MASTER", ctx.topology.name],
+        ["SENTINEL", "CONFIG", "GET", "announce-*"],
+      ]),
+    );
+    const master = parseSentinelMaster(reply);
+    return {
+      node: node.id,
+      quorum: master?.quorum ?? null,
+      failoverTimeoutMs: master?.failoverTimeoutMs ?? null,
+      parallelSyncs: master?.parallelSyncs ?? null,
+      announced: parseAnnouncedAddress(parseKeyValueReply(settings)),
+      log: await readNodeLogTail(ctx, node.id),
+    };
+  } catch {
+    return null; // the snapshot reports the reason
+  }
+}
+
+function parseAnnouncedAddress(settings: ReadonlyMap<string, string>): SentinelDiagnostics["announced"] {
+  const host = settings.get("announce-ip");
+  return host === undefined ? null : { host, port: Number(settings.get("announce-port") ?? 0) };
+}
+
+/**
+ * Finds the addresses that Sentinels advertise for running nodes but that do not accept connections. Clients
+ * that use Sentinel discovery cannot connect to those nodes.
+ *
+ * Skips an address that Vedette itself uses for the node, since the node has already replied there.
+ */
+async function findUnreachableAddresses(
+  ctx: Context,
+  snapshot: Snapshot,
+): Promise<ClusterDiagnostics["unreachableAddresses"]> {
+  const advertised = snapshot.sentinels.flatMap(({ master, replicas }) => [
+    ...(master === null ? [] : [master]),
+    ...replicas,
+  ]);
+  const byKey = new Map(advertised.map(({ host, port }) => [`${host} ${port}`, { host, port }]));
+  const probes = [...byKey.values()].map(async (address) => {
+    const node = findNodeByAddress(ctx.topology, address.host, address.port);
+    if (node === null || !isNodeUp(snapshot, node.id) || isSameAddress(node.connectAddress, address))
+      return null;
+    const reason = await probeTcpAddress(address);
+    return reason === null ? null : { ...address, node: node.id, reason };
+  });
+  return (await Promise.all(probes)).filter((each) => each !== null);
+}
+
+function isNodeUp({ nodes }: Snapshot, id: NodeId): boolean {
+  return nodes.some(({ node, state }) => node === id && state === "up");
+}
+
+/**
+ * Opens a TCP connection to the address. Returns the reason for a failure, or null if the connection is
+ * accepted.
+ */
+function probeTcpAddress({ host, port }: Address): Promise<string | null> {
+  return new Promise((resolve) => {
+    const socket = createConnection({ host, port, timeout: QUERY_TIMEOUT_MS });
+    const finish = (reason: string | null) => {
+      socket.destroy();
+      resolve(reason);
+    };
+    socket.once("connect", () => finish(null));
+    socket.once("timeout", () => finish("no answer"));
+    socket.once("error", (error) => finish(describeError(error)));
+  });
+}

@@ -1,0 +1,212 @@
+import { lookup } from "node:dns/promises";
+import { statfs } from "node:fs/promises";
+import type {
+  NodeDiagnostics,
+  NodeActivityRates,
+  DiagnosticLogLine,
+} from "../../../../cluster/diagnostic-data.ts";
+import type { RedisConnection } from "../../../../redis/connection.ts";
+import type { NodeId, RedisNode } from "../../../../config/topology.ts";
+import { connectNode, type Context } from "../../../../engine/context.ts";
+import { collectUserDiagnostics } from "./collect-acl-users.ts";
+import { findBigKeys } from "../../../monitoring/key-sample.ts";
+import { findMisdirectedClients } from "./client-activity.ts";
+import {
+  parseInfoMetrics,
+  parseReplicaBuffers,
+  parseAclLog,
+  parseConfigReply,
+  parseSlowCommands,
+} from "../../../../engine/parse-diagnostics.ts";
+import { readOpenFileLimit } from "./collect-host.ts";
+import { openLogs } from "../../../history/cluster-logs.ts";
+
+/** Timeout for each request to the node, in ms. */
+const NODE_QUERY_TIMEOUT_MS = 5_000;
+
+/** Inputs for the second sample of a node, mostly from the snapshot taken between the two samples. */
+interface NodeCollectionInputs {
+  pid: number | null;
+  /** The directory that contains the host's `/proc`. */
+  root: string;
+  /** Whether to sample this node's keys. */
+  shouldSampleKeys: boolean;
+  /** The host of the master that the node replicates from. */
+  masterHost: string | null;
+  healthCheck: readonly string[] | null;
+  files: boolean | null;
+}
+
+/**
+ * Collects diagnostics from a node whose first sample has been taken. `finish` takes the second sample and
+ * computes rates.
+ */
+export interface NodeDiagnosticsCollector {
+  id: NodeId;
+  finish(inputs: NodeCollectionInputs): Promise<NodeDiagnostics | null>;
+  close(): void;
+}
+
+/**
+ * Takes the first sample of a node and keeps the connection open for the second. Returns null if the node
+ * does not reply.
+ */
+export async function startNodeDiagnostics(
+  ctx: Context,
+  node: RedisNode,
+): Promise<NodeDiagnosticsCollector | null> {
+  const redis = await connectNode(ctx, node, NODE_QUERY_TIMEOUT_MS).catch(() => null);
+  if (redis === null) return null; // the snapshot reports the reason
+  try {
+    const first = await sampleMetrics(ctx, redis);
+    return {
+      id: node.id,
+      // Returns null if the node has exited since the first sample; the snapshot reports that.
+      finish: (inputs) => finishNodeDiagnostics(ctx, node, redis, first, inputs).catch(() => null),
+      close: () => redis.close(),
+    };
+  } catch {
+    redis.close();
+    return null;
+  }
+}
+
+interface MetricsSample {
+  at: number;
+  metrics: Record<string, number>;
+}
+
+async function sampleMetrics(ctx: Context, redis: RedisConnection): Promise<MetricsSample> {
+  const metrics = parseInfoMetrics(String(await redis.call("INFO", "everything")));
+  return { at: ctx.clock.monotonic(), metrics };
+}
+
+async function finishNodeDiagnostics(
+  ctx: Context,
+  node: RedisNode,
+  redis: RedisConnection,
+  first: MetricsSample,
+  { pid, root, shouldSampleKeys, masterHost, healthCheck, files }: NodeCollectionInputs,
+): Promise<NodeDiagnostics> {
+  const second = await sampleMetrics(ctx, redis);
+  const before = ctx.clock.now();
+  const [time] = await redis.callPipelined([["TIME"]]);
+  const clockAheadMs = estimateClockSkewMs(time, before, ctx.clock.now());
+  const [config, slowlog, aclLog, replicaClients, aclList] = await redis.callPipelined([
+    ["CONFIG", "GET", "*"],
+    ["SLOWLOG", "GET", 128],
+    ["ACL", "LOG", 128],
+    ["CLIENT", "LIST", "TYPE", "replica"],
+    ["ACL", "LIST"],
+  ]);
+  const measuredRates = computeRates(first, second);
+  // `CLIENT LIST` blocks a server with thousands of clients, so run it only if the node has just rejected
+  // writes with READONLY.
+  const isWrittenTo = measuredRates !== null && measuredRates.readOnlyErrors > 0;
+  const normalClients = isWrittenTo ? await redis.call("CLIENT", "LIST", "TYPE", "normal") : "";
+  const { isLocal } = ctx.runtime;
+  const { settings, isMasterAuthValid } = parseConfigReply(config, ctx);
+  return {
+    node: node.id,
+    settings,
+    metrics: second.metrics,
+    rates: measuredRates,
+    slowLog: parseSlowCommands(slowlog),
+    bigKeys: shouldSampleKeys ? await findBigKeys(redis, second.metrics) : null,
+    users: await collectUserDiagnostics(ctx, node, redis, aclList),
+    aclDenials: parseAclLog(aclLog, ctx.clock.now()),
+    misdirectedWriters: findMisdirectedClients(normalClients).map(({ client }) => client),
+    replicaBuffers: parseReplicaBuffers(replicaClients),
+    clockAheadMs,
+    log: await readNodeLogTail(ctx, node.id),
+    fileLimit: isLocal && pid !== null ? await readOpenFileLimit(pid, root) : null,
+    disk: isLocal ? await readDiskSpace(node.dataDir) : null,
+    hasDataFiles: files,
+    isMasterAuthValid,
+    pendingUsers: await listPendingUsers(ctx, node.id),
+    unresolvedMasterHost: await findUnresolvableHost(masterHost),
+    healthCheck,
+  };
+}
+
+/**
+ * Lists the ACL users that have unapplied configuration changes. The list is empty for a container, because
+ * its startup configuration is in its volume, which is only read when it starts.
+ */
+async function listPendingUsers({ runtime }: Context, id: NodeId): Promise<string[]> {
+  const pending = runtime.isLocal ? await runtime.getPendingChanges(id) : [];
+  return pending.flatMap(({ name }) => /^user (.+)$/.exec(name)?.[1] ?? []);
+}
+
+/**
+ * Computes per-second rates from two samples. Returns null after a restart; a counter reset by
+ * `CONFIG RESETSTAT` gives a rate of 0.
+ */
+function computeRates(first: MetricsSample, second: MetricsSample): NodeActivityRates | null {
+  if (first.metrics["process_id"] !== second.metrics["process_id"]) return null;
+  const seconds = (second.at - first.at) / 1000;
+  const computeRate = (...fields: string[]) => {
+    const [before = 0, after = 0] = [first, second].map(({ metrics }) =>
+      fields.reduce((sum, field) => sum + (metrics[field] ?? 0), 0),
+    );
+    return Math.max(0, after - before) / seconds;
+  };
+  return {
+    seconds,
+    connections: computeRate("total_connections_received"),
+    evicted: computeRate("evicted_keys"),
+    readOnlyErrors: computeRate("errorstat_READONLY"),
+    writtenBytes: computeRate("master_repl_offset"),
+  };
+}
+
+/**
+ * Returns how far the node's clock is ahead of the local clock, in ms (negative if behind). The result is a
+ * lower bound, because the `TIME` reply was generated at an unknown moment between `before` and `after`.
+ */
+function estimateClockSkewMs(reply: unknown, before: number, after: number): number | null {
+  if (!Array.isArray(reply)) return null;
+  const time = Number(reply[0]) * 1000 + Number(reply[1]) / 1000;
+  if (!Number.isFinite(time)) return null;
+  return Math.round(time > after ? time - after : time < before ? time - before : 0);
+}
+
+async function readDiskSpace(dir: string): Promise<NodeDiagnostics["disk"]> {
+  try {
+    const { bavail, blocks, bsize } = await statfs(dir);
+    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+  } catch {
+    return null; // the directory is not on this host
+  }
+}
+
+/**
+ * Returns `host` if it does not resolve, otherwise null. The lookup runs locally, on the same host as the
+ * node. An IP address always resolves.
+ */
+async function findUnresolvableHost(host: string | null): Promise<string | null> {
+  if (host === null) return null;
+  try {
+    await lookup(host);
+    return null;
+  } catch {
+    return host;
+  }
+}
+
+/**
+ * Number of lines to read from each log. A full resync logs about 20 lines, and a failing replication link
+ * logs four per second.
+ */
+const LOG_TAIL_LINES = 400;
+
+/** Returns the last lines of a node's log, or an empty array if the log cannot be read. */
+export async function readNodeLogTail(ctx: Context, id: NodeId): Promise<DiagnosticLogLine[]> {
+  try {
+    const [reader] = openLogs(ctx, [id]);
+    const lines = (await reader?.tail(LOG_TAIL_LINES)) ?? [];
+    return lines.map(({ time, message }) => ({ time, message }));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,62 @@
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import type { ClusterDiagnostics } from "../../../../cluster/diagnostic-data.ts";
+import type { Snapshot } from "../../../../cluster/snapshot.ts";
+import {
+  parseUnitExecutables,
+  formatUnitOwnerComment,
+  getSystemdUnitName,
+} from "../../../lifecycle/systemd-unit.ts";
+import { tryReadText } from "../../../../base/file-reads.ts";
+import type { Topology } from "../../../../config/topology.ts";
+import { readTextIfExists } from "../../../../engine/write-files.ts";
+
+export const SYSTEM_UNIT_DIR = "/etc/systemd/system";
+
+/** Returns the directory of the current user's systemd units. */
+export function getUserUnitDir(): string {
+  return join(process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd", "user");
+}
+
+/**
+ * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the
+ * unit. Returns null if no unit is installed.
+ */
+export function collectServiceDiagnostics(
+  topology: Topology,
+  snapshot: Snapshot,
+  root: string,
+): ClusterDiagnostics["service"] {
+  const locations = [
+    { directory: join(root, SYSTEM_UNIT_DIR), user: false },
+    { directory: getUserUnitDir(), user: true },
+  ];
+  const unit = getSystemdUnitName(topology);
+  // Containers belong to Docker's cgroups, and without a running systemd the unit has no effect.
+  const expectsUnit = topology.runtime === "local" && existsSync(join(root, "run/systemd/system"));
+  const isOutside = ({ pid }: { pid: number | null }) =>
+    expectsUnit && pid !== null && !isInUnit(tryReadText(join(root, `proc/${pid}/cgroup`)) ?? "", unit);
+  for (const { directory, user } of locations) {
+    const file = join(directory, unit);
+    const text = readTextIfExists(file);
+    if (text === null || text.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) continue;
+    return {
+      file,
+      unit,
+      user,
+      missing: parseUnitExecutables(text).filter((program) => !existsSync(program)),
+      nodesOutside: [...snapshot.nodes, ...snapshot.sentinels].filter(isOutside).map(({ node }) => node),
+      supervisorPidOutside: isOutside(snapshot.supervisor) ? snapshot.supervisor.pid : null,
+    };
+  }
+  return null;
+}
+
+/**
+ * Returns true if a process belongs to the systemd unit.
+ * @param cgroups the content of /proc/PID/cgroup, such as `0::/system.slice/vedette-shop.service`
+ */
+function isInUnit(cgroups: string, unit: string): boolean {
+  return cgroups.split(/[/\n]/).includes(unit);
+}

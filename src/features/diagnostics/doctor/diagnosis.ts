@@ -1,0 +1,155 @@
+import type { NodeId, RedisNode, Topology } from "../../../config/topology.ts";
+import type { Finding, FindingCode, Severity } from "../../../cluster/finding.ts";
+import { toContainerView } from "../../../config/container-view.ts";
+import type { ClusterDiagnostics, NodeDiagnostics } from "../../../cluster/diagnostic-data.ts";
+import type { RedisStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import { createClusterView, type ClusterView } from "../../../cluster/cluster-view.ts";
+
+/** A fix that `doctor --fix` applies automatically. Every fix is reversible and loses no data. */
+export type DoctorFix =
+  | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
+  | { do: "use-passwords"; node: NodeId }
+  | { do: "set-users"; nodes: NodeId[] }
+  | { do: "set-sentinel"; node: NodeId; option: string; value: string }
+  | { do: "start-steward" };
+
+/**
+ * A finding extended with what an on-call engineer needs: the risk, the evidence and an automatic fix if
+ * there is one.
+ */
+export interface Diagnosis extends Omit<Finding, "code"> {
+  code: FindingCode | DoctorCode;
+  /** The risk of ignoring the problem. */
+  risk: string;
+  /**
+   * The measured values behind the diagnosis, keyed by names that include the unit. Empty if the message
+   * contains them all.
+   */
+  evidence: Record<string, number | string>;
+  fix: DoctorFix | null;
+}
+
+/** A diagnosis as a doctor check returns it, with the evidence and the fix optional. */
+export type DoctorFinding = Omit<Diagnosis, "evidence" | "fix"> & Partial<Diagnosis>;
+
+/** Creates a finding that only `vedette doctor` reports. */
+export function createDoctorFinding(
+  code: DoctorCode,
+  severity: Severity,
+  node: NodeId | null,
+  details: Omit<DoctorFinding, "code" | "severity" | "node">,
+): DoctorFinding {
+  return { code, severity, node, ...details };
+}
+
+/**
+ * The details that `vedette doctor` can add to a regular finding: text to append to its message, and a fix.
+ */
+export interface FindingCause {
+  cause?: string;
+  remedy?: DoctorFix | null;
+}
+
+/**
+ * The codes of the findings that only `vedette doctor` reports, most serious first. Like other finding codes,
+ * they are a stable interface.
+ */
+export const DOCTOR_CODES = [
+  "PLAIN_TEXT_OPEN",
+  "FILES_GONE",
+  "SYNC_LOOP",
+  "MASTER_LOGIN_WRONG",
+  "PASSWORD_NOT_IN_FORCE",
+  "USERS_DIFFER",
+  "USER_UNMANAGED",
+  "CONFIG_UNSAVED",
+  "DISK_SPACE",
+  "ADDRESS_UNREACHABLE",
+  "PROXY_LEADS_NOWHERE",
+  "SENTINEL_SETTING",
+  "MASTER_PRIORITY_ZERO",
+  "SETTING_DRIFT",
+  "WRITES_AT_REPLICA",
+  "BACKLOG_SMALL",
+  "MEMORY_OVERCOMMITTED",
+  "FRAGMENTED",
+  "EVICTING",
+  "CLIENTS_ENDED",
+  "CONNECTION_CHURN",
+  "SLOW_COMMANDS",
+  "BIG_KEYS",
+  "LOGINS_REFUSED",
+  "DISK_SLOW",
+  "CLOCK_SKEW",
+  "FILE_LIMIT",
+  "HEALTH_CHECK_BLIND",
+  "VERSION_OUTDATED",
+  "VERSION_UNVERIFIED",
+  "UPGRADE_DUE",
+  "SERVICE_BROKEN",
+  "OUTSIDE_SERVICE",
+  "BACKUP_IN_FUTURE",
+  "BACKUP_UNVERIFIED",
+  "BACKUP_OLD",
+  "NO_BACKUP",
+  "NO_WRITE_FENCE",
+  "OVERCOMMIT_OFF",
+  "HUGE_PAGES",
+  "SOMAXCONN_LOW",
+] as const;
+
+export type DoctorCode = (typeof DOCTOR_CODES)[number];
+
+/** The input of all doctor checks: the topology, the snapshot and the collected diagnostics. */
+export interface DoctorContext {
+  topology: Topology;
+  snapshot: Snapshot;
+  diagnostics: ClusterDiagnostics;
+  view: ClusterView;
+  /** When the diagnostics were collected (wall clock ms). */
+  now: number;
+  nodes: DoctorNodeContext[];
+}
+
+/** The configuration, status and collected diagnostics of one reachable data node. */
+export interface DoctorNodeContext {
+  id: string;
+  node: RedisNode;
+  /**
+   * The configuration that the node is started with. In a container network, its bind and announced addresses
+   * differ from those in the topology.
+   */
+  launchConfig: RedisNode;
+  status: RedisStatus;
+  diagnostics: NodeDiagnostics;
+}
+
+/** Builds the input for the doctor checks. Omits data nodes for which no diagnostics were collected. */
+export function createDoctorContext(
+  topology: Topology,
+  snapshot: Snapshot,
+  diagnostics: ClusterDiagnostics,
+): DoctorContext {
+  const launchConfigs = toContainerView(topology).redis.nodes;
+  const nodes = topology.redis.nodes.flatMap((node, index): DoctorNodeContext[] => {
+    const status = snapshot.nodes.find((each) => each.node === node.id);
+    const nodeDiagnostics = diagnostics.nodes.find((each) => each.node === node.id);
+    if (status === undefined || nodeDiagnostics === undefined) return [];
+    return [
+      { id: node.id, node, launchConfig: launchConfigs[index] ?? node, status, diagnostics: nodeDiagnostics },
+    ];
+  });
+  return {
+    topology,
+    snapshot,
+    diagnostics,
+    view: createClusterView(topology, snapshot),
+    now: diagnostics.collectedAt,
+    nodes,
+  };
+}
+
+/** Returns the node that the Sentinels report as master if it also has the master role, or null otherwise. */
+export function findMasterContext({ nodes, view }: DoctorContext): DoctorNodeContext | null {
+  return nodes.find(({ id, status }) => id === view.master?.node && status.role === "master") ?? null;
+}

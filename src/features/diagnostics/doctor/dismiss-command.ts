@@ -1,0 +1,22 @@
+import { dismissOperation, type DismissRequest } from "./dismiss.ts";
+import { runOperationInCli } from "../../../terminal/run-operation.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { openContext } from "../../../terminal/open-context.ts";
+import { getCurrentUser } from "../../../terminal/current-user.ts";
+
+/** Implements `vedette dismiss`: suppresses an informational finding, or shows it again with `--undo`. */
+export async function runDismissCommand(invocation: Invocation): Promise<number> {
+  const { io, options, args } = invocation;
+  const [code = ""] = args;
+  const request: DismissRequest = {
+    code: code.toUpperCase(),
+    reason: options.undo === true ? null : (options.reason ?? "").replace(/\s+/g, " ").trim(),
+    by: getCurrentUser(),
+  };
+  return runOperationInCli(invocation, openContext(io, options), dismissOperation, request, {
+    result: () =>
+      request.reason === null
+        ? `${request.code} is told again`
+        : `${request.code} is told no more, unless it becomes a warning; vedette doctor lists what was dismissed`,
+  });
+}

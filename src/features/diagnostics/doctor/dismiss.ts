@@ -1,0 +1,68 @@
+import { DOCTOR_CODES } from "./diagnosis.ts";
+import { FINDING_CODES } from "../../../cluster/finding.ts";
+import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
+import { UsageError, VedetteError } from "../../../base/errors.ts";
+import { DISMISSED_FINDINGS_RECORD } from "../../../state/state-records.ts";
+import type { Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import type { Operation } from "../../../engine/operation.ts";
+
+const KNOWN_FINDING_CODES: readonly string[] = [...FINDING_CODES, ...DOCTOR_CODES];
+
+export interface DismissRequest {
+  code: string;
+  /** The reason for suppressing the finding. Null removes the suppression. */
+  reason: string | null;
+  by: string;
+}
+
+/** The suppressed informational findings, by code. */
+export interface DismissResult {
+  dismissed: Record<string, FindingDismissal>;
+}
+
+/**
+ * Suppresses a known, intentional informational finding in `status` and `doctor`. The finding is still
+ * reported if it becomes a warning.
+ */
+export const dismissOperation: Operation<DismissRequest, object, DismissResult> = {
+  propose: async (ctx, { code, reason }) => {
+    const activity = `dismissing ${code}`;
+    if (!KNOWN_FINDING_CODES.includes(code))
+      throw new UsageError(`${activity}: there is no note of that name`, {
+        next: "vedette doctor has the names, in capitals",
+      });
+    if (reason === "")
+      throw new UsageError(
+        `${activity}: --reason is missing, which whoever comes after you will want to know`,
+        {
+          next: `vedette dismiss ${code} --reason "..."`,
+        },
+      );
+    const currentFindings = reason === null ? [] : evaluateFindings(ctx.topology, await observeCluster(ctx));
+    const severeFinding = currentFindings.find(
+      (finding) => finding.code === code && finding.severity !== "info",
+    );
+    if (severeFinding !== undefined)
+      throw new VedetteError(
+        `${activity}: it is no advice but of the kind "${severeFinding.severity}", and goes when it is fixed`,
+        {
+          next: severeFinding.action,
+        },
+      );
+    return { plan: {}, question: null };
+  },
+  run: async (ctx, { code, reason, by }) => {
+    await ctx.runtime.store.update(DISMISSED_FINDINGS_RECORD, (before) => {
+      const { [code]: _, ...others } = before ?? {};
+      return reason === null ? others : { ...others, [code]: { reason, by, at: ctx.clock.now() } };
+    });
+    return { dismissed: await readDismissedFindings(ctx) };
+  },
+};
+
+/** Returns the suppressed findings, by code. */
+export async function readDismissedFindings({ runtime }: Context): Promise<Record<string, FindingDismissal>> {
+  return (await runtime.store.read(DISMISSED_FINDINGS_RECORD)) ?? {};
+}

@@ -1,0 +1,152 @@
+import type { NodeId } from "../../../config/topology.ts";
+import { getConfiguredEvictionPolicy } from "../../../cluster/checks/data-node-checks.ts";
+import { isRecent } from "./relative-time.ts";
+import {
+  createDoctorFinding,
+  type DoctorContext,
+  type DoctorNodeContext,
+  type DoctorFinding,
+} from "./diagnosis.ts";
+import { formatSize, HOUR_MS, formatBytes } from "../../../base/units.ts";
+
+/**
+ * The fraction of a memory limit above which it counts as full. For the host's memory, the rest is needed for
+ * forks, buffers and the OS.
+ */
+const MAX_MEMORY_FRACTION = 0.8;
+const FRAGMENTATION_THRESHOLD = { ratio: 1.4, bytes: 32 * 2 ** 20 };
+
+/**
+ * Checks for memory limits that are missing or exceed the host's memory, fragmentation, and evicted keys or
+ * clients.
+ */
+export function diagnoseMemory(ctx: DoctorContext): DoctorFinding[] {
+  return [
+    checkTotalMaxMemory(ctx),
+    ...checkMissingMaxMemory(ctx),
+    ...ctx.nodes.map(checkFragmentation),
+    ...checkKeyEviction(ctx),
+    ...ctx.nodes.map((node) => checkEvictedClients(ctx, node)),
+  ].filter((each) => each !== null);
+}
+
+function checkTotalMaxMemory({ nodes, diagnostics }: DoctorContext): DoctorFinding | null {
+  const { memoryBytes } = diagnostics.host;
+  const totalBytes = nodes.reduce(
+    (total, { status }) => total + (status.maxMemoryBytes || (status.memoryBytes ?? 0)),
+    0,
+  );
+  if (memoryBytes === null || totalBytes <= MAX_MEMORY_FRACTION * memoryBytes) return null;
+  const perNodeMb = Math.floor((MAX_MEMORY_FRACTION * memoryBytes) / Math.max(1, nodes.length) / 2 ** 20);
+  return createDoctorFinding("MEMORY_OVERCOMMITTED", "warning", null, {
+    message: `the nodes on this machine may use ${formatBytes(totalBytes)} (maxmemory), and it has ${formatBytes(memoryBytes)}: beyond ${MAX_MEMORY_FRACTION * 100} % there is no room for forks and buffers`,
+    action: `set maxmemory to ${perNodeMb}mb or less under redis.config in vedette.yaml, then vedette up`,
+    risk: "the kernel kills a node when memory runs out, most likely during a save or a full copy",
+    evidence: { maxmemorySumBytes: totalBytes, hostMemoryBytes: memoryBytes },
+  });
+}
+
+function checkMissingMaxMemory({ nodes }: DoctorContext): DoctorFinding[] {
+  return nodes
+    .filter(({ status }) => status.maxMemoryBytes === 0)
+    .map(({ id }) =>
+      createDoctorFinding("MEMORY_OVERCOMMITTED", "info", id, {
+        message: `${id} has no maxmemory: it grows until the machine has none left`,
+        action: "set maxmemory under redis.config in vedette.yaml, then vedette up",
+        risk: "the kernel kills it in place of a refused write",
+        evidence: { maxmemory: 0 },
+      }),
+    );
+}
+
+/**
+ * Reports fragmentation based on the allocator's metrics only. The RSS-based ratio is misleading for small or
+ * swapped processes.
+ */
+function checkFragmentation({
+  id,
+  status,
+  diagnostics: { metrics },
+}: DoctorNodeContext): DoctorFinding | null {
+  const ratio = metrics["allocator_frag_ratio"] ?? 0;
+  const wasted = metrics["allocator_frag_bytes"] ?? 0;
+  if (ratio < FRAGMENTATION_THRESHOLD.ratio || wasted < FRAGMENTATION_THRESHOLD.bytes) return null;
+  const switchoverStep = status.role === "master" ? "vedette switchover, then " : "";
+  return createDoctorFinding("FRAGMENTED", "warning", id, {
+    message: `${id} holds ${formatBytes(wasted)} of memory that it cannot use (fragmentation ${ratio}): what was freed lies between what is in use`,
+    action: `${switchoverStep}vedette restart ${id}; where it comes back: activedefrag yes under redis.config (its build must have jemalloc of its own)`,
+    risk: "it takes more of the machine than maxmemory says",
+    evidence: { allocatorFragRatio: ratio, allocatorFragBytes: wasted },
+  });
+}
+
+/**
+ * Reports clients that Redis evicted in the last hour, as logged by `evictClients`. Ignores those that the
+ * current `maxmemory-clients` would allow.
+ */
+function checkEvictedClients(
+  { now }: DoctorContext,
+  { id, diagnostics: { log, settings, metrics } }: DoctorNodeContext,
+): DoctorFinding | null {
+  const limit = getClientMemoryLimit(settings);
+  const isNearLimit = (metrics["mem_clients_normal"] ?? 0) > MAX_MEMORY_FRACTION * limit;
+  const evicted = log.flatMap(({ time, message }) => {
+    const [, from = "", usedBytes, user = ""] =
+      /^Evicting client: .*\baddr=(\S+) .*\btot-mem=(\d+).* user=(\S+)/.exec(message) ?? [];
+    const isRelevant =
+      usedBytes !== undefined && isRecent(time, HOUR_MS, now) && (isNearLimit || Number(usedBytes) > limit);
+    return isRelevant ? [{ from, user, usedBytes: Number(usedBytes) }] : [];
+  });
+  const [largest] = evicted.toSorted((one, other) => other.usedBytes - one.usedBytes);
+  if (largest === undefined) return null;
+  const { from, user, usedBytes } = largest;
+  return createDoctorFinding("CLIENTS_ENDED", "warning", id, {
+    message: `${id} has ended ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: together they may take ${formatBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${formatBytes(usedBytes)}`,
+    action:
+      "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
+    risk: "values and replies of that size fail, each time with a connection that closes",
+    evidence: { evictedClients: evicted.length, limitBytes: limit, largestClientBytes: usedBytes },
+  });
+}
+
+/** Returns `maxmemory-clients` in bytes, or Infinity if there is no limit. */
+function getClientMemoryLimit({
+  maxmemory,
+  "maxmemory-clients": clients = "0",
+}: Record<string, string>): number {
+  const percent = /^(\d+)%$/.exec(clients)?.[1];
+  const limit = percent === undefined ? Number(clients) : (Number(percent) / 100) * Number(maxmemory);
+  return limit > 0 ? limit : Infinity;
+}
+
+/** The default backlog takes at most a quarter of `maxmemory`. Above this share it is a likely reason for a full node. */
+const LARGE_BACKLOG_SHARE = 1 / 3;
+
+/**
+ * Returns a suffix for a message about a full node if its replication backlog takes a large share of
+ * `maxmemory`, or an empty string otherwise.
+ */
+export function describeLargeBacklog({ nodes }: DoctorContext, id: NodeId | null): string {
+  const node = nodes.find((each) => each.id === id);
+  const backlog = node?.diagnostics.metrics["mem_replication_backlog"] ?? 0;
+  const maxMemory = node?.status.maxMemoryBytes ?? 0;
+  if (maxMemory === 0 || backlog <= LARGE_BACKLOG_SHARE * maxMemory) return "";
+  return `; the replication backlog takes ${formatBytes(backlog)} of that memory, so lower repl-backlog-size to ${formatSize(Math.floor(maxMemory / 4))} or less`;
+}
+
+function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
+  const { nodes, view } = ctx;
+  return nodes
+    .filter(({ status, diagnostics: { rates } }) => status.role === "master" && (rates?.evicted ?? 0) > 0)
+    .map(({ id, status, diagnostics: { rates } }): DoctorFinding => {
+      const policy = getConfiguredEvictionPolicy(view, id);
+      const severity = policy.startsWith("allkeys-") ? "info" : "warning";
+      return createDoctorFinding("EVICTING", severity, id, {
+        message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
+        action:
+          "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",
+        risk: "keys vanish without an error, on all nodes",
+        evidence: { evictedPerSecond: Math.ceil(rates?.evicted ?? 0), policy },
+      });
+    });
+}

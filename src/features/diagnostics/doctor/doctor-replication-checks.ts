@@ -1,0 +1,200 @@
+import prettyBytes from "pretty-bytes";
+import type { Finding } from "../../../cluster/finding.ts";
+import {
+  findMasterContext,
+  createDoctorFinding,
+  type DoctorContext,
+  type DoctorNodeContext,
+  type DoctorFinding,
+  type FindingCause,
+} from "./diagnosis.ts";
+import { formatCoarseDuration, isRecent, countRecentLogLines } from "./relative-time.ts";
+import { HOUR_MS, formatBytes } from "../../../base/units.ts";
+
+/**
+ * How many seconds of writes the replication backlog should hold to cover a replica or network switch
+ * restart. Below `warn` is a warning, below `advise` an `info` finding.
+ */
+const MIN_BACKLOG_SECONDS = { warn: 10, advise: 60 };
+
+/**
+ * Checks the replication backlog size, the addresses that Sentinels announce, proxy routing, and writes sent
+ * to replicas.
+ */
+export function diagnoseReplication(ctx: DoctorContext): DoctorFinding[] {
+  return [
+    checkBacklogSize(ctx),
+    ...checkAnnouncedAddresses(ctx),
+    checkProxyRouting(ctx),
+    ...checkWritesToReplicas(ctx),
+  ].filter((each) => each !== null);
+}
+
+/**
+ * Reports a replication backlog that is too small. A replica needs a full resync once the writes that it
+ * missed have left the backlog.
+ */
+function checkBacklogSize(ctx: DoctorContext): DoctorFinding | null {
+  const master = findMasterContext(ctx);
+  if (master === null || ctx.topology.redis.nodes.length < 2) return null;
+  const size = master.diagnostics.metrics["repl_backlog_size"] ?? 0;
+  const rate = master.diagnostics.rates?.writtenBytes ?? 0;
+  const coveredSeconds = rate > 0 ? size / rate : Infinity;
+  const fullResyncs = countRecentLogLines(master.diagnostics.log, /for lack of backlog/i, HOUR_MS, ctx.now);
+  if (size === 0 || (coveredSeconds >= MIN_BACKLOG_SECONDS.advise && fullResyncs === 0)) return null;
+  const coverageText =
+    coveredSeconds === Infinity
+      ? ""
+      : `, ${formatCoarseDuration(coveredSeconds * 1000)} of writes at ${prettyBytes(rate)}/s`;
+  const resyncText =
+    fullResyncs === 0 ? "" : `; ${fullResyncs} replicas needed a full copy in the last hour for lack of it`;
+  const suggestedBytes = Math.max(size * 2, rate * MIN_BACKLOG_SECONDS.advise * 2);
+  const severity = coveredSeconds < MIN_BACKLOG_SECONDS.warn || fullResyncs > 0 ? "warning" : "info";
+  return createDoctorFinding("BACKLOG_SMALL", severity, master.id, {
+    message: `the backlog of ${master.id} holds ${formatBytes(size)}${coverageText}${resyncText}`,
+    action: `set repl-backlog-size ${Math.ceil(suggestedBytes / 2 ** 20)}mb under redis.config in vedette.yaml, then vedette up (it counts as memory used: maxmemory must hold it, too)`,
+    risk: "a replica that is away for longer copies the whole data set anew, at the cost of a fork and its network",
+    evidence: { backlogBytes: size, writtenBytesPerSecond: Math.round(rate), fullResyncs },
+  });
+}
+
+function checkAnnouncedAddresses({ diagnostics }: DoctorContext): DoctorFinding[] {
+  return diagnostics.unreachableAddresses.map(({ host, port, node, reason }) =>
+    createDoctorFinding("ADDRESS_UNREACHABLE", "warning", node, {
+      message: `the Sentinels send clients to ${host}:${port} for ${node}, which cannot be reached from here: ${reason}`,
+      action:
+        "vedette addresses; set announce in vedette.yaml to what clients can reach, or give them a natMap: vedette connect-info; for those that cannot: docs/proxy.md",
+      risk: "clients on this machine find a master that they cannot connect to",
+      evidence: { address: `${host}:${port}` },
+    }),
+  );
+}
+
+/**
+ * Reports a proxy that does not route to the master, because it hangs or knows too few Sentinels. Skipped
+ * when there is no master.
+ */
+function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
+  const proxy = ctx.snapshot.auxServices.find(({ kind }) => kind === "proxy");
+  if (proxy === undefined || ctx.diagnostics.proxyReachesMaster !== false || findMasterContext(ctx) === null)
+    return null;
+  return createDoctorFinding("PROXY_LEADS_NOWHERE", "error", proxy.node, {
+    message: `${proxy.node} runs at ${proxy.url}, and leads nobody to the master`,
+    action: `fix what else is found here; then kill -9 ${proxy.pid ?? "its process"}, which the steward starts anew; vedette logs ${proxy.node}`,
+    risk: "clients that know the proxy alone reach nothing",
+  });
+}
+
+/** The maximum number of client addresses listed in a message. */
+const MAX_LISTED_CLIENTS = 3;
+
+/**
+ * Reports clients that write to a replica. Such a client either does not query the Sentinels or kept its
+ * connection after a failover.
+ */
+function checkWritesToReplicas({ nodes }: DoctorContext): DoctorFinding[] {
+  return nodes
+    .filter(
+      ({ status, diagnostics: { rates } }) => status.role === "replica" && (rates?.readOnlyErrors ?? 0) > 0,
+    )
+    .map(({ id, diagnostics: { rates, misdirectedWriters } }) =>
+      createDoctorFinding("WRITES_AT_REPLICA", "warning", id, {
+        message: `clients write to ${id}, which is a replica and refuses (${formatRate(rates?.readOnlyErrors)} READONLY errors a second)${formatClientList(misdirectedWriters)}`,
+        action:
+          "have them ask the Sentinels for the master, and connect anew on READONLY: vedette connect-info",
+        risk: "these clients have not written since the last failover, and will not by themselves",
+        evidence: { readOnlyErrorsPerSecond: formatRate(rates?.readOnlyErrors) },
+      }),
+    );
+}
+
+function formatClientList(clients: readonly string[]): string {
+  const more = clients.length - MAX_LISTED_CLIENTS;
+  const shown = clients.slice(0, MAX_LISTED_CLIENTS).join(", ");
+  return shown === "" ? "" : `: ${shown}${more > 0 ? ` and ${more} more` : ""}`;
+}
+
+function formatRate(rate = 0): string {
+  return rate >= 10 ? String(Math.round(rate)) : rate.toFixed(1);
+}
+
+/**
+ * Returns a message suffix with the likely cause of a replica's lag, or an empty string if the metrics show
+ * none.
+ */
+export function describeLagCause(ctx: DoctorContext, { node }: Finding): string {
+  const replica = ctx.diagnostics.nodes.find((each) => each.node === node);
+  if (replica === undefined) return "";
+  const slowCommand = replica.slowLog.find(({ time, ms }) => ms >= 1000 && isRecent(time, 120_000, ctx.now));
+  if (slowCommand !== undefined)
+    return `; it was busy with ${slowCommand.command} for ${formatCoarseDuration(slowCommand.ms)}, during which it read nothing`;
+  const host = ctx.topology.redis.nodes.find(({ id }) => id === node)?.host;
+  const buffers =
+    findMasterContext(ctx)?.diagnostics.replicaBuffers.filter((each) => each.host === host) ?? [];
+  const bufferedBytes = Math.max(0, ...buffers.map(({ bytes }) => bytes));
+  if (bufferedBytes > 2 ** 20)
+    return `; ${prettyBytes(bufferedBytes)} wait at the master for a replica on ${host ?? "its host"}: it reads more slowly than clients write, or the network is slower`;
+  if ((replica.metrics["aof_delayed_fsync"] ?? 0) > 0)
+    return `; its disk is slow (${replica.metrics["aof_delayed_fsync"] ?? 0} delayed fsyncs since its start)`;
+  return "";
+}
+
+/**
+ * Reports replicas that are stuck in a full resync loop. This diagnosis replaces `REPLICA_SYNCING` and
+ * `REPLICA_LINK_DOWN`.
+ */
+export function diagnoseSyncLoops(ctx: DoctorContext): DoctorFinding[] {
+  return ctx.nodes
+    .filter(({ status }) => status.role === "replica" && (status.link === "down" || status.link === "sync"))
+    .flatMap((node) => checkSyncLoop(ctx, node) ?? []);
+}
+
+/**
+ * Finds a cause for a replica's broken link that its log does not show: an unresolvable host name, wrong
+ * credentials or a TLS mismatch.
+ */
+export function findLinkDownCause(ctx: DoctorContext, { node }: Finding): FindingCause {
+  const replica = ctx.nodes.find(({ id }) => id === node);
+  if (replica === undefined) return {};
+  const { unresolvedMasterHost, isMasterAuthValid, settings } = replica.diagnostics;
+  // In this case Redis logs `Unable to connect to MASTER: Success`, because resolver errors do not set errno.
+  if (unresolvedMasterHost !== null)
+    return { cause: `; the host name ${unresolvedMasterHost} is not known here` };
+  if (isMasterAuthValid === false)
+    return {
+      cause: "; its login (masteruser, masterauth) is not the cluster's",
+      remedy: { do: "use-passwords", node: replica.id },
+    };
+  const expected = ctx.topology.security.tls === null ? "no" : "yes";
+  const actual = settings["tls-replication"] ?? "no";
+  if (actual === expected) return {};
+  return {
+    cause: `; tls-replication is ${actual}, expected ${expected}`,
+    remedy: { do: "set-config", node: replica.id, settings: [["tls-replication", expected]] },
+  };
+}
+
+const BUFFER_LIMIT_PATTERN = /overcoming of output buffer limits/i;
+
+/**
+ * Reports a full resync that never completes: the writes during the transfer exceed the output buffer limit,
+ * so the master closes the link and the sync restarts.
+ */
+function checkSyncLoop(ctx: DoctorContext, node: DoctorNodeContext): DoctorFinding | null {
+  const master = findMasterContext(ctx);
+  if (master === null) return null;
+  const closed = master.diagnostics.log.filter(
+    ({ time, message }) =>
+      BUFFER_LIMIT_PATTERN.test(message) && / flags=S/.test(message) && isRecent(time, 600_000, ctx.now),
+  );
+  if (closed.length === 0) return null;
+  const limit = master.diagnostics.settings["client-output-buffer-limit"] ?? "";
+  const replicaLimit = /slave (\d+ \d+ \d+)/.exec(limit)?.[1] ?? limit;
+  return createDoctorFinding("SYNC_LOOP", "error", node.id, {
+    message: `${node.id} never gets its copy finished: ${master.id} closed it ${closed.length} times in 10 min since writes outgrew client-output-buffer-limit (replica ${replicaLimit})`,
+    action:
+      "raise client-output-buffer-limit for replicas in vedette.yaml (such as replica 512mb 256mb 120), then vedette up",
+    risk: "it is never in sync, and each try costs the master a fork and the network a whole copy",
+    evidence: { closed: closed.length, "client-output-buffer-limit": limit },
+  });
+}

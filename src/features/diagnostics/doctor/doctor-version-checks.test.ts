@@ -1,0 +1,65 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
+import { ENGINE_IMAGES } from "../../../config/settings/default-images.ts";
+import { isHealthy } from "../../../cluster/finding.ts";
+import { diagnoseCluster } from "./diagnose.ts";
+import { evaluateProductionChecklist } from "./production-checklist.ts";
+
+/** Runs the doctor on a cluster whose servers come from `origin`: the path of a binary, or an image. */
+function diagnoseServers(product: ServerEngine, version: string, origin: string) {
+  const { topology, snapshot } = buildDefaultCluster();
+  for (const node of [...snapshot.nodes, ...snapshot.sentinels])
+    Object.assign(node, { product: product === "redis" ? "Redis" : "Valkey", version });
+  const isLocal = origin.startsWith("/");
+  if (!isLocal) {
+    topology.runtime = "docker";
+    topology.docker.images.redis = origin;
+  }
+  const diagnostics = createClusterDiagnostics(
+    { topology, snapshot },
+    {},
+    { serverPath: isLocal ? origin : null },
+  );
+  const lastTests = { failover: null, restore: null };
+  const checklist = evaluateProductionChecklist({ topology, snapshot, diagnostics, lastTests });
+  return {
+    diagnoses: diagnoseCluster(topology, snapshot, diagnostics).filter(({ code }) =>
+      code.startsWith("VERSION_"),
+    ),
+    result: checklist.find(({ item }) => item === "versions")?.result,
+  };
+}
+
+it.each<[ServerEngine, string, string, string]>([
+  ["redis", "7.4.2", "redis:7.4.2", "7.4.11"],
+  ["redis", "7.4.2", ENGINE_IMAGES.redis, "7.4.11"],
+  ["redis", "7.4.9", "/usr/local/bin/redis-server", "7.4.11"],
+  ["redis", "7.0.15", "/opt/redis/bin/redis-server", "7.2.16"],
+  ["redis", "8.0.10", "docker.io/library/redis:8", "8.2.9"],
+  ["valkey", "8.0.2", "valkey/valkey:8.0.2", "8.0.10"],
+])("warns about %s %s from %s and advises %s", (product, version, origin, minimum) => {
+  expect(diagnoseServers(product, version, origin)).toMatchObject({
+    diagnoses: [{ code: "VERSION_OUTDATED", severity: "warning", evidence: { minimum } }],
+    result: "fail",
+  });
+});
+
+it.each<[ServerEngine, string, string]>([
+  ["redis", "7.0.15", "/usr/bin/redis-check-rdb"],
+  ["redis", "7.4.2", "registry.example/redis:7.4.2"],
+  ["redis", "7.0.15", ENGINE_IMAGES.redis],
+  ["valkey", "12.0.0", "valkey/valkey:12.0.0"],
+])("reports %s %s from %s as unverified and keeps the cluster healthy", (product, version, origin) => {
+  const { diagnoses, result } = diagnoseServers(product, version, origin);
+  expect(diagnoses).toMatchObject([
+    { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot tell/) },
+  ]);
+  expect([isHealthy(diagnoses), result]).toEqual([true, "unseen"]);
+});
+
+it.each(["redis", "valkey"] as const)("accepts the default %s image", (product) => {
+  const image = ENGINE_IMAGES[product];
+  expect(diagnoseServers(product, image.split(":")[1]!, image)).toEqual({ diagnoses: [], result: "pass" });
+});

@@ -1,0 +1,110 @@
+import type { ServerEngine } from "../../../config/settings/docker-settings.ts";
+import type { ServerBuild } from "../../../cluster/server-build.ts";
+import { compareFeatureVersions, isOlderRelease } from "../../../cluster/version-compatibility.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import { createDoctorFinding, type DoctorContext, type DoctorFinding } from "./diagnosis.ts";
+
+/**
+ * The minimum version of each maintained release line: the Redis security releases of August 2026
+ * (https://github.com/redis/redis/releases) and the Valkey security releases of July 2026 (https://github.com/valkey-io/valkey/releases).
+ */
+const MINIMUM_VERSIONS: Record<ServerEngine, readonly string[]> = {
+  redis: ["6.2.24", "7.2.16", "7.4.11", "8.2.9", "8.4.6", "8.6.6", "8.8.2", "8.10.1"],
+  valkey: ["7.2.14", "8.0.10", "8.1.9", "9.0.5", "9.1.1"],
+};
+
+const PRODUCT_NAMES: Record<ServerEngine, string> = { redis: "Redis", valkey: "Valkey" };
+
+/** Matches the paths that package managers install to. Builds from source go to /usr/local or /opt. */
+const SYSTEM_BINARY = /^(?:\/usr)?\/(?:s?bin|lib(?:64|exec)?)\//;
+
+/**
+ * Matches an official Redis or Valkey image. The capture group is the release line in its tag, if there is
+ * one.
+ */
+const OFFICIAL_IMAGE = /^(?:docker\.io\/)?(?:(?:library\/)?redis|valkey\/valkey):(\d+\.\d+)?/;
+
+type Inputs = Pick<DoctorContext, "topology" | "snapshot" | "diagnostics">;
+
+interface Server extends ServerBuild {
+  product: ServerEngine;
+  version: string;
+}
+
+/**
+ * Checks all reachable nodes and Sentinels for missing security fixes. Returns at most one diagnosis per
+ * product and version.
+ */
+export function diagnoseServerVersions(inputs: Inputs): DoctorFinding[] {
+  const groups = new Map<string, { server: Server; nodes: string[] }>();
+  for (const { node, product: name, version, build } of [
+    ...inputs.snapshot.nodes,
+    ...inputs.snapshot.sentinels,
+  ]) {
+    const product = (["redis", "valkey"] as const).find((each) => PRODUCT_NAMES[each] === name);
+    if (product === undefined || version === null) continue;
+    const key = `${product} ${version}`;
+    groups.set(key, {
+      server: { product, version, build },
+      nodes: [...(groups.get(key)?.nodes ?? []), node],
+    });
+  }
+  return [...groups.values()].flatMap(({ server, nodes }) => checkServer(inputs, server, nodes) ?? []);
+}
+
+function checkServer(inputs: Inputs, server: Server, nodes: string[]): DoctorFinding | null {
+  const { product, version } = server;
+  const minimums = MINIMUM_VERSIONS[product].map((each): ServerBuild => ({
+    product,
+    version: each,
+    build: null,
+  }));
+  const ownLine = minimums.find((each) => compareFeatureVersions(each, server) === 0);
+  if (ownLine !== undefined && !isOlderRelease(server, ownLine)) return null;
+  // A line that is missing from the table but older than another one is no longer maintained.
+  const target = ownLine ?? minimums.find((each) => isOlderRelease(server, each));
+  const name = `${PRODUCT_NAMES[product]} ${version}`;
+  const unverifiable =
+    target === undefined
+      ? "its release line is newer than Vedette's table"
+      : explainUnknownOrigin(inputs, server);
+  if (unverifiable !== null)
+    return createDoctorFinding("VERSION_UNVERIFIED", "info", null, {
+      message: `cannot tell whether ${name} has the known security fixes: ${unverifiable}`,
+      action: "check the vendor's security advisories, and keep the package or image updated",
+      risk: "the server may have known vulnerabilities",
+      evidence: { product, version },
+    });
+  const minimum = target?.version ?? "";
+  const reason =
+    ownLine === undefined ? "its release line is no longer maintained" : `the minimum is ${minimum}`;
+  return createDoctorFinding("VERSION_OUTDATED", "warning", null, {
+    message: `${name} on ${formatList(nodes)} lacks security fixes: ${reason}`,
+    action:
+      inputs.topology.runtime === "local"
+        ? `install ${PRODUCT_NAMES[product]} ${minimum} or a later patch release, then vedette upgrade`
+        : `vedette upgrade --to ${minimum}, or a later patch release`,
+    risk: "a client may be able to crash the server or run code on its host",
+    evidence: { product, version, minimum },
+  });
+}
+
+/** Returns why the server may contain backported fixes that its version does not show, or null for an upstream build. */
+function explainUnknownOrigin(
+  { topology, diagnostics: { serverPath } }: Inputs,
+  server: Server,
+): string | null {
+  if (topology.runtime === "local") {
+    if (serverPath === null) return "its binary was not found";
+    return SYSTEM_BINARY.test(serverPath)
+      ? "it is a distribution build, and distributions backport fixes"
+      : null;
+  }
+  const image = topology.docker.images.redis;
+  const official = OFFICIAL_IMAGE.exec(image);
+  if (official === null) return `${image} is not an official image, and may contain backported fixes`;
+  const [, line = server.version] = official;
+  return compareFeatureVersions({ ...server, version: line }, server) === 0
+    ? null
+    : `it does not come from the configured image ${image}`;
+}

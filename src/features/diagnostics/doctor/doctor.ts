@@ -1,0 +1,101 @@
+import { diagnoseCluster } from "./diagnose.ts";
+import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
+import { isHealthy } from "../../../cluster/finding.ts";
+import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import { QUERY_TIMEOUT_MS, withLease, type Context } from "../../../engine/context.ts";
+import { readDismissedFindings } from "./dismiss.ts";
+import { collectDiagnostics, type DiagnosticsOptions } from "./collect/collect-diagnostics.ts";
+import { assertManagedCluster } from "../../../engine/preconditions.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
+import { describeStep } from "../../../engine/steps.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { pollLastValue } from "../../../base/clock.ts";
+
+/** Collects detailed diagnostics and returns all problems found. Does not change the cluster. */
+export async function collectDiagnoses(
+  ctx: Context,
+  options: Partial<DiagnosticsOptions> = {},
+): Promise<Diagnosis[]> {
+  const { snapshot, diagnostics } = await collectDiagnostics(ctx, options);
+  return diagnoseCluster(ctx.topology, snapshot, diagnostics);
+}
+
+/** The result of `vedette doctor`. */
+export interface DoctorReport {
+  cluster: string;
+  diagnoses: readonly Diagnosis[];
+  /** The remedies that `--fix` applied before these diagnoses were collected. */
+  fixed: readonly DoctorFix[];
+  dismissed: Record<string, FindingDismissal>;
+}
+
+/** Collects the diagnoses and the suppressed findings for `vedette doctor`. */
+export async function createDoctorReport(ctx: Context): Promise<DoctorReport> {
+  const [diagnoses, dismissed] = [await collectDiagnoses(ctx), await readDismissedFindings(ctx)];
+  return { cluster: ctx.topology.name, diagnoses, fixed: [], dismissed };
+}
+
+/** Implements `doctor --fix`: applies the remedies that need no manual intervention. */
+export const doctorFixOperation: Operation<null, DoctorReport & { remedies: DoctorFix[] }, DoctorReport> = {
+  propose: async (ctx) => {
+    const report = await createDoctorReport(ctx);
+    const remedies = listRemedies(report.diagnoses);
+    const question = remedies.length === 0 ? null : ({ text: "Do this now?", answer: "yes" } as const);
+    return { plan: { ...report, remedies }, question };
+  },
+  run: async (ctx, _, { remedies, ...report }) => {
+    if (remedies.length === 0) return report;
+    await applyRemedies(ctx, remedies);
+    return { ...report, diagnoses: await waitForRemedies(ctx, remedies), fixed: remedies };
+  },
+  toJson: toDoctorJson,
+};
+
+/** Converts a doctor report to the format of `vedette doctor --json`. */
+export function toDoctorJson({ cluster, diagnoses, fixed, dismissed }: DoctorReport) {
+  return {
+    schema: 1,
+    cluster,
+    healthy: isHealthy(diagnoses),
+    findings: diagnoses.map(({ code, severity, node, message, action, risk, evidence, fix }) => ({
+      code,
+      severity,
+      node,
+      message,
+      action,
+      risk,
+      evidence,
+      fix: fix === null ? null : describeStep(fix),
+    })),
+    fixed: fixed.map(describeStep),
+    dismissed,
+  };
+}
+
+/** Returns the automatic remedies for these diagnoses, without duplicates. */
+export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
+  const entries = diagnoses.flatMap(({ fix }) => (fix === null ? [] : [[describeStep(fix), fix] as const]));
+  return [...new Map(entries).values()];
+}
+
+/** Applies remedies while holding the operation lease. */
+export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
+  await withLease(ctx, "doctor --fix", "change", async (lease) => {
+    await assertManagedCluster(ctx, `fixing cluster ${ctx.topology.name}`);
+    await runSteps(ctx, "doctor --fix", lease, [...remedies]);
+  });
+}
+
+/**
+ * Repeats the diagnostics until the fixed problems disappear or a timeout expires, and returns the remaining
+ * diagnoses. A replica needs a second or two to authenticate again.
+ */
+export async function waitForRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<Diagnosis[]> {
+  const applied = new Set(remedies.map(describeStep));
+  const isResolved = (diagnoses: Diagnosis[]) =>
+    !listRemedies(diagnoses).some((remedy) => applied.has(describeStep(remedy)));
+  return pollLastValue(() => collectDiagnoses(ctx), isResolved, {
+    timeoutMs: 10 * QUERY_TIMEOUT_MS,
+    clock: ctx.clock,
+  });
+}

@@ -1,0 +1,110 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { createClusterDiagnostics } from "../../../../test/support/diagnostics-fixtures.ts";
+import { parseTopology } from "../../../config/load-topology.ts";
+import { listAllNodes } from "../../../config/topology.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
+import type { AccessDiagnostics, NodeAccess } from "../../../cluster/diagnostic-data.ts";
+import { evaluateProductionChecklist } from "./production-checklist.ts";
+
+function evaluateItem(item: string, yaml: string, getOverrides: (ids: string[]) => Partial<Snapshot>) {
+  const { topology } = parseTopology(yaml, "/srv/vedette.yaml", "vedette.yaml");
+  const builder = buildDefaultCluster();
+  const snapshot = { ...builder.snapshot, ...getOverrides(listAllNodes(topology).map(({ id }) => id)) };
+  const inputs = {
+    topology,
+    snapshot,
+    diagnostics: createClusterDiagnostics(builder),
+    lastTests: { failover: null, restore: null },
+  };
+  return evaluateProductionChecklist(inputs).find((each) => each.item === item);
+}
+
+it("passes host redundancy only if a data node and a Sentinel majority survive any host failure", () => {
+  const evaluatePlacement = (hosts: string) =>
+    evaluateItem("machines", "runtime: kubernetes\nredis: { replicas: 2 }", (ids) => ({
+      hostByNode: new Map(ids.map((id, index) => [id, hosts[index] ?? ""])),
+    }));
+  expect(evaluatePlacement("abcabc")).toMatchObject({
+    result: "pass",
+    observed: "nodes and Sentinels are on 3 machines",
+  });
+  expect(evaluatePlacement("abcbbc")).toMatchObject({
+    result: "fail",
+    observed: expect.stringContaining("without b"),
+  });
+  expect(evaluatePlacement("aaaabc")).toMatchObject({
+    result: "fail",
+    observed: expect.stringContaining("without a"),
+  });
+});
+
+it("accepts a webhook URL in a file as an alert receiver", () => {
+  const auxServices = ["prometheus", "alertmanager"].map((kind) => ({ kind, state: "running" }));
+  const yaml = "monitoring: { alertmanager: { webhookFile: hook } }";
+  expect(evaluateItem("alerts", yaml, () => ({ auxServices }) as Partial<Snapshot>)?.result).toBe("pass");
+});
+
+it.each([
+  ["security: on", "unseen"],
+  ["security: on\nsupervise: { restrictApplication: on }", "pass"],
+  ["supervise: { restrictApplication: on }", "fail"],
+])("rates the overload policy of %j as %s", (yaml, result) => {
+  expect(evaluateItem("application-overload", yaml, () => ({}))?.result).toBe(result);
+});
+
+it("fails the partition check when the nodes do not run with the configured min-replicas-to-write", () => {
+  expect(evaluateItem("writes", "durability: fenced", () => ({}))?.result).toBe("fail");
+});
+
+describe("security checks when the configuration file has security: on", () => {
+  const { topology } = parseTopology("security: on", "/srv/vedette.yaml", "vedette.yaml");
+  const { snapshot } = buildDefaultCluster();
+  const secure = createClusterDiagnostics({ topology, snapshot });
+  const withLastSentinel = (change: Partial<NodeAccess>) => ({
+    nodes: secure.access.nodes.map((each) =>
+      each.node === "redis-sentinel-3" ? { ...each, ...change } : each,
+    ),
+  });
+  const legacy = {
+    since: 0,
+    lastUsedAt: 0,
+    clients: [],
+    endpoints: [],
+    hasUsers: false,
+    hasAnonymousUser: false,
+    isClosing: false,
+  };
+  const endpoint = { node: "redis-master", host: "127.0.0.1", port: 5000, isPlaintext: true };
+
+  it.each<[string, Partial<AccessDiagnostics>, LegacyAccessStatus | null, string[]]>([
+    ["all nodes are secure", {}, null, ["pass", "pass"]],
+    [
+      "a user needs no password",
+      withLastSentinel({ enabledUsers: [{ name: "x", needsPassword: false }] }),
+      null,
+      ["fail", "pass"],
+    ],
+    [
+      "the default user is enabled",
+      withLastSentinel({ enabledUsers: [{ name: "default", needsPassword: true }] }),
+      null,
+      ["fail", "pass"],
+    ],
+    ["a previous password is valid", {}, { ...legacy, hasUsers: true }, ["fail", "pass"]],
+    ["a Sentinel accepts plaintext", withLastSentinel({ acceptsPlaintext: true }), null, ["pass", "fail"]],
+    ["a port forwarder accepts plaintext", {}, { ...legacy, endpoints: [endpoint] }, ["pass", "fail"]],
+    ["the proxy accepts plaintext", { proxyAcceptsPlaintext: true }, null, ["pass", "fail"]],
+    ["a node does not answer", { nodes: secure.access.nodes.slice(1) }, null, ["fail", "fail"]],
+  ])("reflects the running state when %s", (_, access, legacyAccess, results) => {
+    const items = evaluateProductionChecklist({
+      topology,
+      snapshot: { ...snapshot, legacyAccess },
+      diagnostics: { ...secure, access: { ...secure.access, ...access } },
+      lastTests: { failover: null, restore: null },
+    });
+    const getResult = (name: string) => items.find(({ item }) => item === name)?.result;
+    expect([getResult("authentication"), getResult("encryption")]).toEqual(results);
+  });
+});

@@ -1,0 +1,360 @@
+import {
+  listAllNodes,
+  getSentinelMajority,
+  type ClusterNode,
+  type Topology,
+} from "../../../config/topology.ts";
+import { listAlertChannels } from "../../../config/settings/monitoring-settings.ts";
+import type { ClusterDiagnostics, NodeAccess } from "../../../cluster/diagnostic-data.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { formatList } from "../../../cluster/cluster-view.ts";
+import { formatTimeAgo, formatCoarseDuration, isRecent } from "./relative-time.ts";
+import { diagnoseServerVersions } from "./doctor-version-checks.ts";
+
+/** When a failover and a restore were last tested successfully (wall clock ms), or null if never. */
+export interface LastSuccessfulTests {
+  failover: number | null;
+  restore: number | null;
+}
+
+/**
+ * One item of the production checklist. The result `unseen` means that Vedette cannot verify the item, so the
+ * operator must.
+ */
+export interface ChecklistItem {
+  /** A stable identifier for scripts. */
+  item: string;
+  title: string;
+  result: "pass" | "fail" | "unseen";
+  /** The observed state. */
+  observed: string;
+  /** How to make the item pass, or how to verify it manually. Empty if it passed. */
+  action: string;
+}
+
+/**
+ * The maximum age of a failover or restore test (ms). An older test says little about the current deployment.
+ */
+const MAX_TEST_AGE_MS = 90 * 86_400_000;
+
+type ChecklistResult = Pick<ChecklistItem, "result" | "observed" | "action">;
+interface ChecklistInputs {
+  topology: Topology;
+  snapshot: Snapshot;
+  diagnostics: ClusterDiagnostics;
+  lastTests: LastSuccessfulTests;
+}
+
+/**
+ * Evaluates the production checklist: general high availability practices and the requirements of Sentinel,
+ * as far as they can be verified from this host.
+ */
+export function evaluateProductionChecklist(inputs: ChecklistInputs): ChecklistItem[] {
+  const isNoNodeReachable = inputs.diagnostics.nodes.length === 0;
+  return CHECKLIST.map(([item, title, check]) => ({
+    item,
+    title,
+    ...(isNoNodeReachable && ITEMS_REQUIRING_NODES.has(item) ? NO_NODE_REACHABLE : check(inputs)),
+  }));
+}
+
+/** The checklist items that cannot be evaluated unless a data node replies. */
+const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
+  "limits",
+  "pooling",
+  "writes",
+  "memory",
+  "versions",
+]);
+const NO_NODE_REACHABLE: ChecklistResult = {
+  result: "unseen",
+  observed: "no node answers",
+  action: "vedette up",
+};
+
+const CHECKLIST: readonly (readonly [
+  item: string,
+  title: string,
+  judge: (inputs: ChecklistInputs) => ChecklistResult,
+])[] = [
+  ["authentication", "Redis authentication is on", checkAuthentication],
+  ["encryption", "TLS encrypts what is said", checkEncryption],
+  ["versions", "Servers have known security fixes", checkSecurityFixes],
+  ["alerts", "Alerts reach somebody", checkAlerting],
+  ["backups", "Backups are made by a schedule", checkBackupSchedule],
+  ["failover-tested", "A failover has been tried", checkFailoverTested],
+  ["runbooks", "There are runbooks for incidents", checkRunbooks],
+  ["limits", "Resources have limits", checkResourceLimits],
+  ["application-overload", "An overloading application is contained", checkOverloadPolicy],
+  ["logs", "Logs are collected elsewhere", checkLogCollection],
+  ["pooling", "Clients use a connection pool", checkConnectionPooling],
+  ["restore-tested", "A restore has been tried", checkRestoreTested],
+  ["machines", "One machine may die", checkHostRedundancy],
+  ["writes", "Acknowledged writes survive a partition", checkWriteDurability],
+  ["memory", "No key is dropped when memory is full", checkEvictionPolicy],
+];
+
+function pass(observed: string): ChecklistResult {
+  return { result: "pass", observed, action: "" };
+}
+
+function fail(observed: string, action: string): ChecklistResult {
+  return { result: "fail", observed, action };
+}
+
+const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --finish";
+const APPLY_SECURITY_HINT =
+  "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
+
+/**
+ * Fails a security check if any node did not reply, because that node could not be verified. Returns null if
+ * all replied.
+ */
+function failIfUnanswered({ topology, diagnostics: { access } }: ChecklistInputs): ChecklistResult | null {
+  const unanswered = listAllNodes(topology)
+    .map(({ id }) => id)
+    .filter((id) => !access.nodes.some(({ node }) => node === id));
+  if (unanswered.length === 0) return null;
+  return fail(`cannot tell: ${formatList(unanswered)} did not answer`, "vedette status, then vedette up");
+}
+
+/** Lists the nodes by name, or returns `all nodes` if every node is included. */
+function describeNodes(nodes: readonly NodeAccess[], topology: Topology): string {
+  return nodes.length === listAllNodes(topology).length
+    ? "all nodes"
+    : formatList(nodes.map(({ node }) => node));
+}
+
+function checkAuthentication(inputs: ChecklistInputs): ChecklistResult {
+  const { topology, snapshot, diagnostics } = inputs;
+  const hasLegacyUsers = snapshot.legacyAccess?.hasUsers === true;
+  const applyHint = hasLegacyUsers ? FINISH_MIGRATION_HINT : APPLY_SECURITY_HINT;
+  const action =
+    topology.security.auth === "acl"
+      ? applyHint
+      : "security.auth: acl in vedette.yaml, then vedette up: clients go on as before until they are told";
+  const { nodes } = diagnostics.access;
+  const passwordless = nodes.filter(({ enabledUsers }) =>
+    enabledUsers.some(({ needsPassword }) => !needsPassword),
+  );
+  if (passwordless.length > 0)
+    return fail(`passwordless access is allowed on ${describeNodes(passwordless, topology)}`, action);
+  const withDefaultUser = nodes.filter(({ enabledUsers }) =>
+    enabledUsers.some(({ name }) => name === "default"),
+  );
+  if (withDefaultUser.length > 0)
+    return fail(`the shared default user is enabled on ${describeNodes(withDefaultUser, topology)}`, action);
+  if (hasLegacyUsers) return fail("previous users or passwords are still valid", FINISH_MIGRATION_HINT);
+  return failIfUnanswered(inputs) ?? pass("every node and Sentinel requires an ACL user with a password");
+}
+
+function checkEncryption(inputs: ChecklistInputs): ChecklistResult {
+  const { topology, snapshot, diagnostics } = inputs;
+  const plaintext = diagnostics.access.nodes.filter(({ acceptsPlaintext }) => acceptsPlaintext);
+  if (plaintext.length > 0)
+    return fail(
+      `plaintext is accepted on ${describeNodes(plaintext, topology)}`,
+      topology.security.tls === null
+        ? "security.tls: on in vedette.yaml, then vedette up; see docs/security.md for the migration"
+        : APPLY_SECURITY_HINT,
+    );
+  if (snapshot.legacyAccess?.endpoints.some(({ isPlaintext }) => isPlaintext))
+    return fail("the previous ports still accept plaintext", FINISH_MIGRATION_HINT);
+  if (diagnostics.access.proxyAcceptsPlaintext)
+    return fail("the proxy accepts plaintext", FINISH_MIGRATION_HINT);
+  return failIfUnanswered(inputs) ?? pass("nodes and Sentinels speak TLS");
+}
+
+function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
+  const results = diagnoseServerVersions(inputs);
+  const outdated = results.find(({ code }) => code === "VERSION_OUTDATED");
+  if (outdated !== undefined) return fail(outdated.message, outdated.action);
+  const [unverified] = results;
+  return unverified === undefined
+    ? pass("every server that answers has at least the minimum version of its release line")
+    : { result: "unseen", observed: unverified.message, action: unverified.action };
+}
+
+function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
+  const { monitoring } = topology;
+  const isRunning = (kind: string) =>
+    snapshot.auxServices.some((each) => each.kind === kind && each.state === "running");
+  if (monitoring === null || !isRunning("prometheus"))
+    return fail("no Prometheus watches the cluster", "monitoring in vedette.yaml, then vedette up");
+  const { alertmanager } = monitoring;
+  if (alertmanager === null || listAlertChannels(alertmanager).length === 0)
+    return fail(
+      "alerts fire in Prometheus, and nobody is told",
+      "monitoring.alertmanager with a webhook, email or slack",
+    );
+  return isRunning("alertmanager")
+    ? pass("Alertmanager runs and has a receiver")
+    : fail("Alertmanager does not run", "vedette up");
+}
+
+function checkBackupSchedule({
+  topology,
+  diagnostics: { backups, collectedAt },
+}: ChecklistInputs): ChecklistResult {
+  if (topology.backup.schedule === null)
+    return fail("there is no schedule", 'backup.schedule: "0 2 * * *" in vedette.yaml, then vedette up');
+  if ("error" in backups)
+    return fail(`the backups cannot be asked for: ${backups.error}`, "vedette backup list");
+  const { newestVerified, expectedIntervalMs } = backups;
+  if (newestVerified === null) return fail("no backup has been proven good", "vedette backup");
+  if (expectedIntervalMs !== null && collectedAt - newestVerified.time > 2 * expectedIntervalMs)
+    return fail(
+      `the newest good one is from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
+      "vedette logs steward, then vedette backup",
+    );
+  return pass(
+    `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}, the newest good one from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
+  );
+}
+
+function checkFailoverTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+  return checkTestedRecently(
+    lastTests.failover,
+    diagnostics.collectedAt,
+    "vedette test-failover, or vedette drill all --sandbox",
+  );
+}
+
+function checkRestoreTested({ lastTests, diagnostics }: ChecklistInputs): ChecklistResult {
+  return checkTestedRecently(
+    lastTests.restore,
+    diagnostics.collectedAt,
+    'vedette drill restore --sandbox; backup.drill: "0 3 1 * *" does it monthly',
+  );
+}
+
+function checkTestedRecently(time: number | null, now: number, action: string): ChecklistResult {
+  if (time === null) return fail("never, as far as the history goes", action);
+  const observed = `${formatTimeAgo(time, now)}, with success`;
+  return isRecent(time, MAX_TEST_AGE_MS, now) ? pass(observed) : fail(observed, action);
+}
+
+function checkRunbooks({ topology }: ChecklistInputs): ChecklistResult {
+  const { monitoring } = topology;
+  if (monitoring === null)
+    return fail("no alert links to one", "monitoring in vedette.yaml, then vedette up");
+  return pass(`each alert links to its page under ${monitoring.runbooks}`);
+}
+
+function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
+  const unlimited = diagnostics.nodes
+    .filter(({ settings }) => settings["maxmemory"] === "0")
+    .map(({ node }) => node);
+  if (unlimited.length > 0)
+    return fail(
+      `${unlimited.join(", ")} may take all memory`,
+      "maxmemory under redis.config in vedette.yaml, then vedette up",
+    );
+  const { docker, runtime } = topology;
+  if (runtime === "docker" && (docker.memoryBytes === null || docker.cpus === null))
+    return fail(
+      "maxmemory is set, but containers have no limits",
+      "docker.memory and docker.cpus in vedette.yaml, then vedette up",
+    );
+  return pass(
+    runtime === "docker" ? "maxmemory, and the containers' memory and processors" : "maxmemory is set",
+  );
+}
+
+/**
+ * Rates `supervise.restrictApplication`. Reporting an overload without acting is a valid choice, so the
+ * default does not fail the checklist.
+ */
+function checkOverloadPolicy({ topology: { supervise, security } }: ChecklistInputs): ChecklistResult {
+  if (!supervise.restrictApplication)
+    return {
+      result: "unseen",
+      observed: "the supervisor only reports it; an outage lasts until an operator stops the client",
+      action:
+        "make sure that an operator responds to alerts, or set supervise.restrictApplication: on (docs/security.md)",
+    };
+  return security.auth === "acl"
+    ? pass("the supervisor restricts it (supervise.restrictApplication: on)")
+    : fail(
+        "supervise.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
+        "security.auth: acl in vedette.yaml, then vedette up",
+      );
+}
+
+function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
+  const location =
+    topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
+  return {
+    result: "unseen",
+    observed: "they are rotated, and kept on this machine",
+    action: `have your collector read ${location}`,
+  };
+}
+
+function checkConnectionPooling({ diagnostics }: ChecklistInputs): ChecklistResult {
+  const rates = diagnostics.nodes.map(({ rates: nodeRates }) => nodeRates?.connections ?? 0);
+  const maxRate = Math.round(Math.max(0, ...rates));
+  const observed = `${maxRate} new connections a second at most, in the second that was looked at`;
+  return maxRate < 20
+    ? pass(observed)
+    : fail(observed, "keep connections open in the client: vedette connect-info");
+}
+
+function checkHostRedundancy({ topology, snapshot }: ChecklistInputs): ChecklistResult {
+  if (topology.runtime !== "kubernetes")
+    return fail(
+      "all nodes are on this machine",
+      "run replicas and Sentinels on at least three machines (runtime: kubernetes); until then backups must lie on another one (backup.s3)",
+    );
+  const getHost = ({ id }: ClusterNode) => snapshot.hostByNode?.get(id);
+  const hosts = new Set(listAllNodes(topology).flatMap((node) => getHost(node) ?? []));
+  const countOnOtherHosts = (host: string, nodes: readonly ClusterNode[]) =>
+    nodes.filter((node) => (getHost(node) ?? host) !== host).length;
+  const criticalHost = [...hosts].find(
+    (host) =>
+      countOnOtherHosts(host, topology.redis.nodes) === 0 ||
+      countOnOtherHosts(host, topology.sentinel.nodes) < getSentinelMajority(topology),
+  );
+  return hosts.size > 0 && criticalHost === undefined
+    ? pass(`nodes and Sentinels are on ${hosts.size} machines`)
+    : fail(
+        `without ${criticalHost ?? "a machine"} no data node is left, or no majority of the Sentinels`,
+        "have three machines; vedette status says who is to move",
+      );
+}
+
+function checkWriteDurability({ topology, diagnostics }: ChecklistInputs): ChecklistResult {
+  const isConfigured = topology.redis.nodes.every(({ minReplicas }) => minReplicas.toWrite > 0);
+  if (
+    isConfigured &&
+    diagnostics.nodes.every(({ settings }) => Number(settings["min-replicas-to-write"]) > 0)
+  )
+    return pass(`durability: ${topology.durability}; a master without replicas refuses writes`);
+  return fail(
+    `a master that is cut off goes on taking writes${topology.runtime === "kubernetes" ? " for some seconds" : ""}`,
+    "durability: fenced (or confirmed) in vedette.yaml, then vedette up",
+  );
+}
+
+function checkEvictionPolicy({ diagnostics }: ChecklistInputs): ChecklistResult {
+  const policies = new Set(
+    diagnostics.nodes.map(({ settings }) => settings["maxmemory-policy"] ?? "unknown"),
+  );
+  const observed = `maxmemory-policy ${[...policies].join(", ") || "unknown"}`;
+  const keepsPersistentKeys = [...policies].every(
+    (policy) => policy === "noeviction" || policy.startsWith("volatile-"),
+  );
+  return keepsPersistentKeys && policies.size > 0
+    ? pass(observed)
+    : fail(observed, "profile: store in vedette.yaml, then vedette up; right as it is for a cache");
+}
+
+/** Returns true if no checklist item failed. Items that could not be verified do not count as failures. */
+export function isProductionReady(items: readonly ChecklistItem[]): boolean {
+  return items.every(({ result }) => result !== "fail");
+}
+
+/** Converts the production checklist to its `--json` output. */
+export function toChecklistJson(cluster: string, items: readonly ChecklistItem[]) {
+  return { schema: 1, cluster, ready: isProductionReady(items), items };
+}

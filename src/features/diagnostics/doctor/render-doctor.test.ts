@@ -1,0 +1,84 @@
+import { readFileSync } from "node:fs";
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import {
+  createClusterDiagnostics,
+  HEALTHY_HOST_DIAGNOSTICS,
+} from "../../../../test/support/diagnostics-fixtures.ts";
+import { diagnoseCluster } from "./diagnose.ts";
+import { toChecklistJson, evaluateProductionChecklist } from "./production-checklist.ts";
+import { toDoctorJson } from "./doctor.ts";
+import { renderProductionChecklist, renderDiagnoses, renderRemediations } from "./render-doctor.ts";
+import { NO_COLORS } from "../../../terminal/colors.ts";
+
+const getGoldenPath = (name: string) =>
+  new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
+
+const fixture = buildDefaultCluster();
+const diagnostics = createClusterDiagnostics(
+  fixture,
+  {
+    "redis-slave-1": { settings: { "replica-priority": "0", port: "6380", "tcp-backlog": "511" } },
+    "redis-master": {
+      bigKeys: { sampled: 40, found: [{ database: 0, key: "cart\u001b]0;gotcha\u0007", bytes: 2e7 }] },
+    },
+  },
+  { host: { ...HEALTHY_HOST_DIAGNOSTICS, overcommit: 0, availableBytes: 1_000_000 } },
+);
+const diagnoses = diagnoseCluster(fixture.topology, fixture.snapshot, diagnostics);
+const items = evaluateProductionChecklist({
+  topology: fixture.topology,
+  snapshot: fixture.snapshot,
+  diagnostics,
+  lastTests: { failover: diagnostics.collectedAt - 86_400_000, restore: null },
+});
+
+const DISMISSED = {
+  ONE_HOST: { reason: "the second one comes in May", by: "ann", at: Date.UTC(2026, 2, 1) },
+};
+
+/** Returns the field names in each table under a heading of docs/json-output.md. */
+function readDocumentedFields(heading: string): string[][] {
+  const text = readFileSync(new URL("../../../../docs/json-output.md", import.meta.url), "utf8");
+  const [, after = ""] = text.split(`## \`${heading}\`\n`);
+  const [section = ""] = after.split("\n## ");
+  const tables = section.split(/\n\n(?=\|)/).slice(1);
+  return tables.map((table) => [...table.matchAll(/^\| `([^`]+)`/gm)].map(([, name = ""]) => name));
+}
+
+function listFieldNames(value: object): string[] {
+  return Object.entries(value).flatMap(([name, field]) =>
+    Array.isArray(field) && typeof field[0] === "object"
+      ? Object.keys(field[0] as object).map((each) => `${name}[].${each}`)
+      : [name],
+  );
+}
+
+describe("vedette doctor output", () => {
+  it("shows each finding with its risk and remediation, and escapes control characters", async () => {
+    const report = { cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED };
+    await expect(renderDiagnoses(report, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("doctor"));
+  });
+
+  it("lists the remediations that --fix will apply", () => {
+    const text = renderRemediations(
+      [{ do: "set-config", node: "redis-slave-1", settings: [["save", ""]] }],
+      NO_COLORS,
+    );
+    expect(text).toContain('  - set save "" at redis-slave-1\n');
+  });
+
+  it("renders the production checklist", async () => {
+    await expect(renderProductionChecklist("mymaster", items, NO_COLORS)).toMatchFileSnapshot(
+      getGoldenPath("doctor-production"),
+    );
+  });
+
+  it("returns the JSON fields documented in docs/json-output.md", () => {
+    const tables = readDocumentedFields("vedette doctor --json");
+    expect(tables).toEqual([
+      listFieldNames(toDoctorJson({ cluster: "mymaster", diagnoses, fixed: [], dismissed: DISMISSED })),
+      listFieldNames(toChecklistJson("mymaster", items)),
+    ]);
+  });
+});

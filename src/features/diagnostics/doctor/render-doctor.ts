@@ -1,0 +1,120 @@
+import type { Diagnosis, DoctorFix } from "./diagnosis.ts";
+import { isHealthy, type Severity } from "../../../cluster/finding.ts";
+import type { DoctorReport } from "./doctor.ts";
+import { describeStep } from "../../../engine/steps.ts";
+import type { FindingDismissal } from "../../../cluster/maintenance-status.ts";
+import type { ChecklistItem } from "./production-checklist.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+import { renderFinding, FINDING_INDENT } from "../../../terminal/render-findings.ts";
+import { TERMINAL_WIDTH, wrapText } from "../../../terminal/table.ts";
+import { formatBytes } from "../../../base/units.ts";
+
+/** Renders `vedette doctor`: each finding with its risk, its remediation and the supporting measurements. */
+export function renderDiagnoses({ cluster, diagnoses, dismissed }: DoctorReport, colors: Colors): string {
+  const blocks = diagnoses.map((each) => renderDiagnosis(each, colors).join("\n"));
+  return (
+    [
+      renderSummary(cluster, diagnoses, colors),
+      ...blocks,
+      ...renderFixHint(diagnoses, colors),
+      ...renderDismissed(dismissed, colors),
+    ].join("\n\n") + "\n"
+  );
+}
+
+function renderSummary(cluster: string, diagnoses: readonly Diagnosis[], colors: Colors): string {
+  const name = colors.bold(cluster);
+  if (diagnoses.length === 0) return `${name}  ${colors.green("nothing to report")}`;
+  const countSeverity = (severity: Severity) => diagnoses.filter((each) => each.severity === severity).length;
+  const parts = [
+    formatCount(countSeverity("error"), "error"),
+    formatCount(countSeverity("warning"), "warning"),
+    formatCount(countSeverity("info"), "note"),
+  ].filter((part) => part !== "");
+  const state = isHealthy(diagnoses) ? `${colors.green("healthy")},` : `${colors.red("not well")}:`;
+  return `${name}  ${state} ${parts.join(", ")}`;
+}
+
+function formatCount(count: number, noun: string): string {
+  return count === 0 ? "" : `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+function renderDiagnosis(diagnosis: Diagnosis, colors: Colors): string[] {
+  const { risk, evidence, message } = diagnosis;
+  const evidenceText = Object.entries(evidence)
+    .filter(([, value]) => value !== "")
+    .map(([name, value]) => formatEvidence(name, value))
+    .filter((each) => !message.includes(each.value))
+    .map((each) => `${each.name} ${each.value}`)
+    .join(", ");
+  return [
+    ...renderFinding(diagnosis, colors),
+    ...renderLabeledText("risk", risk, colors),
+    ...(evidenceText === "" ? [] : renderLabeledText("seen", evidenceText, colors)),
+  ];
+}
+
+/**
+ * Formats an evidence field for display: `largestNodeBytes` 1441952 becomes `largest node` 1.38 MiB. Names of
+ * Redis settings are left unchanged.
+ */
+function formatEvidence(name: string, value: string | number): { name: string; value: string } {
+  const label = /[._-]/.test(name) ? name : name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  return typeof value === "number" && label.endsWith(" bytes")
+    ? { name: label.replace(/ bytes$/, ""), value: formatBytes(value) }
+    : { name: label, value: String(value) };
+}
+
+function renderLabeledText(label: string, text: string, colors: Colors): string[] {
+  const width = label.length + 2;
+  return wrapText(text, TERMINAL_WIDTH - FINDING_INDENT.length - width).map(
+    (line, index) =>
+      FINDING_INDENT + colors.dim(index === 0 ? `${label}: ${line}` : " ".repeat(width) + line),
+  );
+}
+
+function renderFixHint(diagnoses: readonly Diagnosis[], colors: Colors): string[] {
+  const count = diagnoses.filter(({ fix }) => fix !== null).length;
+  return count === 0 ? [] : [`${count} of these can be fixed by ${colors.cyan("vedette doctor --fix")}`];
+}
+
+function renderDismissed(dismissed: Readonly<Record<string, FindingDismissal>>, colors: Colors): string[] {
+  const lines = Object.entries(dismissed).flatMap(([code, { reason, by, at: dismissedAt }]) =>
+    wrapText(
+      `dismissed: ${code}, by ${by} on ${new Date(dismissedAt).toISOString().slice(0, 10)}: ${reason}`,
+      TERMINAL_WIDTH,
+    ),
+  );
+  return lines.length === 0 ? [] : [lines.map((line) => colors.dim(line)).join("\n")];
+}
+
+/** Renders the remediations that `vedette doctor --fix` is about to apply. */
+export function renderRemediations(remedies: readonly DoctorFix[], colors: Colors): string {
+  const lines = remedies.flatMap((remedy) =>
+    wrapText(describeStep(remedy), TERMINAL_WIDTH - 4).map((line, index) =>
+      index === 0 ? `  - ${line}` : `    ${line}`,
+    ),
+  );
+  return [colors.bold("Vedette would now do this:"), ...lines, ""].join("\n");
+}
+
+const RESULT_LABELS = { pass: "pass", fail: "FAIL", unseen: "?   " } as const;
+
+/** Renders the checklist of `vedette doctor --production`. */
+export function renderProductionChecklist(
+  cluster: string,
+  items: readonly ChecklistItem[],
+  colors: Colors,
+): string {
+  const colorByResult = { pass: colors.green, fail: colors.red, unseen: colors.yellow };
+  const width = Math.max(...items.map(({ title }) => title.length));
+  const lines = items.flatMap(({ title, result, observed, action }) => [
+    `${colorByResult[result](RESULT_LABELS[result])}  ${title.padEnd(width)}  ${observed}`,
+    ...(action === ""
+      ? []
+      : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
+  ]);
+  const count = (outcome: ChecklistItem["result"]) => items.filter(({ result }) => result === outcome).length;
+  const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unseen")} for you to check`;
+  return [`${colors.bold(cluster)}  for production?`, "", ...lines, "", totals, ""].join("\n");
+}

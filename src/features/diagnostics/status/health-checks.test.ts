@@ -1,0 +1,168 @@
+import * as fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import {
+  createClusterBuilder,
+  createUnreachableStatus,
+  buildDefaultCluster,
+} from "../../../../test/support/cluster-builder.ts";
+import { FINDING_CATALOG, isHealthy, type Finding } from "../../../cluster/finding.ts";
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
+import { buildHealthChecks } from "./health-checks.ts";
+
+type ClusterBuilder = ReturnType<typeof createClusterBuilder>;
+
+function getChecks(builder: ClusterBuilder) {
+  const { topology, snapshot } = builder;
+  return buildHealthChecks(topology, snapshot, evaluateFindings(topology, snapshot));
+}
+
+const listFailedChecks = (builder: ClusterBuilder) =>
+  getChecks(builder)
+    .filter(({ ok }) => !ok)
+    .map(({ check }) => check);
+
+describe("health checks", () => {
+  it("fails a check for every finding code, even for components that are not configured", () => {
+    const { topology, snapshot } = buildDefaultCluster();
+    const unreported = (Object.keys(FINDING_CATALOG) as Finding["code"][]).filter((code) => {
+      const warning: Finding = { code, severity: "warning", node: "redis-master", message: "", action: "" };
+      return !buildHealthChecks(topology, snapshot, [warning]).some(
+        ({ ok, detail }) => !ok && detail.includes(code),
+      );
+    });
+    expect(unreported).toEqual([]);
+  });
+
+  it("passes one check per component on a healthy cluster", () => {
+    expect(listFailedChecks(buildDefaultCluster())).toEqual([]);
+    expect(getChecks(buildDefaultCluster()).map(({ check }) => check)).toEqual([
+      "master",
+      "redis-master",
+      "redis-slave-1",
+      "redis-slave-2",
+      "redis-slave-3",
+      "redis-sentinel-1",
+      "redis-sentinel-2",
+      "redis-sentinel-3",
+      "sentinels",
+      "quorum",
+      "persistence",
+      "memory",
+      "versions",
+      "steward",
+    ]);
+  });
+
+  it("fails the dependent checks when no Sentinel is up to report the master", () => {
+    const builder = createClusterBuilder()
+      .master("redis-master")
+      .sentinelDown("redis-sentinel-1")
+      .reportedMaster(null);
+    expect(listFailedChecks(builder)).toEqual([
+      "master",
+      "redis-sentinel-1",
+      "sentinels",
+      "quorum",
+      "memory",
+    ]);
+  });
+
+  it("returns a single check for a cluster that was not started", () => {
+    const builder = createClusterBuilder()
+      .down("redis-master", { shouldRun: false })
+      .sentinelDown("redis-sentinel-1", { shouldRun: false });
+    expect(getChecks(builder)).toEqual([
+      { check: "cluster", ok: false, detail: expect.stringContaining("NOT_STARTED") },
+    ]);
+  });
+
+  it("fails for a replica that rejects the password, is loading, lags or cannot save", () => {
+    const listFailuresForReplica = (status: Parameters<ClusterBuilder["replica"]>[1]) =>
+      listFailedChecks(
+        createClusterBuilder().master("redis-master").replica("redis-slave-1", status).sentinels(3),
+      );
+    expect(
+      listFailuresForReplica({
+        ...createUnreachableStatus("unreachable", "NOAUTH Authentication required."),
+        authError: true,
+      }),
+    ).toEqual(["redis-slave-1"]);
+    expect(listFailuresForReplica({ state: "loading" })).toEqual(["redis-slave-1"]);
+    expect(listFailuresForReplica({ lagBytes: 20e6 })).toEqual(["redis-slave-1"]);
+    const persistence = { aofEnabled: true, lastSaveOk: false, lastAofWriteOk: true, lastAofRewriteOk: true };
+    expect(listFailuresForReplica({ persistence })).toEqual(["persistence"]);
+  });
+
+  it("fails a check if and only if there is a warning or an error, for any cluster state", () => {
+    const state = fc.constantFrom("up", "waiting", "loading", "unreachable", "down");
+    const node = fc.record({
+      state,
+      role: fc.constantFrom("master", "replica"),
+      link: fc.constantFrom("up", "sync", "down"),
+      fenced: fc.boolean(),
+      isInBackoff: fc.boolean(),
+      shouldRun: fc.boolean(),
+      authError: fc.boolean(),
+      priority: fc.constantFrom(0, 100),
+      lagBytes: fc.constantFrom(null, 0, 20e6),
+      replicaOf: fc.constantFrom(null, { host: "127.0.0.1", port: 6379 }, { host: "127.0.0.1", port: 6380 }),
+      version: fc.constantFrom("7.0.15", "7.2.4"),
+    });
+    const sentinel = fc.record({
+      up: fc.boolean(),
+      at: fc.constantFrom(null, 6379, 6380, 9999),
+      epoch: fc.constantFrom(null, 0, 1),
+      tilt: fc.boolean(),
+      flags: fc.subarray(["s_down", "o_down", "failover_in_progress"]),
+      quorumOk: fc.constantFrom(null, true, false),
+      pid: fc.constantFrom(null, 800),
+    });
+    const clusterState = fc.record({
+      nodes: fc.array(node, { minLength: 1, maxLength: 3 }),
+      sentinels: fc.array(sentinel, { minLength: 1, maxLength: 3 }),
+      steward: fc.boolean(),
+    });
+    let unhealthy = 0;
+    fc.assert(
+      fc.property(clusterState, ({ nodes, sentinels, steward }) => {
+        const builder = createClusterBuilder().supervisor({ running: steward });
+        for (const [index, { role, link, ...status }] of nodes.entries()) {
+          const isResponding = status.state === "up" || status.state === "loading";
+          const emptyStatus = createUnreachableStatus(status.state);
+          const name = `redis-${index}`;
+          if (!isResponding) builder.down(name, { ...status, ...emptyStatus, fenced: false });
+          else if (role === "master") builder.master(name, status);
+          else builder.replica(name, { ...status, link, fenced: false });
+        }
+        for (const [index, { at: port, ...status }] of sentinels.entries()) {
+          const master = port === null ? null : { host: "127.0.0.1", port };
+          if (status.up) builder.sentinel(`sentinel-${index}`, { ...status, master });
+          else builder.sentinelDown(`sentinel-${index}`, { pid: status.pid });
+        }
+        const { topology, snapshot } = builder;
+        const reported = evaluateFindings(topology, snapshot);
+        const failed = buildHealthChecks(topology, snapshot, reported).some(({ ok }) => !ok);
+        expect(failed).toBe(!isHealthy(reported));
+        if (failed) unhealthy += 1;
+      }),
+      { numRuns: 500 },
+    );
+    expect(unhealthy).toBeGreaterThan(100);
+  });
+
+  it("includes every warning and error in the details of a check", () => {
+    const builder = createClusterBuilder()
+      .master("redis-master", { minReplicas: { toWrite: 1, good: 0 } })
+      .replica("redis-slave-1", { priority: 0, version: "7.2.4" })
+      .sentinels(2)
+      .sentinel("redis-sentinel-3", { tilt: true, otherSentinels: 9 })
+      .supervisor({ running: false });
+    const { topology, snapshot } = builder;
+    const details = getChecks(builder)
+      .map(({ detail }) => detail)
+      .join("\n");
+    const codes = evaluateFindings(topology, snapshot).filter(({ severity }) => severity !== "info");
+    expect(codes.length).toBeGreaterThan(4);
+    for (const { code } of codes) expect(details).toContain(code);
+  });
+});

@@ -1,0 +1,217 @@
+import prettyBytes from "pretty-bytes";
+import type { Topology } from "../../../config/topology.ts";
+import { FINDING_CATALOG, isHealthy, type HealthCheckGroup, type Finding } from "../../../cluster/finding.ts";
+import { isExternalMaster } from "../../../cluster/external-master.ts";
+import { describePause } from "../../../cluster/failover-pause.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import {
+  formatList,
+  formatNodeOrAddress,
+  createClusterView,
+  type ClusterView,
+} from "../../../cluster/cluster-view.ts";
+import { formatBytes } from "../../../base/units.ts";
+
+/** One line in the output of `vedette health`. */
+export interface HealthCheck {
+  /** The stable name of the check, such as `master`, `redis-slave-1` or `quorum`. */
+  check: string;
+  ok: boolean;
+  detail: string;
+}
+
+/**
+ * Converts findings into the pass/fail checks that `vedette health` prints.
+ *
+ * At least one check fails if and only if there is a warning or an error. In that case, a component that is
+ * unhealthy only as a consequence of another finding fails too, so `ok` always means observed to be healthy.
+ */
+export function buildHealthChecks(
+  topology: Topology,
+  snapshot: Snapshot,
+  findings: readonly Finding[],
+): HealthCheck[] {
+  const problems = findings.filter((finding) => finding.severity !== "info");
+  const getGroup = ({ code, node }: Finding) =>
+    FINDING_CATALOG[code].group === "node" && node === null ? "cluster" : FINDING_CATALOG[code].group;
+  const clusterWide = problems.filter((finding) => getGroup(finding) === "cluster");
+  if (clusterWide.length > 0) return [createFailedCheck("cluster", clusterWide)];
+  const view = createClusterView(topology, snapshot);
+  const components = summarizeComponents(view);
+  // Optional components have a line only when they are configured, but can have a finding regardless.
+  const unlisted = [...new Set(problems.map(getGroup))].filter((group) =>
+    components.every(({ kind }) => kind !== group),
+  );
+  const extra = unlisted.map((kind): ComponentHealth => ({ kind, summary: "", isOk: false }));
+  return [...components, ...extra].map(({ kind, check = kind, summary, isOk }) => {
+    const related = problems.filter(
+      (finding) => getGroup(finding) === kind && (kind !== "node" || finding.node === check),
+    );
+    if (related.length > 0) return createFailedCheck(check, related);
+    return { check, ok: isOk || isHealthy(findings), detail: summary };
+  });
+}
+
+function createFailedCheck(check: string, findings: Finding[]): HealthCheck {
+  return {
+    check,
+    ok: false,
+    detail: findings.map((finding) => `${finding.code}: ${finding.message}`).join("; "),
+  };
+}
+
+interface ComponentHealth {
+  kind: HealthCheckGroup;
+  /** The name of the check if it differs from `kind`. Node checks use the node ID. */
+  check?: string;
+  /** The observed state, shown when the component has no finding. */
+  summary: string;
+  isOk: boolean;
+}
+
+function summarizeComponents(view: ClusterView): ComponentHealth[] {
+  const { snapshot } = view;
+  return [
+    summarizeMaster(view),
+    ...snapshot.nodes.map(summarizeNode),
+    ...snapshot.sentinels.map(summarizeSentinel),
+    summarizeAgreement(view),
+    summarizeQuorum(view),
+    summarizePersistence(view),
+    summarizeMemory(view),
+    summarizeVersions(view),
+    summarizeSupervisor(view),
+    ...summarizeProxy(view),
+    ...summarizeMonitoring(view),
+    ...summarizeBackups(view),
+    ...summarizePause(view),
+  ];
+}
+
+function summarizeMaster({ topology, snapshot, master }: ClusterView): ComponentHealth {
+  const summary =
+    snapshot.master === null
+      ? "not known"
+      : `${formatNodeOrAddress(topology, snapshot.master)} at ${snapshot.master.host}:${snapshot.master.port}, epoch ${snapshot.epoch ?? "unknown"}`;
+  const isAdopted = snapshot.master !== null && isExternalMaster(snapshot, snapshot.master);
+  const isOk = isAdopted || (master?.state === "up" && master.role === "master");
+  return { kind: "master", summary, isOk };
+}
+
+function summarizeNode(node: RedisStatus): ComponentHealth {
+  const common = { check: node.node, kind: "node" } as const;
+  if (node.state !== "up") return { ...common, summary: node.reason ?? node.state, isOk: false };
+  if (node.role !== "replica")
+    return { ...common, summary: `answers as ${node.role ?? "neither role"}`, isOk: true };
+  const lag = [
+    node.lagBytes === null ? null : `${prettyBytes(node.lagBytes)} behind`,
+    node.lagSeconds === null ? null : `heard from its master ${node.lagSeconds} s ago`,
+  ].filter((part) => part !== null);
+  const summary = [`replica, link ${node.link ?? "unknown"}`, ...lag].join(", ");
+  return { ...common, summary, isOk: node.link === "up" };
+}
+
+function summarizeSentinel(sentinel: SentinelStatus): ComponentHealth {
+  const summary = sentinel.up ? "answers" : (sentinel.reason ?? "down");
+  return { check: sentinel.node, kind: "node", summary, isOk: sentinel.up };
+}
+
+function summarizeAgreement({ topology, snapshot, reachableSentinels }: ClusterView): ComponentHealth {
+  const reportedMasters = [
+    ...new Set(
+      reachableSentinels.map(({ master }) =>
+        master === null ? "nobody" : formatNodeOrAddress(topology, master),
+      ),
+    ),
+  ];
+  const count = `${reachableSentinels.length} of ${snapshot.sentinels.length}`;
+  const [only] = reportedMasters;
+  const agree = reportedMasters.length === 1 && only !== "nobody";
+  const summary = agree
+    ? `${count} name ${only}`
+    : `${count} answer and name ${formatList(reportedMasters) || "nobody"}`;
+  return { kind: "sentinels", summary, isOk: agree && snapshot.master !== null };
+}
+
+function summarizeQuorum({ snapshot: { quorum } }: ClusterView): ComponentHealth {
+  const summary = `${quorum.reachable} Sentinels answer, ${quorum.needed} needed`;
+  return { kind: "quorum", summary, isOk: quorum.ok };
+}
+
+function summarizePersistence({ snapshot }: ClusterView): ComponentHealth {
+  const reporting = snapshot.nodes.filter((node) => node.persistence !== null);
+  const summary = `no failed save or append-only write on ${reporting.length} of ${snapshot.nodes.length} nodes`;
+  return { kind: "persistence", summary, isOk: reporting.length > 0 };
+}
+
+function summarizeMemory({ master }: ClusterView): ComponentHealth {
+  if (master === null || master.memoryBytes === null)
+    return { kind: "memory", summary: "not known", isOk: false };
+  const limit = master.maxMemoryBytes ? ` of ${formatBytes(master.maxMemoryBytes)}` : ", no limit";
+  return {
+    kind: "memory",
+    summary: `the master uses ${formatBytes(master.memoryBytes)}${limit}`,
+    isOk: true,
+  };
+}
+
+function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
+  const versions = [...new Set(snapshot.nodes.flatMap(({ version }) => version ?? []))];
+  const summary = versions.length > 0 ? `all answer with ${formatList(versions)}` : "not known";
+  return { kind: "versions", summary, isOk: versions.length > 0 };
+}
+
+function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
+  const { running, pid } = snapshot.supervisor;
+  return { kind: "steward", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
+}
+
+function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHealth[] {
+  const proxies = auxServices.filter(({ kind }) => kind === "proxy");
+  return proxies.map(({ url, state }) => ({
+    kind: "proxy",
+    summary: `runs at ${url}`,
+    isOk: state === "running",
+  }));
+}
+
+/** Summarizes the monitoring services. Returns no line if none is configured. */
+function summarizeMonitoring({ snapshot }: ClusterView): ComponentHealth[] {
+  const services = snapshot.auxServices.filter(({ kind }) => kind !== "proxy");
+  if (services.length === 0) return [];
+  const installed = services.filter(({ unavailableReason }) => unavailableReason === null);
+  const running = installed.filter(({ state }) => state === "running").length;
+  const summary = `${running} of ${services.length} run`;
+  return [{ kind: "monitoring", summary, isOk: running === installed.length }];
+}
+
+function summarizeBackups({
+  topology,
+  snapshot: { backup, archive, keyBaseline },
+}: ClusterView): ComponentHealth[] {
+  const { schedule, drill, pointInTime } = topology.backup;
+  const backupId = keyBaseline?.id ?? null;
+  if (schedule === null && drill === null && !pointInTime)
+    return backupId === null ? [] : [{ kind: "backups", summary: backupId, isOk: true }];
+  const formatTime = (at: number) => new Date(at).toISOString();
+  const lastBackupText = backup?.attempts
+    ? `the last one by schedule: ${formatTime(backup.at)}`
+    : "none was due yet";
+  const archiveText = archive?.restorableUntil
+    ? `the archive reaches to ${formatTime(archive.restorableUntil)}`
+    : "the archive has not begun yet";
+  const summary = [
+    ...(schedule === null ? [] : [lastBackupText]),
+    ...(pointInTime ? [archiveText] : []),
+  ].join(", ");
+  return [{ kind: "backups", summary, isOk: true }];
+}
+
+/**
+ * Summarizes an active failover pause, or returns no line. The check passes because the user requested the
+ * pause.
+ */
+function summarizePause({ snapshot: { pause: activePause, observedAt } }: ClusterView): ComponentHealth[] {
+  if (activePause === null) return [];
+  return [{ kind: "failover", summary: describePause(activePause, observedAt), isOk: true }];
+}

@@ -1,0 +1,46 @@
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
+import { isHealthy } from "../../../cluster/finding.ts";
+import { buildHealthChecks } from "./health-checks.ts";
+import { pollUntil } from "../../../base/clock.ts";
+import type { Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { probeWriteAvailability, evaluateServingChecks } from "./write-availability.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { printJson } from "../../../terminal/io.ts";
+import { createContextReloader } from "../../../terminal/open-context.ts";
+import { parseWaitOption } from "../../../terminal/options.ts";
+import { renderHealthChecks } from "./render-health.ts";
+
+const POLL_INTERVAL_MS = 500;
+
+/**
+ * Implements `vedette health`: runs the health checks, optionally waiting for them to pass. Returns 0 if the
+ * cluster is healthy, otherwise 1.
+ */
+export async function runHealthCommand({ io, options }: Invocation): Promise<number> {
+  const waitMs = parseWaitOption(options) ?? 0;
+  const reloadContext = createContextReloader(io, options);
+  const check = async () => checkHealth(await reloadContext(), options.serving === true);
+  let health = await check();
+  const hasBecomeHealthy = async () => health.healthy || (health = await check()).healthy;
+  if (waitMs > 0) await pollUntil(hasBecomeHealthy, { timeoutMs: waitMs, intervalMs: POLL_INTERVAL_MS });
+  if (options.json) printJson(io, { schema: 1, ...health });
+  else io.out(renderHealthChecks(health.checks, io.colors));
+  return health.healthy ? 0 : 1;
+}
+
+/**
+ * Observes the cluster and runs the health checks.
+ * @param servingOnly run only the checks that affect clients
+ */
+async function checkHealth(ctx: Context, servingOnly: boolean) {
+  const { topology } = ctx;
+  const snapshot = await observeCluster(ctx);
+  if (servingOnly) {
+    const checks = evaluateServingChecks(snapshot, await probeWriteAvailability(ctx, snapshot));
+    return { cluster: topology.name, healthy: checks.every(({ ok }) => ok), checks };
+  }
+  const clusterFindings = evaluateFindings(topology, snapshot);
+  const checks = buildHealthChecks(topology, snapshot, clusterFindings);
+  return { cluster: topology.name, healthy: isHealthy(clusterFindings), checks };
+}

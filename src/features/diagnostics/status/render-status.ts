@@ -1,0 +1,208 @@
+import prettyBytes from "pretty-bytes";
+import type { Finding } from "../../../cluster/finding.ts";
+import { isExternalMaster } from "../../../cluster/external-master.ts";
+import type { RedisStatus, SentinelStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import { describePause } from "../../../cluster/failover-pause.ts";
+import { formatProgressPercent } from "../../../cluster/node-progress.ts";
+import { formatNodeOrAddress } from "../../../cluster/cluster-view.ts";
+import { formatWriteAvailability, type WriteAvailability } from "./write-availability.ts";
+import { isHiddenNode, type Topology } from "../../../config/topology.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+import { renderFindingLines } from "../../../terminal/render-findings.ts";
+import { renderTable, alignRight, formatOrDash } from "../../../terminal/table.ts";
+import { formatBytes } from "../../../base/units.ts";
+import { renderAuxServiceLines } from "../../../terminal/render-aux-services.ts";
+import { formatAge } from "../../../terminal/text-format.ts";
+
+/**
+ * Renders `vedette status`: write availability, each node's current role, the Sentinels' views and the
+ * findings. Designed for one screen of 100 columns.
+ */
+export function renderClusterStatus(
+  topology: Topology,
+  snapshot: Snapshot,
+  findings: readonly Finding[],
+  writes: WriteAvailability,
+  colors: Colors,
+): string {
+  const isClusterDown = findings.some(({ code }) => code === "NOT_STARTED" || code === "ALL_DOWN");
+  return [
+    `${colors.bold(snapshot.cluster)}  ${formatHeadline(snapshot, writes, colors)}`,
+    ...renderHeadline(snapshot, colors),
+    ...(isClusterDown
+      ? []
+      : [
+          "",
+          ...renderNodeTable(topology, snapshot, colors),
+          "",
+          ...renderSentinelTable(topology, snapshot, colors),
+        ]),
+    "",
+    ...renderSupervisorLines(topology, snapshot, colors),
+    ...renderAuxServiceLines(snapshot, colors),
+    "",
+    ...(findings.length > 0 ? renderFindingLines(findings, colors) : [colors.green("nothing to report")]),
+    "",
+  ].join("\n");
+}
+
+/**
+ * Describes whether the cluster accepts writes. This is the first line, because it is the first question in
+ * an incident.
+ */
+function formatHeadline({ observedAt }: Snapshot, writes: WriteAvailability, colors: Colors): string {
+  const text = formatWriteAvailability(writes, observedAt);
+  if (writes.ok === true) return colors.green(text);
+  return `${writes.ok === null ? text : colors.red(text)}: ${writes.reason}`;
+}
+
+function renderHeadline(snapshot: Snapshot, colors: Colors): string[] {
+  const { master, epoch, quorum } = snapshot;
+  const masterLine =
+    master === null
+      ? colors.red("no master named")
+      : isExternalMaster(snapshot, master)
+        ? `master ${colors.bold(`${master.host}:${master.port}`)}, whose place ${snapshot.cluster} is to take`
+        : master.node === null
+          ? colors.red(`master ${master.host}:${master.port}, which is no node of this cluster`)
+          : `master ${colors.bold(master.node)} at ${master.host}:${master.port}`;
+  const votes = `${quorum.reachable} of ${snapshot.sentinels.length} Sentinels answer, ${quorum.needed} needed`;
+  const state = quorum.ok ? "quorum ok" : colors.red("no quorum");
+  const { pause, observedAt } = snapshot;
+  return [
+    masterLine,
+    `epoch ${epoch ?? "-"}, ${state} (${votes})`,
+    ...(pause === null ? [] : [colors.yellow(describePause(pause, observedAt))]),
+  ];
+}
+
+function renderNodeTable(topology: Topology, { nodes, master }: Snapshot, colors: Colors): string[] {
+  const rows = nodes.map((node) => [
+    node.node,
+    formatRole(
+      node,
+      { isElected: master?.node === node.node, hidden: isHiddenNode(topology, node.node) },
+      colors,
+    ),
+    `${node.host}:${node.port}`,
+    formatNodeState(node, colors),
+    formatLinkState(node, colors),
+    formatOrDash(node.lagBytes, prettyBytes),
+    formatOrDash(node.lagSeconds, (seconds) => `${seconds} s`),
+    formatOrDash(node.memoryBytes, formatBytes),
+    formatOrDash(node.clients),
+    formatOrDash(node.opsPerSecond),
+  ]);
+  const columns = [
+    "NODE",
+    "ROLE",
+    "ADDRESS",
+    "STATE",
+    "LINK",
+    alignRight("LAG"),
+    alignRight("LAST CONTACT"),
+    alignRight("MEMORY"),
+    { ...alignRight("CLIENTS"), optional: true },
+    { ...alignRight("OPS/S"), optional: true },
+  ];
+  const footnote = colors.dim("A node's name is an address. Its role is what the ROLE column says now.");
+  return [...renderTable(columns, rows), footnote];
+}
+
+function formatRole(
+  { role, fenced }: RedisStatus,
+  { isElected, hidden }: { isElected: boolean; hidden: boolean },
+  colors: Colors,
+): string {
+  if (role === null) return "-";
+  if (role === "replica") return hidden ? `${role}, hidden` : role;
+  return isElected && !fenced ? colors.green(role) : colors.red(role);
+}
+
+function formatNodeState(node: RedisStatus, colors: Colors): string {
+  const { state, fenced, authError, isInBackoff } = node;
+  if (state === "up") return fenced ? colors.yellow("fenced") : colors.green(state);
+  if (authError) return colors.red("no auth");
+  if (isInBackoff) return colors.red("failing");
+  if (state === "loading") return colors.yellow(withProgress(state, node));
+  return state === "down" || state === "unreachable" ? colors.red(state) : colors.yellow(state);
+}
+
+function formatLinkState(node: RedisStatus, colors: Colors): string {
+  const { link } = node;
+  if (link === null) return "-";
+  if (link === "up") return link;
+  return link === "sync" ? colors.yellow(withProgress(link, node)) : colors.red(link);
+}
+
+function withProgress(label: string, { progress }: RedisStatus): string {
+  return progress === null || progress.total === null ? label : `${label} ${formatProgressPercent(progress)}`;
+}
+
+function renderSentinelTable(topology: Topology, { sentinels, master }: Snapshot, colors: Colors): string[] {
+  const rows = sentinels.map((sentinel) => [
+    sentinel.node,
+    `${sentinel.host}:${sentinel.port}`,
+    formatSentinelState(sentinel, colors),
+    formatReportedMaster(topology, sentinel, master, colors),
+    formatOrDash(sentinel.epoch),
+    formatOrDash(sentinel.otherSentinels),
+    sentinel.up ? String(sentinel.replicas.length) : "-",
+    sentinel.flags.join(",") || "-",
+  ]);
+  const columns = [
+    "SENTINEL",
+    "ADDRESS",
+    "STATE",
+    "SAYS MASTER IS",
+    alignRight("EPOCH"),
+    alignRight("PEERS"),
+    { ...alignRight("REPLICAS"), optional: true },
+    "FLAGS",
+  ];
+  return renderTable(columns, rows);
+}
+
+/** Formats a Sentinel's state, such as `up`, `tilt` or `unreachable`, with a color for its severity. */
+export function formatSentinelState(
+  { up, authError, isInBackoff, tilt, pid }: SentinelStatus,
+  colors: Colors,
+): string {
+  if (tilt) return colors.yellow("tilt");
+  if (up) return colors.green("up");
+  if (authError) return colors.red("no auth");
+  if (isInBackoff) return colors.red("failing");
+  return colors.red(pid === null ? "down" : "unreachable");
+}
+
+/** Formats the name of the master that one Sentinel reports, in red if it differs from the majority's. */
+export function formatReportedMaster(
+  topology: Topology,
+  { up, master }: SentinelStatus,
+  majorityMaster: Snapshot["master"],
+  colors: Colors,
+): string {
+  if (!up) return "-";
+  if (master === null) return colors.red("nobody");
+  const name = formatNodeOrAddress(topology, master);
+  return majorityMaster !== null && formatNodeOrAddress(topology, majorityMaster) === name
+    ? name
+    : colors.red(name);
+}
+
+function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
+  const { supervisor, operation, observedAt } = snapshot;
+  const fastFailover = supervisor.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
+  const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
+  const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;
+  const line = supervisor.running
+    ? `supervisor (steward) running${pid}`
+    : `supervisor (steward) ${colors.yellow("not running")}`;
+  const { profile } = topology.failover;
+  const lines = [
+    `${line}, fast failover ${fastFailover}${profile === "standard" ? "" : `, failover: ${profile}`}`,
+  ];
+  if (operation === null) return lines;
+  const elapsed = formatAge(observedAt - operation.since);
+  return [...lines, `${colors.cyan(operation.name)} under way for ${elapsed} (process ${operation.pid})`];
+}

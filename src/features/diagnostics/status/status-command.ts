@@ -1,0 +1,66 @@
+import { isHealthy } from "../../../cluster/finding.ts";
+import { evaluateFindings } from "../../../cluster/evaluate-findings.ts";
+import { toStatusJson } from "../../../cluster/status-json.ts";
+import { UsageError } from "../../../base/errors.ts";
+import type { Context } from "../../../engine/context.ts";
+import { probeWriteAvailability, toWriteAvailabilityJson } from "./write-availability.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { printJson, createStopSignal, type Io } from "../../../terminal/io.ts";
+import { createContextReloader, openReadOnlyContext } from "../../../terminal/open-context.ts";
+import { CLEAR_SCREEN } from "../../../terminal/colors.ts";
+import { renderSentinelStatus } from "./render-sentinel-status.ts";
+import { renderClusterStatus } from "./render-status.ts";
+
+/**
+ * Implements `vedette status`: prints the cluster's state and findings, repeatedly with `--watch`. Returns 1
+ * if the cluster is unhealthy.
+ */
+export async function runStatusCommand({ io, options }: Invocation): Promise<number> {
+  const reloadContext = createContextReloader(io, options);
+  if (options.watch === undefined || options.watch === false)
+    return printStatusOnce(await reloadContext(), io, options.json === true, "");
+  const intervalMs = parseWatchInterval(options.watch);
+  const signal = createStopSignal();
+  let code = 0;
+  while (!signal.aborted) {
+    const ctx = await reloadContext();
+    code = await printStatusOnce(ctx, io, options.json === true, io.terminal ? CLEAR_SCREEN : "");
+    await ctx.clock.sleep(intervalMs, signal);
+  }
+  return code;
+}
+
+/**
+ * Implements `vedette sentinel-status`: prints each Sentinel's view of the cluster. Returns 1 if there is no
+ * quorum or no master.
+ */
+export async function runSentinelStatusCommand({ io, options }: Invocation): Promise<number> {
+  const ctx = await openReadOnlyContext(io, options);
+  const snapshot = await observeCluster(ctx);
+  const { master, epoch, quorum, sentinels } = snapshot;
+  if (options.json)
+    printJson(io, { schema: 1, cluster: ctx.topology.name, master, epoch, quorum, sentinels });
+  else
+    io.out(renderSentinelStatus(ctx.topology, snapshot, evaluateFindings(ctx.topology, snapshot), io.colors));
+  return quorum.ok && master !== null ? 0 : 1;
+}
+
+async function printStatusOnce(ctx: Context, io: Io, asJson: boolean, prefix: string): Promise<number> {
+  const snapshot = await observeCluster(ctx);
+  const clusterFindings = evaluateFindings(ctx.topology, snapshot);
+  const writes = await probeWriteAvailability(ctx, snapshot);
+  if (asJson)
+    printJson(io, {
+      ...toStatusJson(ctx.topology, snapshot, clusterFindings),
+      writes: toWriteAvailabilityJson(writes),
+    });
+  else io.out(prefix + renderClusterStatus(ctx.topology, snapshot, clusterFindings, writes, io.colors));
+  return isHealthy(clusterFindings) ? 0 : 1;
+}
+
+function parseWatchInterval(watch: string | true): number {
+  const seconds = watch === true ? 1 : Number(watch);
+  if (Number.isFinite(seconds) && seconds >= 0.1) return seconds * 1000;
+  throw new UsageError(`reading --watch ${watch}: it takes seconds, at least 0.1`);
+}

@@ -1,0 +1,71 @@
+import { describeError } from "../../../base/errors.ts";
+
+/** One file of a support bundle. */
+export interface BundleFile {
+  /** The path within the bundle, with `/` as the separator. */
+  name: string;
+  /** Describes the file's content in `MANIFEST.json`. */
+  description: string;
+  content: string | Buffer;
+  /** Describes the content that was truncated or omitted, if any. */
+  omitted?: string;
+}
+
+/**
+ * A bundle file that could not be collected. It is listed in the manifest and does not cause the bundle to
+ * fail.
+ */
+export interface MissingBundleFile {
+  /** The path that the file or directory would have had. */
+  path: string;
+  reason: string;
+}
+
+export interface CollectedFiles {
+  files: BundleFile[];
+  missing: MissingBundleFile[];
+}
+
+/** Creates a bundle file that contains `value` as indented JSON. */
+export function createJsonBundleFile(name: string, description: string, value: unknown): BundleFile {
+  return { name, description, content: `${JSON.stringify(value, null, 2)}\n` };
+}
+
+/** Returns a collection result with the given bundle files and nothing missing. */
+export function toCollectedFiles(...files: BundleFile[]): CollectedFiles {
+  return { files, missing: [] };
+}
+
+/** Returns a collection result that has no files and reports one path as missing. */
+export function toMissingResult(path: string, reason: string): CollectedFiles {
+  return { files: [], missing: [{ path, reason }] };
+}
+
+/**
+ * Runs a collector of bundle files. If it throws, reports the given path as missing, with the error as the
+ * reason.
+ */
+export async function collectOrReportMissing(
+  path: string,
+  collect: () => Promise<CollectedFiles>,
+): Promise<CollectedFiles> {
+  try {
+    return await collect();
+  } catch (error) {
+    return toMissingResult(path, describeError(error));
+  }
+}
+
+/** Merges several collection results into one, preserving their order. */
+export function mergeCollectedFiles(results: readonly CollectedFiles[]): CollectedFiles {
+  return { files: results.flatMap(({ files }) => files), missing: results.flatMap(({ missing }) => missing) };
+}
+
+/**
+ * Returns a name such as `vedette-support-mymaster-20261127T190500Z`, used for the archive (before `.tar.gz`)
+ * and its top-level directory.
+ */
+export function formatBundleName(cluster: string, now: number): string {
+  const timestamp = new Date(now).toISOString().replaceAll(/[-:]|\.\d+/g, "");
+  return `vedette-support-${cluster.replaceAll(/[^A-Za-z0-9._-]/g, "_")}-${timestamp}`;
+}

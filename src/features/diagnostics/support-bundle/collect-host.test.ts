@@ -1,0 +1,54 @@
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { afterEach, beforeEach, expect, it } from "vitest";
+import { collectStateFiles } from "./collect-host.ts";
+
+let dir: string;
+beforeEach(() => (dir = mkdtempSync(join(tmpdir(), "vedette-state-"))));
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+function writeTestFile(path: string, text: string): void {
+  mkdirSync(dirname(join(dir, path)), { recursive: true });
+  writeFileSync(join(dir, path), text, { mode: 0o600 });
+}
+
+it("includes the contents of state records and only the names of other files", () => {
+  writeTestFile("cluster.json", "{}");
+  writeTestFile("run/wanted.json", "{}");
+  writeTestFile("run/redis-slave-1.wait", "no majority\n");
+  writeTestFile("plans/last.json", "x".repeat(300_000));
+  writeTestFile("secrets/operator", "hunter2\n");
+  writeTestFile("tls/ca.key", "hunter2\n");
+  writeTestFile("redis/redis-master/redis.conf", "masterauth hunter2\n");
+  writeTestFile("redis/redis-master/secret", "hunter2");
+  writeTestFile("redis/redis-master/data/dump.rdb", "hunter2");
+  writeTestFile("exporter/passwords.json", '{"a":"hunter2"}');
+  writeTestFile("history.jsonl", "{}\n");
+  chmodSync(join(dir, "cluster.json"), 0o644);
+  const { files, missing } = collectStateFiles(dir);
+  expect(files.map(({ name }) => name)).toEqual([
+    "state/files.txt",
+    "state/cluster.json",
+    "state/run/redis-slave-1.wait",
+    "state/run/wanted.json",
+  ]);
+  expect(missing).toEqual([
+    { path: "state/plans/last.json", reason: expect.stringContaining("300000 bytes") },
+  ]);
+  expect(files.map(({ content }) => String(content)).join("")).not.toContain("hunter2");
+  const listing = String(files[0]?.content).trimEnd().split("\n");
+  expect(listing.find((line) => line.endsWith("  cluster.json"))).toMatch(/^0644 \d+:\d+ +2 \d{4}-/);
+  expect(listing.some((line) => line.endsWith("  redis/redis-master/data/dump.rdb"))).toBe(true);
+  expect(listing).toHaveLength(19);
+});
+
+it("reports the state as missing when the directory does not exist", () => {
+  expect(collectStateFiles(join(dir, "none"))).toMatchObject({ files: [], missing: [{ path: "state" }] });
+});
+
+it("truncates the directory listing at 2,000 entries", () => {
+  mkdirSync(join(dir, "many"));
+  for (let n = 0; n < 2_100; n += 1) writeTestFile(`many/${n}`, "");
+  expect(collectStateFiles(dir).files[0]?.omitted).toBe("the first 2000 of 2101 entries");
+});

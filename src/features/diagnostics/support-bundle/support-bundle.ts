@@ -1,0 +1,248 @@
+import { join } from "node:path";
+import type { Context } from "../../../engine/context.ts";
+import { ArchiveFile } from "./archive-file.ts";
+import { collectKnownSecrets, type KnownSecrets } from "./known-secrets.ts";
+import {
+  createManifestEntry,
+  createBundleManifest,
+  createBundleReadme,
+  type ManifestEntry,
+  type SupportBundleManifest,
+} from "./bundle-manifest.ts";
+import {
+  formatBundleName,
+  createJsonBundleFile,
+  toCollectedFiles,
+  collectOrReportMissing,
+  mergeCollectedFiles,
+  type CollectedFiles,
+  type MissingBundleFile,
+} from "./bundle-file.ts";
+import { isShortSecret, createRedactor } from "./redact.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { listAllNodes, type ResolvedTopology } from "../../../config/topology.ts";
+import { listLogNames } from "../../history/cluster-logs.ts";
+import { collectDoctorFiles, collectHistoryFile, collectStatusFiles } from "./collect-cluster.ts";
+import { collectLogFile } from "./collect-logs.ts";
+import {
+  collectCertificatesFile,
+  collectHostFile,
+  collectVersionsFile,
+  collectStateFiles,
+} from "./collect-host.ts";
+import { collectLiveConfigFile, collectNodeFiles } from "./collect-nodes.ts";
+import { collectRenderedFiles, createResolvedTopologyFile, collectTopologyFile } from "./collect-config.ts";
+
+/** The inputs and the output location of a support bundle. */
+export interface SupportBundleRequest {
+  resolved: ResolvedTopology;
+  /** The absolute path of the archive, or null to use the default name in `dir`. */
+  output: string | null;
+  dir: string;
+  /**
+   * Includes logs and history from this time on (wall-clock ms). Null includes the tail of each log and the
+   * entire history.
+   */
+  since: number | null;
+  /** The Vedette version. */
+  version: string;
+  /** The reason why the cluster's credentials could not be read, or null if they were read. */
+  secretsError: string | null;
+  env: NodeJS.ProcessEnv;
+}
+
+export interface SupportBundle {
+  /** The absolute path of the archive. */
+  path: string;
+  bytes: number;
+  manifest: SupportBundleManifest;
+}
+
+/**
+ * Collects diagnostic data into one archive, without secrets or user data.
+ *
+ * Anything that cannot be collected is listed in the manifest.
+ * @throws only if the archive cannot be written or `signal` aborts; the partial archive is then removed
+ */
+export async function createSupportBundle(
+  ctx: Context,
+  request: SupportBundleRequest,
+  signal: AbortSignal,
+): Promise<SupportBundle> {
+  const createdAt = ctx.clock.now();
+  const folder = formatBundleName(ctx.topology.name, createdAt);
+  const path = request.output ?? join(request.dir, `${folder}.tar.gz`);
+  const archive = new ArchiveFile(path, folder, new Date(createdAt));
+  try {
+    const manifest = await writeBundleContents(archive, ctx, request, signal, createdAt);
+    signal.throwIfAborted();
+    return { path, bytes: await archive.finish(), manifest };
+  } catch (error) {
+    await archive.discard();
+    throw error;
+  }
+}
+
+async function writeBundleContents(
+  archive: ArchiveFile,
+  ctx: Context,
+  request: SupportBundleRequest,
+  signal: AbortSignal,
+  createdAt: number,
+): Promise<SupportBundleManifest> {
+  const secrets = collectKnownSecrets(ctx.topology, ctx.secrets, request.env);
+  if (request.secretsError !== null)
+    secrets.unreadable.push({ path: "passwords in use", reason: request.secretsError });
+  // Query the nodes before writing anything: they may have passwords that are no longer in any file, and
+  // those must be redacted too.
+  const { collected, snapshot } = await collectFromNodes(ctx, secrets, signal);
+  const toIsoString = (time: number) => new Date(time).toISOString();
+  const since = request.since === null ? null : toIsoString(request.since);
+  const metadata = {
+    cluster: ctx.topology.name,
+    createdAt: toIsoString(createdAt),
+    since,
+    vedette: request.version,
+  };
+  const writer = new BundleWriter(archive, secrets);
+  await writer.write(toCollectedFiles(createBundleReadme(metadata)));
+  await writer.write(collected);
+  let currentTitle = "";
+  for (const { title, path, collect } of listBundleSections(ctx, request, snapshot)) {
+    signal.throwIfAborted();
+    if (title !== currentTitle) ctx.report(title);
+    currentTitle = title;
+    await writer.write(await collectOrReportMissing(path, collect));
+  }
+  signal.throwIfAborted();
+  return writer.finish(metadata);
+}
+
+/**
+ * Writes files to the support bundle. All content goes through this class, which redacts it. Only one log is
+ * held in memory at a time.
+ */
+class BundleWriter {
+  private readonly redact: ReturnType<typeof createRedactor>;
+  private readonly parts: ManifestEntry[] = [];
+  private readonly missing: MissingBundleFile[] = [];
+
+  constructor(
+    private readonly archive: ArchiveFile,
+    private readonly secrets: KnownSecrets,
+  ) {
+    this.redact = createRedactor(secrets.encodedValues);
+  }
+
+  async write({ files, missing }: CollectedFiles): Promise<void> {
+    for (const part of files) {
+      const { bytes, replaced } = this.redact(part.content);
+      await this.archive.add(part.name, bytes);
+      this.parts.push(createManifestEntry(part, bytes.length, replaced));
+    }
+    this.missing.push(...missing.map((entry) => this.redactReason(entry)));
+  }
+
+  /** Writes `MANIFEST.json`, which must be the last file, and returns the manifest. */
+  async finish(metadata: Parameters<typeof createBundleManifest>[0]): Promise<SupportBundleManifest> {
+    const { kinds, values, unreadable } = this.secrets;
+    const manifest = createBundleManifest(metadata, this.parts, this.missing, {
+      searched: kinds,
+      shortSecrets: values.filter(isShortSecret).length,
+      unreadable: unreadable.map((entry) => this.redactReason(entry)),
+    });
+    const { name, content } = createJsonBundleFile("MANIFEST.json", "this", manifest);
+    await this.archive.add(name, this.redact(content).bytes);
+    return manifest;
+  }
+
+  /** Redacts the reason for a missing file, because error messages can quote secrets. */
+  private redactReason({ path, reason }: MissingBundleFile): MissingBundleFile {
+    return { path, reason: this.redact(reason).bytes.toString() };
+  }
+}
+
+/**
+ * Observes the cluster and queries every node. Adds the passwords that the nodes report to the known secrets.
+ */
+async function collectFromNodes(
+  ctx: Context,
+  secrets: KnownSecrets,
+  signal: AbortSignal,
+): Promise<{ collected: CollectedFiles; snapshot: Snapshot }> {
+  ctx.report("looking at the cluster");
+  const { snapshot, ...statusFiles } = await collectStatusFiles(ctx);
+  signal.throwIfAborted();
+  ctx.report("asking nodes and Sentinels");
+  const nodes = listAllNodes(ctx.topology);
+  const nodeFiles = await Promise.all([
+    ...nodes.map((node) => collectNodeFiles(ctx, node, secrets)),
+    ...nodes.map((node) => collectLiveConfigFile(ctx, node, secrets)),
+  ]);
+  signal.throwIfAborted();
+  return { collected: mergeCollectedFiles([statusFiles, ...nodeFiles]), snapshot };
+}
+
+/**
+ * A group of bundle files that are collected together. If the collection throws, `BundleSection.path` is
+ * reported as missing.
+ */
+interface BundleSection {
+  title: string;
+  path: string;
+  collect: () => Promise<CollectedFiles>;
+}
+
+/**
+ * Returns the bundle sections that follow the node queries. They are collected sequentially, so only one log
+ * is in memory at a time.
+ */
+function listBundleSections(
+  ctx: Context,
+  request: SupportBundleRequest,
+  snapshot: Snapshot,
+): BundleSection[] {
+  const { topology } = ctx;
+  const { resolved, version } = request;
+  const since = request.since ?? -Infinity;
+  const createSection = (title: string, path: string, collect: BundleSection["collect"]) => ({
+    title,
+    path,
+    collect,
+  });
+  const collectRendered = async () =>
+    toCollectedFiles(
+      createResolvedTopologyFile(resolved),
+      ...(await collectRenderedFiles(resolved.topology)),
+    );
+  return [
+    createSection("looking closely", "doctor.json", () => collectDoctorFiles(ctx)),
+    createSection("putting the history together", "history.json", () => collectHistoryFile(ctx, since)),
+    createSection("rendering configurations", "topology/as-written.yaml", () =>
+      collectTopologyFile(resolved.topology),
+    ),
+    createSection("rendering configurations", "topology", collectRendered),
+    createSection("looking at the machine", "host.json", () => collectHostFile(ctx, snapshot)),
+    createSection("looking at the machine", "versions.json", () => collectVersionsFile(ctx, version)),
+    createSection("reading what is written down", "state", async () => collectStateFiles(topology.stateDir)),
+    ...(topology.security.tls === null
+      ? []
+      : [
+          createSection("reading certificates", "certificates.json", async () =>
+            collectCertificatesFile(ctx),
+          ),
+        ]),
+    ...listLogNames(topology).map((id) =>
+      createSection("reading logs", `logs/${id}.log`, () => collectLogFile(ctx, id, since)),
+    ),
+  ];
+}
+
+/**
+ * Converts a support bundle to the output of `vedette support-bundle --json`: the manifest plus the archive's
+ * path and size.
+ */
+export function toSupportBundleJson({ path, bytes, manifest }: SupportBundle) {
+  const { schema, cluster, ...rest } = manifest;
+  return { schema, cluster, file: path, bytes, ...rest };
+}

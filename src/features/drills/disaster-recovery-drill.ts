@@ -1,0 +1,100 @@
+import { VedetteError } from "../../base/errors.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+import { listAllNodes } from "../../config/topology.ts";
+import { createBackup } from "../backup/create-backup.ts";
+import { loadBackupOwner } from "../backup/catalog/backup-ownership.ts";
+import { hasPassedVerification } from "../backup/backup-manifest.ts";
+import { readAgeIdentities } from "../backup/encoding/backup-encoding.ts";
+import { DirectoryStore } from "../backup/store/directory-store.ts";
+import { withWorkDir } from "../../runtimes/work-dir.ts";
+import { requireNode, withNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { prepareRestoreSource } from "../backup/restore/prepare-restore-source.ts";
+import { planRestore, executeRestore } from "../backup/restore/restore.ts";
+import { deletePreRestoreData } from "../backup/restore/finish-restore.ts";
+
+const CATCH_UP_TIMEOUT_MS = 10_000;
+
+/** Simulates the loss of all data and restores it from a backup. Use it only on a disposable cluster. */
+export class DisasterRecoveryDrill {
+  private backupId: string | null = null;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly operation: { lease: Lease; signal: AbortSignal },
+    private readonly recordEvent: (kind: "fault" | "heal", text: string) => void,
+  ) {}
+
+  /**
+   * Creates a verified backup. Returns the time up to which all acknowledged writes are in it (monotonic
+   * clock, in ms).
+   */
+  async backUp(): Promise<number> {
+    const { ctx } = this;
+    const before = ctx.clock.monotonic();
+    await this.waitForReplicas();
+    const request = { store: this.createStore(), from: null, full: false, holdsLease: true };
+    const manifest = await createBackup(ctx, request, this.operation.signal);
+    if (!hasPassedVerification(manifest))
+      throw new VedetteError(`backing up ${ctx.topology.name}: ${manifest.id} is not good`);
+    this.backupId = manifest.id;
+    return before;
+  }
+
+  async destroy(): Promise<void> {
+    const { runtime, topology, clock } = this.ctx;
+    await runtime.killSupervisor();
+    await Promise.all(listAllNodes(topology).map(({ id }) => runtime.stop(id, "kill", CATCH_UP_TIMEOUT_MS)));
+    for (const { id } of topology.redis.nodes) {
+      await runtime.data.setAside(id, clock.now());
+      await runtime.data.deleteAside(id);
+    }
+    this.recordEvent("fault", "every process is killed, and the data of every node deleted");
+  }
+
+  async restore(): Promise<void> {
+    const { ctx, backupId } = this;
+    const { signal, lease } = this.operation;
+    if (backupId === null) throw new VedetteError("restoring: nothing was backed up");
+    const action = `restoring ${backupId}`;
+    await withWorkDir(ctx.topology, "backup", async (dir) => {
+      const source = await prepareRestoreSource({
+        ctx,
+        store: this.createStore(),
+        owner: await loadBackupOwner(ctx),
+        source: backupId,
+        identities: readAgeIdentities(ctx.topology),
+        keepExpired: false,
+        force: false,
+        dir,
+        cwd: ctx.topology.baseDir,
+        action,
+        signal,
+        onBytes: () => {},
+      });
+      const { record } = await planRestore(ctx, source, { node: null, parallel: null, keepExpired: false });
+      const { problems, durationMs } = await executeRestore(ctx, lease, { record, source, signal });
+      if (problems.length > 0) throw new VedetteError(`${action}: ${problems.join("; ")}`);
+      this.recordEvent("heal", `the data is back from the backup, after ${durationMs} ms`);
+    });
+    await deletePreRestoreData(ctx);
+  }
+
+  private createStore(): DirectoryStore {
+    return new DirectoryStore(this.ctx.topology.backupDir);
+  }
+
+  /**
+   * Waits until every replica has all writes acknowledged so far, because any replica may be the backup
+   * source.
+   */
+  private async waitForReplicas(): Promise<void> {
+    const { topology } = this.ctx;
+    const master = (await observeCluster(this.ctx)).master?.node;
+    if (master == null) return;
+    const replicas = topology.redis.nodes.length - 1;
+    await withNode(this.ctx, requireNode(topology, master), (redis) =>
+      redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS),
+    );
+  }
+}

@@ -1,0 +1,176 @@
+import { UsageError } from "../../base/errors.ts";
+import type { Context } from "../../engine/context.ts";
+import type { DrillClientRouting } from "./drill-results.ts";
+import type { DrillScenario } from "./drill-scenario.ts";
+import { findDrillScenario, DRILL_SCENARIOS } from "./drill-scenarios.ts";
+import {
+  toDrillSuiteJson,
+  createDrillOperation,
+  appendSandboxDrillHistory,
+  type DrillRequest,
+  type DrillSuite,
+  type DrillSuiteListener,
+} from "./drill-suite.ts";
+import type { Topology } from "../../config/topology.ts";
+import { runOperationInCli, type OperationPresenter } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { createInterruptSignal, printJson, writeOutputFile, type Io } from "../../terminal/io.ts";
+import { openContext } from "../../terminal/open-context.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+import {
+  describeDrillEvent,
+  renderDrillEvent,
+  renderDrillRun,
+  renderDrillSuite,
+  renderDrillTitle,
+  renderScenarioList,
+} from "./render-drill.ts";
+import type { EventNameLookup } from "../history/render-events.ts";
+import { startDrillSandbox } from "./sandbox.ts";
+import { VERSION } from "../../base/version.ts";
+
+/**
+ * Implements `vedette drill`: runs failure scenarios against the cluster or a sandbox copy, or lists them
+ * with `--list`.
+ */
+export async function runDrillCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options } = invocation;
+  if (options.list === true) return listDrills(io, options);
+  const scenarios = parseScenarios(args[0]);
+  const request = {
+    scenarios,
+    runs: parseRunCount(options.runs),
+    through: parseThroughOption(options.through),
+  };
+  // Keep progress enabled: it goes to stderr and does not interfere with JSON on stdout.
+  const ctx = openContext(io, { ...options, json: false });
+  if (request.through === "proxy") requireProxy(ctx.topology);
+  const createSignal = () => createInterruptSignal(io, `practising on ${ctx.topology.name}`);
+  if (options.sandbox !== true)
+    return runDrills(invocation, ctx, { ...request, sandboxEnvironment: null }, { createSignal });
+  const signal = createSignal();
+  const smallDisk = scenarios.some((scenario) => scenario.requirements.includes("small-disk"));
+  io.log(`starting a throw-away copy of ${ctx.topology.name}`);
+  const sandbox = await startDrillSandbox(ctx.topology, { smallDisk }, ctx.report);
+  try {
+    signal.throwIfAborted();
+    const copy = { hasSupervisor: true, hasSmallDisk: sandbox.smallDisk, isDisposable: true };
+    const original = ctx.runtime.wasStarted() ? ctx : null;
+    return await runDrills(
+      invocation,
+      sandbox.ctx,
+      { ...request, sandboxEnvironment: copy },
+      { signal },
+      original,
+    );
+  } finally {
+    await sandbox.destroy();
+  }
+}
+
+/**
+ * Runs the requested drills, prints their results and writes the requested report files.
+ * @param original if `ctx` is a sandbox, the original cluster, in whose history the drills are recorded
+ */
+async function runDrills(
+  invocation: Invocation,
+  ctx: Context,
+  request: DrillRequest,
+  interruption: Pick<OperationPresenter<object, DrillSuite>, "createSignal" | "signal">,
+  original: Context | null = null,
+): Promise<number> {
+  const { io, options } = invocation;
+  let names: EventNameLookup = { topology: ctx.topology, voters: new Map() };
+  const operation = createDrillOperation((voters) => {
+    names = { ...names, voters };
+    return createDrillListener(io, names, request.runs, options);
+  });
+  // `--json` may also name a file, which `writeDrillReports` writes.
+  const terminalInvocation = { ...invocation, options: { ...options, json: options.json === "-" } };
+  return runOperationInCli(terminalInvocation, ctx, operation, request, {
+    ...interruption,
+    result: renderDrillSuite,
+    // The results have already been printed when this runs.
+    afterResult: async (suite) => {
+      if (original !== null) await appendSandboxDrillHistory(original, suite);
+      await writeDrillReports(io, suite, names, options);
+    },
+    hasFailed: ({ ok }) => !ok,
+  });
+}
+
+/** Creates the listener that prints the live timeline of each drill run, followed by its result table. */
+function createDrillListener(
+  io: Io,
+  names: EventNameLookup,
+  runs: number,
+  { json: target }: CliOptions,
+): DrillSuiteListener {
+  const printResult = (text: string) => (target === "-" ? io.log(text) : io.out(text));
+  return {
+    onRunStart: (scenario, run) => io.log(renderDrillTitle(scenario, run, runs, io.colors)),
+    onSkip: ({ id }, reason) => io.log(`\ndrill ${id}: skipped: ${reason}`),
+    onEvent: (event) => io.log(renderDrillEvent(names, event, io.colors)),
+    onRunFinish: (_, run) => printResult(renderDrillRun(run, io.colors)),
+    onError: ({ id }, reason) => io.log(`drill ${id}: ${reason}`),
+  };
+}
+
+/** Writes the JSON and HTML reports that `--json` and `--report` request. */
+async function writeDrillReports(
+  io: Io,
+  suite: DrillSuite,
+  names: EventNameLookup,
+  { json: target, report }: CliOptions,
+) {
+  if (typeof target === "string" && target !== "-")
+    writeOutputFile(io, target, `${JSON.stringify(toDrillSuiteJson(suite), null, 2)}\n`);
+  if (report === undefined) return;
+  const { renderDrillReportPage } = await import("./report/drill-report-page.ts");
+  writeOutputFile(
+    io,
+    report,
+    await renderDrillReportPage(suite, (event) => describeDrillEvent(names, event), VERSION),
+  );
+}
+
+function listDrills(io: Io, { json: target }: CliOptions): number {
+  const scenarios = DRILL_SCENARIOS.map(({ id, title, description, alert }) => ({
+    id,
+    title,
+    description,
+    alert,
+  }));
+  if (target === undefined) io.out(renderScenarioList(DRILL_SCENARIOS, io.colors));
+  else printJson(io, { schema: 1, scenarios });
+  return 0;
+}
+
+function parseScenarios(name: string | undefined): readonly DrillScenario[] {
+  if (name === "all") return DRILL_SCENARIOS;
+  const scenario = name === undefined ? null : findDrillScenario(name);
+  if (scenario !== null) return [scenario];
+  const choices = `One of ${DRILL_SCENARIOS.map(({ id }) => id).join(", ")}, or all`;
+  throw new UsageError(`${name === undefined ? "Which drill?" : `There is no drill ${name}.`} ${choices}`, {
+    next: "vedette drill --list tells what each does",
+  });
+}
+
+function parseThroughOption(text: string | undefined): DrillClientRouting {
+  if (text === undefined || text === "sentinels") return "sentinels";
+  if (text === "proxy") return "proxy";
+  throw new UsageError(`reading --through ${text}: it is sentinels or proxy`);
+}
+
+function requireProxy({ name, proxy }: Topology): void {
+  if (proxy !== null) return;
+  throw new UsageError(`practising through the proxy: cluster ${name} has none`, {
+    next: "set proxy: on in vedette.yaml, and type vedette up",
+  });
+}
+
+function parseRunCount(text: string | undefined): number {
+  const runs = Number(text ?? 1);
+  if (Number.isInteger(runs) && runs >= 1 && runs <= 1_000) return runs;
+  throw new UsageError(`reading --runs ${text ?? ""}: it is a whole number from 1 to 1000`);
+}

@@ -1,0 +1,190 @@
+import { randomUUID } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { formatNodeOrAddress } from "../../cluster/cluster-view.ts";
+import type { Address } from "../../cluster/snapshot.ts";
+import { listAllNodes, type NodeId, type RedisNode } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import {
+  isEventForCluster,
+  SentinelSubscription,
+  type ReceivedSentinelEvent,
+} from "../history/sentinel-subscription.ts";
+import { getProxyWriteAddress } from "../../engine/proxy-probe.ts";
+import { TEST_KEY_PREFIX } from "./test-replication.ts";
+import { roundToTenths } from "./failover-timings.ts";
+import type { MasterSwitch } from "./drill-metrics.ts";
+import { MasterAddressPoller } from "./master-address-poller.ts";
+import { RoleTimeline, type AcceptedWrite } from "./role-timeline.ts";
+import type { DrillEvent, DrillClientRouting } from "./drill-results.ts";
+import { StickyClients } from "./sticky-clients.ts";
+import { DrillWorkload } from "./drill-workload.ts";
+import { createProxyRoute, createSentinelRoute } from "./drill-writer.ts";
+
+/** The time without an acknowledged write that counts as an outage, in ms. */
+const OUTAGE_THRESHOLD_MS = 200;
+const OUTAGE_CHECK_INTERVAL_MS = 20;
+/**
+ * The interval for resubscribing to a Sentinel, in ms. A drill may kill a Sentinel, and its events after the
+ * restart must be recorded.
+ */
+const RESUBSCRIBE_INTERVAL_MS = 50;
+/** The number of clients that keep writing to the original master for as long as it accepts writes. */
+const STICKY_CLIENT_COUNT = 4;
+
+/** The settings of the clients that observe a drill run. */
+export interface DrillObserverOptions {
+  /** The part of the key prefix that follows the common prefix of all test keys. */
+  keyNamespace: string;
+  /**
+   * If true, several clients write and read, including on the original master, and every node's role is
+   * polled. Otherwise a single client writes, which measures a failover without adding load.
+   */
+  isDetailed: boolean;
+  /** The number of replicas that must confirm a write before it counts as acknowledged; 0 for none. */
+  requiredReplicas: number;
+  through: DrillClientRouting;
+}
+
+/** Observes a drill run: runs the clients, and records Sentinel events and each node's role over time. */
+export class DrillObserver {
+  readonly masterPoller: MasterAddressPoller;
+  readonly workload: DrillWorkload;
+  readonly timelines: RoleTimeline[];
+  private readonly sticky: StickyClients;
+  readonly sentinelEvents: ReceivedSentinelEvent[] = [];
+  readonly events: { at: number; event: Omit<DrillEvent, "ms"> }[] = [];
+  /** The time of the first fault on the monotonic clock, in ms. Timeline times are relative to it. */
+  firstFaultAt = Infinity;
+  private readonly abortController = new AbortController();
+  private loops: Promise<void>[] = [];
+
+  constructor(
+    private readonly ctx: Context,
+    master: RedisNode,
+    { keyNamespace, isDetailed, requiredReplicas, through }: DrillObserverOptions,
+    listAccessOptions: () => readonly ConnectionCredentials[],
+    private readonly onEvent: (event: DrillEvent) => void,
+  ) {
+    this.masterPoller = new MasterAddressPoller(ctx);
+    const { topology } = ctx;
+    const proxy = through === "proxy" ? getProxyWriteAddress(ctx) : null;
+    const listMasterCandidates = () => this.masterPoller.listCandidates();
+    const route =
+      proxy === null
+        ? createSentinelRoute(topology, listMasterCandidates)
+        : createProxyRoute(topology, proxy);
+    const prefix = `${TEST_KEY_PREFIX}${keyNamespace}:${randomUUID().slice(0, 8)}:`;
+    this.workload = new DrillWorkload(ctx, prefix, isDetailed, route, listAccessOptions, requiredReplicas);
+    this.sticky = new StickyClients(ctx, master, this.workload.roleKey, isDetailed ? STICKY_CLIENT_COUNT : 0);
+    this.timelines = (isDetailed ? listAllNodes(topology) : []).map(
+      (node) =>
+        new RoleTimeline(ctx, node, this.workload.roleKey, (id, state, at) =>
+          this.recordEvent({ node: id, kind: "state", text: state, channel: null }, at),
+        ),
+    );
+  }
+
+  /**
+   * Starts the clients and watchers. Resolves once every reachable Sentinel is subscribed to.
+   *
+   * @param extraWatchers additional watchers that run until this observer stops
+   */
+  async start(extraWatchers: readonly { run(signal: AbortSignal): Promise<void> }[]): Promise<void> {
+    const { signal } = this.abortController;
+    // Each loop adds one listener, so the leak warning does not apply.
+    setMaxListeners(0, signal);
+    const sentinels = this.ctx.topology.sentinel.nodes.map(
+      (node) =>
+        new SentinelSubscription(this.ctx, node, { onEvent: (received) => this.onSentinelEvent(received) }),
+    );
+    await Promise.all(sentinels.map((subscription) => subscription.open()));
+    const timelines = this.timelines.map((timeline) => timeline.run(signal));
+    this.workload.start();
+    this.loops = [
+      this.masterPoller.run(signal),
+      this.sticky.run(signal),
+      ...sentinels.map((subscription) => subscription.run(signal, RESUBSCRIBE_INTERVAL_MS)),
+      ...timelines,
+      ...extraWatchers.map((watcher) => watcher.run(signal)),
+      this.detectOutages(signal),
+    ];
+  }
+
+  async stop(): Promise<void> {
+    await this.workload.stop();
+    this.abortController.abort();
+    await Promise.all(this.loops);
+  }
+
+  get accepted(): AcceptedWrite[] {
+    return [...this.timelines, this.sticky].flatMap((each) => each.accepted);
+  }
+
+  /** The master changes that the Sentinels have announced since the first fault. */
+  get switches(): MasterSwitch[] {
+    return this.sentinelEvents.flatMap(({ sentinel, at, event }) =>
+      event.kind === "switch-master" && at >= this.firstFaultAt
+        ? [{ sentinel, at, to: this.getNodeName(event.to) }]
+        : [],
+    );
+  }
+
+  /** When the first fault was reverted (monotonic clock, in ms); Infinity until then. */
+  get healedAt(): number {
+    return Math.min(...this.events.filter(({ event }) => event.kind === "heal").map(({ at }) => at));
+  }
+
+  /** Adds an event to the timeline, and emits it immediately if it happened at or after the first fault. */
+  recordEvent(event: Omit<DrillEvent, "ms">, at = this.ctx.clock.monotonic()): void {
+    this.events.push({ at, event });
+    if (at >= this.firstFaultAt) this.onEvent({ ms: this.toTimelineMs(at), ...event });
+  }
+
+  toTimelineMs(at: number): number {
+    return roundToTenths(at - this.firstFaultAt);
+  }
+
+  /** Adds a timeline event when writes stop being acknowledged, and another when they resume. */
+  private async detectOutages(signal: AbortSignal): Promise<void> {
+    let outageStart: number | null = null;
+    while (!signal.aborted) {
+      const last = this.workload.lastAcknowledged();
+      const now = this.ctx.clock.monotonic();
+      if (last !== null && outageStart === null && now - last.at > OUTAGE_THRESHOLD_MS) {
+        outageStart = last.at;
+        this.recordEvent(
+          { node: null, kind: "client", text: "no write is acknowledged from here on", channel: null },
+          outageStart,
+        );
+      } else if (last !== null && outageStart !== null && last.at > outageStart) {
+        const first = this.workload.firstAcknowledgedAfter(outageStart) ?? last;
+        const text = `writes are acknowledged again, after ${Math.round(first.at - outageStart)} ms`;
+        this.recordEvent(
+          { node: this.getNodeName(first.master), kind: "client", text, channel: null },
+          first.at,
+        );
+        outageStart = null;
+      }
+      await this.ctx.clock.sleep(OUTAGE_CHECK_INTERVAL_MS, signal);
+    }
+  }
+
+  private onSentinelEvent(received: ReceivedSentinelEvent): void {
+    const { event, sentinel } = received;
+    if (!isEventForCluster(this.ctx.topology, event)) return;
+    this.sentinelEvents.push(received);
+    if (event.kind === "switch-master") {
+      this.masterPoller.record(sentinel, event.to);
+      this.workload.switchTo(event.to);
+    }
+    this.recordEvent(
+      { node: sentinel, kind: "sentinel", text: event.raw, channel: event.channel },
+      received.at,
+    );
+  }
+
+  private getNodeName(address: Address): NodeId {
+    return formatNodeOrAddress(this.ctx.topology, address);
+  }
+}

@@ -1,0 +1,164 @@
+import type { AlertName } from "../../config/settings/alert-defaults.ts";
+import type { NodeId } from "../../config/topology.ts";
+import type { FailoverTimings } from "./failover-timings.ts";
+import type { ScenarioId } from "./drill-scenario.ts";
+import type { RedisStatus } from "../../cluster/snapshot.ts";
+
+/** The types of a drill's results. All times are in ms since the fault, and negative before it. */
+
+/**
+ * The observed state of a node during a drill.
+ *
+ * - `master`: accepted a write
+ * - `refusing`: reports the master role but rejects writes
+ * - `unlinked`: a replica whose link to its master is down
+ * - `locked`: rejects the cluster's password
+ * - `silent`: the process runs but does not reply
+ */
+export type ObservedRole =
+  | "master"
+  | "refusing"
+  | "replica"
+  | "unlinked"
+  | "watching"
+  | "loading"
+  | "locked"
+  | "silent"
+  | "down";
+
+/**
+ * The writes that a replaced master accepted. `ms` is the time from the first to the last of them on the
+ * node's own clock, or 0 if there were none.
+ */
+export interface SplitBrainWrites {
+  writes: number;
+  nodes: NodeId[];
+  ms: number;
+}
+
+export interface RoleTimelineRecord {
+  node: NodeId;
+  kind: "redis" | "sentinel";
+  periods: { fromMs: number; toMs: number; state: ObservedRole }[];
+}
+
+/** How a drill's writing clients find the master: by querying the Sentinels, or through the proxy. */
+export type DrillClientRouting = "sentinels" | "proxy";
+
+/** One event in a drill's timeline. */
+export interface DrillEvent {
+  ms: number;
+  /** The node that the event is about, or the Sentinel that published it. */
+  node: NodeId | null;
+  kind: "fault" | "heal" | "sentinel" | "state" | "client" | "alert";
+  text: string;
+  /** For `sentinel` events, the event name, with the payload in `text`. Null for other kinds. */
+  channel: string | null;
+}
+
+export interface DrillWriteMetrics {
+  writers: number;
+  acknowledged: number;
+  /** The number of unacknowledged write attempts since the fault, by the error that the client received. */
+  failed: Record<string, number>;
+  /** The number of replicas that had to confirm each write; 0 for none. */
+  confirmedBy: number;
+  /**
+   * The number of acknowledged writes that are missing from the final master. Null if they could not be read
+   * back.
+   */
+  lost: number | null;
+  /** The lost writes that were acknowledged early enough to have been on disk. Null if `lost` is null. */
+  lostOnDisk: number | null;
+  /**
+   * The lost writes that should have reached the replicas: all except the last ones before the master failed.
+   * Null if `lost` is null.
+   */
+  lostReplicated: number | null;
+  /** The number of writes that were applied more than once because a client got no reply and retried. */
+  duplicated: number | null;
+  /** The longest time without an acknowledged write. Null if no write was acknowledged after the fault. */
+  gapMs: number | null;
+  /** When the longest write gap started. */
+  gapFromMs: number | null;
+}
+
+export interface DrillReadMetrics {
+  reads: number;
+  /** The number of reads that did not see the newest acknowledged write. */
+  stale: number;
+  maxStaleMs: number;
+  unanswered: number;
+}
+
+/**
+ * Write counts per time bucket: acknowledged writes, acknowledged writes that were later lost, and failed
+ * attempts.
+ */
+export interface DrillThroughput {
+  fromMs: number;
+  bucketMs: number;
+  acknowledged: number[];
+  lost: number[];
+  failed: number[];
+}
+
+/** The state of one node after a drill. */
+export interface NodeAudit extends Pick<RedisStatus, "node" | "role" | "link"> {
+  /** The number of acknowledged writes that the node lacks; null if it could not be queried. */
+  missing: number | null;
+}
+
+/** Whether the alert that a scenario expects has fired; `unknown` if that could not be determined. */
+export type DrillAlertStatus = { name: AlertName } & (
+  | { state: "fired"; afterMs: number }
+  /** The alert did not fire, although its condition held for longer than `needsMs`. */
+  | { state: "silent"; needsMs: number }
+  | { state: "unknown"; reason: string }
+);
+
+/** One check in a drill's result. `ok` is null for a check that is only informational. */
+export interface DrillCheck {
+  id:
+    | "recovered"
+    | "promotions"
+    | "writeGap"
+    | "lostWrites"
+    | "secondMaster"
+    | "replicas"
+    | "whole"
+    | "alert"
+    | "dropped";
+  description: string;
+  expected: string;
+  measured: string;
+  ok: boolean | null;
+}
+
+export interface DrillRun {
+  scenario: ScenarioId;
+  ok: boolean;
+  /** The start of the run (Unix time in ms). */
+  startedAt: number;
+  durationMs: number;
+  before: { master: NodeId; epoch: number | null };
+  after: { master: NodeId | null; epoch: number | null };
+  promoted: NodeId[];
+  /** The nodes that were promoted before the first fault was reverted. */
+  promotedDuringFault: NodeId[];
+  timings: FailoverTimings;
+  writes: DrillWriteMetrics;
+  reads: DrillReadMetrics;
+  /** Writes that a node accepted while another node was already master. */
+  secondMaster: SplitBrainWrites;
+  nodes: NodeAudit[];
+  /** The result for the expected alert; null if the scenario expects none. */
+  alert: DrillAlertStatus | null;
+  checks: DrillCheck[];
+  /** Descriptions of the parts of the cluster that had not recovered when the drill stopped waiting. */
+  missing: string[];
+  caveat: string | null;
+  events: DrillEvent[];
+  throughput: DrillThroughput;
+  roleTimelines: RoleTimelineRecord[];
+}

@@ -1,0 +1,285 @@
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { pollUntil } from "../../base/clock.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+import type { ClusterNode, NodeId, RedisNode } from "../../config/topology.ts";
+import { requireNode, queryNode, type Context } from "../../engine/context.ts";
+import { prepareSwitchover, switchoverWithLease } from "../failover/switchover/switchover.ts";
+import type { DrillTargetNodes, DrillStep, DrillTarget } from "./drill-scenario.ts";
+import { DisasterRecoveryDrill } from "./disaster-recovery-drill.ts";
+import { PartitionFault } from "./partition-fault.ts";
+import { FullDiskFault } from "./full-disk-fault.ts";
+import { restartAfterExit, demoteIfReplaced, resumeFrozenMaster } from "./revert-fault.ts";
+
+/**
+ * How long a crashing server may take to exit, in ms. It writes a crash report and tests its memory first.
+ */
+const CRASH_EXIT_TIMEOUT_MS = 20_000;
+
+type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "let-pass" | "back-up" }>;
+
+/** Injects the faults of one drill run, tracks them, and reverts them. */
+export class FaultInjector {
+  private readonly stoppedNodes = new Set<NodeId>();
+  private readonly frozenNodes = new Set<NodeId>();
+  private hasRestartHold = false;
+  private isSupervisorKilled = false;
+  private isUnplugged = false;
+  private readonly partition: PartitionFault;
+  private readonly disk: FullDiskFault;
+  private readonly disaster: DisasterRecoveryDrill;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly targets: DrillTargetNodes,
+    private readonly master: RedisNode,
+    /**
+     * The maximum duration of the run, in ms. A restart hold keeps the old master from returning as master
+     * for this long.
+     */
+    private readonly limitMs: number,
+    private readonly operation: { lease: Lease; signal: AbortSignal },
+    private readonly recordEvent: (kind: "fault" | "heal", node: NodeId | null, text: string) => void,
+  ) {
+    this.partition = new PartitionFault(ctx, master);
+    this.disk = new FullDiskFault(master);
+    this.disaster = new DisasterRecoveryDrill(ctx, operation, (kind, text) => recordEvent(kind, null, text));
+  }
+
+  /**
+   * Returns the access settings that a client should try: the cluster's, and those of a partitioned master.
+   */
+  listAccessOptions(): ConnectionCredentials[] {
+    return this.partition.listAccessOptions();
+  }
+
+  /** Returns true if the node is currently affected by one of the run's faults. */
+  isAffected(node: NodeId): boolean {
+    const isIsolated = this.partition.active || this.isUnplugged;
+    return (
+      this.stoppedNodes.has(node) || this.frozenNodes.has(node) || (node === this.master.id && isIsolated)
+    );
+  }
+
+  /**
+   * Creates a backup. Returns the time up to which all acknowledged writes are in it (monotonic clock, in
+   * ms).
+   */
+  async backUp(): Promise<number> {
+    return this.disaster.backUp();
+  }
+
+  /** Prepares a fault in advance, so that the preparation does not count toward the measured times. */
+  async prepare(step: FaultStep): Promise<void> {
+    const stopsProcess = step.do === "kill" || step.do === "stop";
+    // The node must not return as master during the drill. The lease blocks other commands and the
+    // supervisor, and the restart hold covers any other way of starting it. The hold expires if this process
+    // is killed.
+    if (stopsProcess && step.target === "master")
+      await this.setRestartHold(this.limitMs, "it was made to fail, to practise");
+    if (step.do === "switchover") await this.waitUntilSwitchoverAllowed();
+  }
+
+  async apply(step: FaultStep): Promise<void> {
+    switch (step.do) {
+      case "kill":
+      case "stop":
+        return this.stopNodes(step.do, step.target);
+      case "hang":
+        for (const node of this.getTargetNodes(step.target)) {
+          this.frozenNodes.add(node.id);
+          await this.ctx.runtime.injectFault(node.id, "hang");
+          this.recordEvent("fault", node.id, "frozen (SIGSTOP)");
+        }
+        return;
+      case "continue":
+        for (const node of this.getTargetNodes(step.target)) await this.resumeProcess(node);
+        return;
+      case "start":
+        for (const node of this.getTargetNodes(step.target)) await this.start(node, false);
+        return;
+      case "cut-off":
+        this.recordEvent("fault", this.master.id, "cut off from replicas and Sentinels");
+        return this.partition.inject();
+      case "unplug":
+        this.isUnplugged = true;
+        await this.ctx.runtime.injectFault(this.master.id, "disconnect");
+        this.recordEvent("fault", this.master.id, "taken out of the network");
+        return;
+      case "fill-disk":
+        this.recordEvent("fault", this.master.id, "its disk is filled");
+        return this.disk.fill();
+      case "switchover":
+        return this.switchOver();
+      case "destroy":
+        return this.disaster.destroy();
+      case "restore":
+        return this.disaster.restore();
+      case "kill-steward":
+        this.isSupervisorKilled = true;
+        await this.ctx.runtime.killSupervisor();
+        this.recordEvent("fault", null, "the steward is killed (SIGKILL)");
+    }
+  }
+
+  /**
+   * Reverts every fault, and continues past individual failures.
+   *
+   * @param isUndecided true if the drill was interrupted while the Sentinels may be deciding on a failover;
+   *   the old master must not return as master until they have
+   */
+  async heal(isUndecided: boolean): Promise<void> {
+    const failures: string[] = [];
+    const attempt = async (action: string, heal: () => Promise<void>) => {
+      try {
+        await heal();
+      } catch (error) {
+        failures.push(`${action}: ${describeError(error)}`);
+      }
+    };
+    await attempt("making room on the disk", () => this.freeDiskSpace());
+    // Start the Sentinels first, because no node may start as master without them.
+    for (const node of this.listStoppedNodes("sentinel"))
+      await attempt(`starting ${node.id}`, () => this.start(node, false));
+    for (const id of this.frozenNodes) await attempt(`letting ${id} go on`, () => this.thaw(id));
+    await attempt(`plugging ${this.master.id} in again`, () => this.reconnectNetwork());
+    await attempt(`letting others reach ${this.master.id} again`, async () => this.rejoin());
+    for (const node of this.listStoppedNodes("redis"))
+      await attempt(`starting ${node.id}`, () => this.start(node, isUndecided));
+    if (this.isSupervisorKilled) await attempt("starting the steward", () => this.startSupervisor());
+    if (failures.length === 0) return;
+    throw new VedetteError(`taking faults back:\n${failures.map((failure) => `  ${failure}`).join("\n")}`, {
+      next: "vedette up, then vedette status",
+    });
+  }
+
+  /**
+   * Releases the old master's restart hold after the Sentinels have decided, so that it starts in the role
+   * that they assign.
+   */
+  async releaseRestartHold(): Promise<void> {
+    if (this.hasRestartHold) await this.ctx.runtime.releaseHold(this.master.id);
+    this.hasRestartHold = false;
+  }
+
+  private async stopNodes(method: "kill" | "stop", target: DrillTarget): Promise<void> {
+    const nodes = this.getTargetNodes(target);
+    for (const node of nodes) this.stoppedNodes.add(node.id);
+    await Promise.all(nodes.map((node) => this.ctx.runtime.injectFault(node.id, method)));
+    const text = method === "kill" ? "killed (SIGKILL)" : "stopped politely (SIGTERM)";
+    for (const node of nodes) this.recordEvent("fault", node.id, text);
+  }
+
+  /**
+   * Waits until a switchover is allowed. Shortly after a master change, the Sentinels have not converged
+   * enough for another.
+   */
+  private async waitUntilSwitchoverAllowed(): Promise<void> {
+    const { clock, topology } = this.ctx;
+    const checkAllowed = () => prepareSwitchover(this.ctx, null, { holdsLease: true }).catch(() => null);
+    const timeoutMs = 5 * topology.sentinel.periods.publish;
+    await pollUntil(checkAllowed, { timeoutMs, intervalMs: 100, clock, signal: this.operation.signal });
+    this.operation.signal.throwIfAborted();
+  }
+
+  private async switchOver(): Promise<void> {
+    this.recordEvent("fault", this.master.id, "is to hand over to the best replica");
+    const { lease, signal } = this.operation;
+    const request = { to: null, reason: "practised", by: "vedette drill switchover" };
+    const { promoted, pausedMs } = await switchoverWithLease(this.ctx, request, lease, signal);
+    this.recordEvent("heal", promoted, `is master; writes were held back for ${Math.round(pausedMs)} ms`);
+  }
+
+  private async start(node: ClusterNode, isUndecided: boolean): Promise<void> {
+    if (node.id === this.master.id && this.hasRestartHold) {
+      if (isUndecided)
+        await this.setRestartHold(
+          this.ctx.topology.sentinel.downAfterMs + 5_000,
+          "the Sentinels decide first",
+        );
+      else await this.releaseRestartHold();
+    }
+    await restartAfterExit(this.ctx, node);
+    this.stoppedNodes.delete(node.id);
+    this.recordEvent("heal", node.id, "started");
+  }
+
+  private async setRestartHold(ms: number, reason: string): Promise<void> {
+    this.hasRestartHold = true;
+    await this.ctx.runtime.hold(this.master.id, this.ctx.clock.now() + ms, reason);
+  }
+
+  private async resumeProcess(node: ClusterNode): Promise<void> {
+    await this.ctx.runtime.injectFault(node.id, "continue");
+    this.frozenNodes.delete(node.id);
+    this.recordEvent("heal", node.id, "goes on (SIGCONT)");
+  }
+
+  private async thaw(id: NodeId): Promise<void> {
+    const node = requireNode(this.ctx.topology, id);
+    if (id !== this.master.id || node.kind !== "redis") return this.resumeProcess(node);
+    await resumeFrozenMaster(this.ctx, node);
+    this.frozenNodes.delete(id);
+    this.recordEvent("heal", id, "goes on (SIGCONT), and is told who is master");
+  }
+
+  private async freeDiskSpace(): Promise<void> {
+    if (!(await this.disk.clear())) return;
+    this.recordEvent("heal", this.master.id, "its disk has room again");
+    if (await this.hasOldMasterExited()) await this.start(this.master, false);
+    else await demoteIfReplaced(this.ctx, this.master);
+  }
+
+  /**
+   * Waits until the old master either exits or replies to `PING`, and returns true if it exited.
+   *
+   * A replica exits if it cannot write its master's stream to disk (`replica-ignore-disk-write-errors`), so a
+   * master that was demoted with a full disk may be about to exit.
+   */
+  private async hasOldMasterExited(): Promise<boolean> {
+    const { clock, runtime } = this.ctx;
+    const hasExited = async () =>
+      (await runtime.inspect()).find(({ node }) => node === this.master.id)?.pid === null;
+    const probeState = async () => {
+      if (await hasExited()) return "ended";
+      const reply = queryNode(this.ctx, this.master, "PING");
+      return reply.then(
+        () => "up",
+        () => null,
+      );
+    };
+    return (
+      (await pollUntil(probeState, { timeoutMs: CRASH_EXIT_TIMEOUT_MS, intervalMs: 50, clock })) === "ended"
+    );
+  }
+
+  private async rejoin(): Promise<void> {
+    if (!this.partition.active) return;
+    await this.partition.revert();
+    this.recordEvent("heal", this.master.id, "within reach again");
+    await demoteIfReplaced(this.ctx, this.master);
+  }
+
+  private async reconnectNetwork(): Promise<void> {
+    if (!this.isUnplugged) return;
+    await this.ctx.runtime.injectFault(this.master.id, "reconnect");
+    this.isUnplugged = false;
+    this.recordEvent("heal", this.master.id, "in the network again");
+    await demoteIfReplaced(this.ctx, this.master);
+  }
+
+  private async startSupervisor(): Promise<void> {
+    await this.ctx.runtime.startSupervisor();
+    this.isSupervisorKilled = false;
+    this.recordEvent("heal", null, "the steward is started");
+  }
+
+  private getTargetNodes(target: DrillTarget): ClusterNode[] {
+    return this.targets[target].map((id) => requireNode(this.ctx.topology, id));
+  }
+
+  private listStoppedNodes(kind: ClusterNode["kind"]): ClusterNode[] {
+    const nodes = [...this.stoppedNodes].map((id) => requireNode(this.ctx.topology, id));
+    return nodes.filter((node) => node.kind === kind);
+  }
+}

@@ -1,0 +1,156 @@
+import type { DrillCheck, DrillRun, DrillEvent, ObservedRole } from "./drill-results.ts";
+import type { DrillScenario } from "./drill-scenario.ts";
+import type { DrillSuite, ScenarioResult } from "./drill-suite.ts";
+import { listDrillMetricRows, listMetricRangeRows, formatMetricMedian } from "./drill-metrics.ts";
+import { parseSentinelEvent } from "../../redis/sentinel-events.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import {
+  describeSentinelEvent,
+  renderSentinelEvent,
+  type EventNameLookup,
+} from "../history/render-events.ts";
+import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+
+/** Renders the available drill scenarios for `vedette drill --list`. */
+export function renderScenarioList(scenarios: readonly DrillScenario[], colors: Colors): string {
+  const width = Math.max(...scenarios.map(({ id }) => id.length));
+  const lines = scenarios.flatMap(({ id, title, description }) => [
+    `${colors.bold(id.padEnd(width))}  ${title}`,
+    ...wrapText(description, TERMINAL_WIDTH - width - 2).map(
+      (line) => `${" ".repeat(width)}  ${colors.dim(line)}`,
+    ),
+  ]);
+  return `${lines.join("\n")}\n`;
+}
+
+/** Renders the heading above the timeline of a drill run. */
+export function renderDrillTitle(
+  { id, title }: DrillScenario,
+  run: number,
+  runs: number,
+  colors: Colors,
+): string {
+  const runLabel = runs > 1 ? `, run ${run + 1} of ${runs}` : "";
+  return `\n${colors.bold(`drill ${id}${runLabel}`)}: ${title}`;
+}
+
+/** Renders the measurements and check results of one drill run. */
+export function renderDrillRun(run: DrillRun, colors: Colors): string {
+  return [
+    "",
+    ...renderTable(["WHAT", alignRight("MEASURED")], listDrillMetricRows(run)),
+    "",
+    ...renderChecks(run.checks, colors),
+    ...(run.caveat === null
+      ? []
+      : ["", ...wrapText(run.caveat, TERMINAL_WIDTH).map((line) => colors.dim(line))]),
+    "",
+  ].join("\n");
+}
+
+/**
+ * Renders the final summary of a drill: medians for repeated runs, an overview if several scenarios ran, and
+ * the overall result.
+ */
+export function renderDrillSuite(suite: DrillSuite, colors: Colors): string {
+  const repeated = suite.scenarios.filter((scenario) => scenario.runs.length > 1);
+  const medians = repeated.flatMap((scenario) => renderRunStatistics(scenario, colors));
+  const overview = suite.scenarios.length > 1 ? ["", ...renderOverview(suite, colors)] : [];
+  return [...medians, ...overview, "", formatSuiteResult(suite, colors), ""].join("\n");
+}
+
+function renderChecks(results: readonly DrillCheck[], colors: Colors): string[] {
+  return results.flatMap(({ ok, description, measured, expected }) => {
+    const symbol = ok === null ? colors.dim("·") : ok ? colors.green("✓") : colors.red("✗");
+    const line = `${symbol} ${description}: ${ok === false ? colors.red(measured) : measured}`;
+    if (ok === true) return [line];
+    return [line, ...wrapText(expected, TERMINAL_WIDTH - 4).map((text) => `    ${colors.dim(text)}`)];
+  });
+}
+
+function renderRunStatistics({ id, summary, runs }: ScenarioResult, colors: Colors): string[] {
+  const rows = listMetricRangeRows(summary).map((row) => [row.name, ...row.values, String(row.runs)]);
+  const columns = ["WHAT", alignRight("MEDIAN"), alignRight("LEAST"), alignRight("MOST"), alignRight("RUNS")];
+  return ["", colors.bold(`${id}, ${runs.length} runs`), ...renderTable(columns, rows)];
+}
+
+function renderOverview({ scenarios }: DrillSuite, colors: Colors): string[] {
+  const columns = [
+    "SCENARIO",
+    "VERDICT",
+    alignRight("GAP"),
+    alignRight("LOST"),
+    "PROMOTED",
+    alignRight("WHOLE AFTER"),
+  ];
+  const rows = scenarios.map((scenario) => [
+    scenario.id,
+    formatScenarioResult(scenario, colors),
+    formatMetricMedian("writeGapMs", scenario.summary) ?? "-",
+    formatMetricMedian("lost", scenario.summary) ?? "-",
+    [...new Set(scenario.runs.flatMap((completed) => completed.promoted))].join(" ") || "-",
+    formatMetricMedian("rejoinedMs", scenario.summary) ?? "-",
+  ]);
+  const skipped = scenarios.flatMap(({ id, skipped: skipReason, failed }) => {
+    const text = failed ?? skipReason;
+    return text === null ? [] : [colors.dim(`${id}: ${text}`)];
+  });
+  return [...renderTable(columns, rows), ...(skipped.length === 0 ? [] : ["", ...skipped])];
+}
+
+function formatScenarioResult({ ok, skipped }: ScenarioResult, colors: Colors): string {
+  if (skipped !== null && ok === null) return colors.dim("skipped");
+  return ok ? colors.green("passed") : colors.red("FAILED");
+}
+
+function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuite, colors: Colors): string {
+  const run = scenarios.filter((scenario) => scenario.ok !== null);
+  const passed = run.filter((scenario) => scenario.ok).length;
+  const limits = `write gap at most ${slo.writeGapMs / 1000} s, lost writes at most ${slo.lostWrites}`;
+  const text = `${cluster}: ${passed} of ${run.length} ${run.length === 1 ? "drill" : "drills"} passed (${limits})`;
+  return ok ? colors.green(text) : colors.red(text);
+}
+
+const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
+  master: "is master and takes writes",
+  refusing: "is master and refuses writes",
+  replica: "is a replica in sync",
+  unlinked: "is a replica without its master",
+  watching: "watches",
+  loading: "reads its data",
+  locked: "lets nobody in",
+  silent: "does not answer",
+  down: "is down",
+};
+
+/** Describes a drill event in plain text, without the node's name. */
+export function describeDrillEvent(names: EventNameLookup, event: DrillEvent): string {
+  if (event.kind === "state") return isObservedRole(event.text) ? ROLE_DESCRIPTIONS[event.text] : event.text;
+  if (event.kind !== "sentinel") return event.text;
+  const channel = event.channel ?? "";
+  return describeSentinelEvent(names, parseSentinelEvent(channel, event.text)) ?? `${channel} ${event.text}`;
+}
+
+/** Renders a drill event as one line: the ms since the first fault, the node, and the description. */
+export function renderDrillEvent(names: EventNameLookup, event: DrillEvent, colors: Colors): string {
+  const { redis, sentinel } = names.topology;
+  const width = Math.max(...[...redis.nodes, ...sentinel.nodes].map((node) => node.id.length));
+  const text =
+    event.kind === "sentinel"
+      ? renderSentinelEvent(names, parseSentinelEvent(event.channel ?? "", event.text), colors)
+      : colorizeEvent(event, describeDrillEvent(names, event), colors);
+  return `${event.ms.toFixed(0).padStart(7)} ms  ${(event.node ?? "").padEnd(width)}  ${text}`;
+}
+
+function colorizeEvent({ kind, text }: DrillEvent, description: string, colors: Colors): string {
+  if (kind === "fault") return colors.red(colors.bold(description));
+  if (kind === "heal") return colors.cyan(description);
+  if (kind === "client")
+    return text.startsWith("no write") ? colors.red(description) : colors.green(description);
+  if (kind === "state") return text === "master" ? colors.green(description) : colors.dim(description);
+  return description;
+}
+
+function isObservedRole(text: string): text is ObservedRole {
+  return text in ROLE_DESCRIPTIONS;
+}

@@ -1,0 +1,45 @@
+import type { ReplicationTestResult } from "./test-replication.ts";
+import { renderTable, TERMINAL_WIDTH, wrapText, alignRight } from "../../terminal/table.ts";
+import type { Colors } from "../../terminal/colors.ts";
+
+/**
+ * Renders `vedette test-replication`: how long the write took to reach each replica, and which replicas did
+ * not receive it.
+ */
+export function renderReplicationTestResult(test: ReplicationTestResult, colors: Colors): string {
+  const { wait } = test;
+  const rows = [
+    [test.master, "write acknowledged", formatMs(test.writeMs)],
+    [
+      test.master,
+      `${wait.acknowledged} of ${wait.requested} replicas confirmed it (WAIT)`,
+      formatMs(wait.ms),
+    ],
+    ...test.replicas.map((read) =>
+      read.ok ? [read.node, "read it", formatMs(read.ms)] : [read.node, colors.red("did not get it"), "-"],
+    ),
+  ];
+  const reached = test.replicas.filter((read) => read.ok).length;
+  const summary = `${reached} of ${test.replicas.length} replicas have what ${test.master} was told`;
+  return [
+    ...renderTable(["NODE", "WHAT", alignRight("AFTER")], rows),
+    "",
+    ...test.replicas.flatMap(({ node, reason }) =>
+      reason === null ? [] : wrapText(`${node}: ${reason}`, TERMINAL_WIDTH),
+    ),
+    test.ok ? colors.green(summary) : colors.red(summary),
+    test.deleted
+      ? "the test key is deleted"
+      : colors.yellow(`the test key ${test.key} may still be there: it goes within a minute`),
+    "",
+  ].join("\n");
+}
+
+/**
+ * Formats a duration in ms, with two decimals below 100 ms, because replication on one host takes less than a
+ * millisecond.
+ */
+function formatMs(ms: number | null): string {
+  if (ms === null) return "-";
+  return `${ms.toFixed(ms < 100 ? 2 : 0)} ms`;
+}

@@ -1,0 +1,171 @@
+import { html } from "hono/html";
+import type { DrillCheck, DrillEvent, DrillRun } from "../drill-results.ts";
+import { formatDrillMetric, listDrillMetricRows } from "../drill-metrics.ts";
+import { createFaultRelativeAxis } from "../../../html/chart-axis.ts";
+import { renderRoleChart } from "../../history/role-chart.ts";
+import {
+  renderEventTable,
+  renderHeaderRow,
+  createNumberCell,
+  renderTableRow,
+  createStyledCell,
+  renderHtmlTable,
+  renderTile,
+  type Html,
+} from "../../../html/html.ts";
+import { renderThroughputChart } from "./throughput-chart.ts";
+
+/** Renders the report section for one drill run: summary tiles, charts, timeline, checks and measurements. */
+export function renderDrillRunSection(describeEvent: DrillEventDescriber, run: DrillRun): Html {
+  const { fromMs, bucketMs, acknowledged, lost, failed } = run.throughput;
+  // The last bucket is incomplete and would look like a drop in throughput.
+  const dropLastBucket = (counts: number[]) => counts.slice(0, -1);
+  const completeBuckets = {
+    ...run.throughput,
+    acknowledged: dropLastBucket(acknowledged),
+    lost: dropLastBucket(lost),
+    failed: dropLastBucket(failed),
+  };
+  const axis = createFaultRelativeAxis(fromMs, fromMs + bucketMs * completeBuckets.acknowledged.length);
+  return html`${renderSummaryTiles(run)}
+    ${run.caveat === null ? null : html`<p class="note">${run.caveat}</p>`}
+    <h3>What clients saw</h3>
+    <div class="scroll">${renderThroughputChart(completeBuckets, run.writes, axis)}</div>
+    <h3>Who was what</h3>
+    <div class="scroll">${renderRoleChart(run.roleTimelines, axis, [0])}</div>
+    ${renderEventTimeline(describeEvent, run)}
+    <h3>Verdict</h3>
+    ${renderCheckTable(run.checks)}
+    <h3>Figures</h3>
+    ${renderMeasurementTable(run)}
+    <h3>Every node at the end</h3>
+    ${renderNodeTable(run)}`;
+}
+
+function renderSummaryTiles(run: DrillRun): Html {
+  const { writes, timings, promoted, checks } = run;
+  const getTileClass = (id: DrillCheck["id"]) =>
+    checks.some((check) => check.id === id && check.ok === false) ? " bad" : "";
+  const gap = writes.gapMs === null ? "no end" : formatDrillMetric("writeGapMs", writes.gapMs);
+  const recoveryTime =
+    timings.rejoinedMs === null ? "not yet" : formatDrillMetric("rejoinedMs", timings.rejoinedMs);
+  return html`<div class="tiles">
+    ${renderTile(gap, "longest time without an acknowledged write", getTileClass("writeGap"))}
+    ${renderTile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, getTileClass("lostWrites"))}
+    ${renderTile(promoted.join(", ") || "nobody", "promoted by the Sentinels", getTileClass("promotions"), true)}
+    ${renderTile(recoveryTime, "until the cluster was whole again", getTileClass("whole"))}
+  </div>`;
+}
+
+function renderCheckTable(checks: readonly DrillCheck[]): Html {
+  const rows = checks.map(({ ok, description, measured, expected }) => {
+    const [style, icon] = ok === null ? ["told", "·"] : ok ? ["good", "✓"] : ["bad", "✗"];
+    return renderTableRow(
+      createStyledCell(`mark ${style}`, icon),
+      description,
+      createStyledCell("expected", expected),
+      createNumberCell(measured),
+    );
+  });
+  return renderHtmlTable(renderHeaderRow("", "", "Expected", createNumberCell("Measured")), rows);
+}
+
+function renderMeasurementTable(run: DrillRun): Html {
+  const { writes, reads, before, after } = run;
+  const failed = Object.entries(writes.failed).map(([reason, count]) => `${count} ${reason}`);
+  return renderHtmlTable(
+    listDrillMetricRows(run).map(([name, value]) => renderTableRow(name, createNumberCell(value))),
+    renderTableRow("config epoch", createNumberCell(`${before.epoch ?? "?"} → ${after.epoch ?? "?"}`)),
+    renderTableRow(`writes acknowledged to ${writes.writers} clients`, createNumberCell(writes.acknowledged)),
+    renderTableRow("attempts that failed since the fault", createNumberCell(failed.join(", ") || "none")),
+    renderTableRow(
+      "reads of the newest write, stale ones",
+      createNumberCell(`${reads.reads}, ${reads.stale}`),
+    ),
+    renderTableRow("reads without an answer", createNumberCell(reads.unanswered)),
+  );
+}
+
+function renderNodeTable({ nodes, before }: DrillRun): Html {
+  const rows = nodes.map(({ node, role, link, missing }) => {
+    const previousRole = node === before.master ? "master" : "replica";
+    return renderTableRow(
+      node,
+      previousRole,
+      role ?? "no answer",
+      link ?? "–",
+      createNumberCell(missing ?? "?"),
+    );
+  });
+  return renderHtmlTable(
+    renderHeaderRow("Node", "Was", "Is", "Link", createNumberCell("Acknowledged writes it lacks")),
+    rows,
+  );
+}
+
+/** Describes a drill event in one sentence, without the name of its node. */
+export type DrillEventDescriber = (event: DrillEvent) => string;
+
+/**
+ * The Sentinel events that mark the main phases of a failover. Only the first Sentinel's report of each is
+ * shown.
+ */
+const KEY_SENTINEL_EVENTS = [
+  "+sdown",
+  "+odown",
+  "+elected-leader",
+  "+selected-slave",
+  "+promoted-slave",
+  "+switch-master",
+  "-failover-abort-no-good-slave",
+  "-failover-abort-not-elected",
+];
+
+/** Renders the key events of a drill run, followed by a collapsed list of all events. */
+function renderEventTimeline(describeEvent: DrillEventDescriber, { events }: DrillRun): Html {
+  return html`<h3>What happened</h3>
+    ${renderEventList(describeEvent, selectKeyDrillEvents(events))}
+    <details>
+      <summary>Every event (${events.length})</summary>
+      ${renderEventList(describeEvent, events)}
+    </details>`;
+}
+
+/**
+ * Returns the key events of a drill run. Omits state changes other than becoming master, minor Sentinel
+ * events, and duplicate reports from several Sentinels.
+ */
+export function selectKeyDrillEvents(events: readonly DrillEvent[]): DrillEvent[] {
+  const listed = new Set<string>();
+  return events.filter((event) => {
+    if (event.kind === "state") return event.text === "master";
+    if (event.kind !== "sentinel") return true;
+    const channel = event.channel ?? "";
+    const subject = `${channel} ${event.text.split(" ").slice(0, 2).join(" ")}`;
+    if (!KEY_SENTINEL_EVENTS.includes(channel) || listed.has(subject)) return false;
+    listed.add(subject);
+    return true;
+  });
+}
+
+function renderEventList(describeEvent: DrillEventDescriber, events: readonly DrillEvent[]): Html {
+  const rows = events.map(
+    (event) =>
+      html`<tr class="${getEventClass(event)}">
+        <td class="when">${formatEventOffset(event.ms)}</td>
+        <td class="who">${event.node ?? ""}</td>
+        <td>${describeEvent(event)}</td>
+      </tr>`,
+  );
+  return renderEventTable(rows);
+}
+
+function getEventClass({ kind, text }: DrillEvent): string {
+  if (kind === "fault" || kind === "heal") return kind;
+  if (kind === "client") return text.startsWith("no write") ? "fault" : "good";
+  return kind === "state" ? "good" : "";
+}
+
+function formatEventOffset(ms: number): string {
+  return `${ms < 0 ? "−" : "+"}${(Math.abs(ms) / 1_000).toFixed(2)} s`;
+}

@@ -1,0 +1,120 @@
+import { pollUntil } from "../../base/clock.ts";
+import type { Address, Snapshot } from "../../cluster/snapshot.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
+import type { ClusterNode, RedisNode } from "../../config/topology.ts";
+import { withNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  assertNoErrorReply,
+  buildDemotionCommands,
+  PendingDemotion,
+} from "../../engine/actions/promotion/pending-demotion.ts";
+
+/**
+ * How long a process may take to exit without making progress, in ms. `SHUTDOWN` waits up to
+ * `shutdown-timeout` (10 s) for replicas and then saves.
+ */
+const EXIT_TIMEOUT_MS = 60_000;
+
+/**
+ * Waits for a node's process to exit, then starts it using safe start. Does nothing if the runtime restarts
+ * nodes itself.
+ */
+export async function restartAfterExit(ctx: Context, node: ClusterNode): Promise<void> {
+  if (ctx.runtime.autoRestarts === "always") return;
+  const hasExited = async () =>
+    (await ctx.runtime.inspect()).some((status) => status.node === node.id && status.pid === null);
+  const progress = async () => (await ctx.runtime.getProgress(node.id))?.done;
+  const options = { timeoutMs: EXIT_TIMEOUT_MS, intervalMs: 20, clock: ctx.clock, progress };
+  if ((await pollUntil(hasExited, options)) === null) {
+    throw new VedetteError(
+      `bringing ${node.id} back: its process has not ended after ${EXIT_TIMEOUT_MS / 1000} s`,
+      {
+        next: `vedette stop ${node.id} --force, then vedette start ${node.id}`,
+      },
+    );
+  }
+  await ctx.runtime.start(node.id);
+}
+
+/**
+ * Resumes a frozen master. If the Sentinels have chosen another master, a demotion command is queued first.
+ * Sentinel alone would take four hello periods (8 s) to demote it, and writes in that time would be lost.
+ *
+ * For the same reason, the master stays frozen while the Sentinels consider it down but have not yet chosen
+ * another. If it resumes too late to prevent a failover, this function waits for that failover and then
+ * demotes it.
+ */
+export async function resumeFrozenMaster(ctx: Context, oldMaster: RedisNode): Promise<void> {
+  const currentMaster = await waitForMasterDecision(ctx, oldMaster);
+  const demotion = new PendingDemotion(ctx, oldMaster);
+  try {
+    if (currentMaster !== null && currentMaster.node !== oldMaster.id)
+      await queueDemotion(demotion, currentMaster);
+    await ctx.runtime.injectFault(oldMaster.id, "continue");
+    await demoteIfReplaced(ctx, oldMaster);
+  } finally {
+    demotion.close();
+  }
+}
+
+/**
+ * Queues a demotion command on the frozen master. Errors are ignored, because `demoteIfReplaced` demotes the
+ * master again.
+ */
+async function queueDemotion(demotion: PendingDemotion, master: Address): Promise<void> {
+  const queued = await demotion.demote(master).catch(() => null);
+  queued?.applied.catch(() => {});
+}
+
+/**
+ * Makes the old master a replica if the Sentinels have chosen another master. Reports a failure instead of
+ * throwing.
+ */
+export async function demoteIfReplaced(ctx: Context, oldMaster: RedisNode): Promise<void> {
+  const currentMaster = await waitForMasterDecision(ctx, oldMaster);
+  if (currentMaster === null || currentMaster.node === oldMaster.id) return;
+  try {
+    assertNoErrorReply(
+      await withNode(ctx, oldMaster, (redis) => redis.callPipelined(buildDemotionCommands(currentMaster))),
+    );
+  } catch (error) {
+    ctx.report(
+      `${oldMaster.id} could not be told that ${currentMaster.node} is master now; Sentinel will do it: ${describeError(error)}`,
+    );
+  }
+}
+
+/**
+ * Waits until the Sentinels either report a new master or agree that the old one is healthy, and returns
+ * their master. Returns null on timeout.
+ */
+async function waitForMasterDecision(ctx: Context, oldMaster: RedisNode): Promise<Snapshot["master"]> {
+  const readDecision = async () => {
+    const snapshot = await observeCluster(ctx);
+    const moved = snapshot.master !== null && snapshot.master.node !== oldMaster.id;
+    return moved || isMasterUndisputed(snapshot) ? snapshot.master : null;
+  };
+  const { downAfterMs, failoverTimeoutMs } = ctx.topology.sentinel;
+  return pollUntil(readDecision, {
+    timeoutMs: downAfterMs + 3 * failoverTimeoutMs,
+    intervalMs: 20,
+    clock: ctx.clock,
+  });
+}
+
+/**
+ * Returns true if all reachable Sentinels report the same master, and none considers it down or is failing it
+ * over.
+ */
+export function isMasterUndisputed({ master, sentinels }: Snapshot): boolean {
+  const reachable = sentinels.filter((sentinel) => sentinel.up);
+  const failureFlags = ["s_down", "o_down", "failover_in_progress"];
+  return (
+    master !== null &&
+    reachable.every(
+      (sentinel) =>
+        sentinel.masterNode === master.node && !sentinel.flags.some((flag) => failureFlags.includes(flag)),
+    )
+  );
+}

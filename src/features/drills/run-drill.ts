@@ -1,0 +1,324 @@
+import { pollLastValue, pollUntil } from "../../base/clock.ts";
+import { describePause } from "../../cluster/failover-pause.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError, createRefusalError } from "../../base/errors.ts";
+import {
+  assertOperationAllowed,
+  withoutOwnOperation,
+  requireSnapshotMaster,
+} from "../../engine/preconditions.ts";
+import { withLease, withNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { endExpiredPause } from "../../engine/actions/pause-timing.ts";
+import { isProxyRoutingToMaster } from "../../engine/proxy-probe.ts";
+import {
+  toRoleTimelineRecord,
+  findLongestWriteGap,
+  countUnexplainedLostWrites,
+  listPromotedNodes,
+  findSplitBrainWrites,
+  countByReason,
+  computeThroughput,
+} from "./drill-metrics.ts";
+import type {
+  DrillEvent,
+  DrillRun,
+  NodeAudit,
+  DrillReadMetrics,
+  DrillClientRouting,
+  DrillWriteMetrics,
+  DrillCheck,
+} from "./drill-results.ts";
+import type { DrillScenario } from "./drill-scenario.ts";
+import type { DrillObserver } from "./drill-observer.ts";
+import { executeDrill, type DrillExecution } from "./execute-drill.ts";
+import { requireHealthyCluster } from "./drill-step-runner.ts";
+import { hasPassedDrillChecks, evaluateDrillChecks } from "./drill-checks.ts";
+import { getMaxPersistenceDelayMs } from "./drill-workload.ts";
+import { formatLostWriteAmount } from "../../cluster/checks/lost-writes-checks.ts";
+import { readLostWrites } from "../../state/lost-writes-store.ts";
+import { NO_DATA_ACCESS } from "../../runtimes/node-data.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { collectLostWrites, hasUncollectedWrites } from "../lost-writes/collect-lost-writes.ts";
+
+export interface DrillRunRequest {
+  scenario: DrillScenario;
+  /** The zero-based index of the run. Successive runs target different nodes. */
+  run: number;
+  /** The number of replicas that must confirm a write before it counts as acknowledged; 0 for none. */
+  requiredReplicas: number;
+  /** How the clients find the master; defaults to `sentinels`. */
+  through?: DrillClientRouting;
+}
+
+/**
+ * How long to wait for a healthy cluster, in ms, in addition to two Sentinel `INFO` periods. The Sentinels'
+ * view can lag by that much without any fault.
+ */
+const HEALTH_TIMEOUT_MS = 5_000;
+/**
+ * How long to wait for the proxy to route to the master of a cluster that has just recovered, in ms. The
+ * proxy checks twice per second.
+ */
+const PROXY_TIMEOUT_MS = 10_000;
+const BUCKET_MS = 100;
+/** How long replicas may take to catch up before they are compared with the master, in ms. */
+const CATCH_UP_TIMEOUT_MS = 10_000;
+
+/**
+ * Runs one drill: checks the cluster's health, starts clients, injects the fault, waits for recovery, audits
+ * every node and evaluates the result.
+ *
+ * Every fault is reverted before this function returns or throws, even if `signal` aborts.
+ * @param onEvent receives the timeline events as they happen
+ * @throws VedetteError if a precondition fails (the cluster is unchanged) or the drill is interrupted
+ */
+export async function runDrill(
+  ctx: Context,
+  { scenario, run, requiredReplicas, through = "sentinels" }: DrillRunRequest,
+  onEvent: (event: DrillEvent) => void,
+  signal: AbortSignal,
+): Promise<DrillRun> {
+  const action = `drill ${scenario.id} on ${ctx.topology.name}`;
+  return withLease(
+    ctx,
+    `drill ${scenario.id}`,
+    // The supervisor must not interfere with a switchover, just as outside a drill.
+    scenario.id === "switchover" ? "move-master" : "practise",
+    async (lease) => {
+      await endExpiredPause(ctx, `vedette drill ${scenario.id}`);
+      const timeoutMs = 2 * ctx.topology.sentinel.periods.info + HEALTH_TIMEOUT_MS;
+      const before = withoutOwnOperation(await requireHealthyCluster(ctx, action, timeoutMs));
+      assertNotPaused(before, action);
+      if (through === "proxy") await assertProxyReachesMaster(ctx, action);
+      if (scenario.requirements.includes("candidate"))
+        assertOperationAllowed(ctx, before, { operation: "testFailover" }, action);
+      const master = requireSnapshotMaster(ctx, before, action);
+      const observerOptions = { keyNamespace: "drill", isDetailed: true, requiredReplicas, through };
+      const { steps, alert } = scenario;
+      const spec = { steps, alert, before, master, action, run, lease, observerOptions };
+      return executeDrill(ctx, spec, onEvent, signal, (execution) =>
+        buildDrillRun(ctx, scenario, execution, signal),
+      );
+    },
+    signal,
+  );
+}
+
+function assertNotPaused({ pause, observedAt }: Snapshot, action: string): void {
+  if (pause === null) return;
+  throw createRefusalError(`${action}: ${describePause(pause, observedAt)}`, "vedette resume");
+}
+
+async function assertProxyReachesMaster(ctx: Context, action: string): Promise<void> {
+  const reachesMaster = () => isProxyRoutingToMaster(ctx);
+  if (await pollUntil(reachesMaster, { timeoutMs: PROXY_TIMEOUT_MS, intervalMs: 100, clock: ctx.clock }))
+    return;
+  throw createRefusalError(
+    `${action}: the proxy does not lead to the master`,
+    "vedette ps, then vedette logs redis-proxy",
+  );
+}
+
+/** Computes the metrics of a finished drill and evaluates its checks. */
+async function buildDrillRun(
+  ctx: Context,
+  scenario: DrillScenario,
+  execution: DrillExecution,
+  signal: AbortSignal,
+): Promise<DrillRun> {
+  const { spec, observer, startedAt, monotonicStart, monotonicEnd, completed } = execution;
+  const { before, master, action } = spec;
+  const { lostAt, ...audited } = await auditNodes(ctx, execution);
+  const evidence = { ...audited, alert: (await execution.alert?.waitForResult(observer, signal)) ?? null };
+  const checks = [
+    ...evaluateDrillChecks(scenario, ctx.topology.slo, { ...evidence, completed }),
+    ...(await checkDroppedClientWrites(
+      ctx,
+      audited.promoted.length > 0 ? master.id : null,
+      action,
+      startedAt,
+    )),
+  ];
+  return {
+    scenario: scenario.id,
+    ok: hasPassedDrillChecks(checks),
+    startedAt,
+    durationMs: Math.round(monotonicEnd - monotonicStart),
+    before: { master: master.id, epoch: before.epoch },
+    ...evidence,
+    checks,
+    caveat: [scenario.caveat, observer.workload.caveat].filter(Boolean).join(" ") || null,
+    ...buildTimeline(observer, monotonicStart, monotonicEnd, lostAt),
+  };
+}
+
+/** Compares every node with the acknowledged writes and computes the metrics. */
+async function auditNodes(
+  ctx: Context,
+  { spec, observer, faultAt, backedUpAt, missing, timings }: DrillExecution,
+) {
+  const { master: oldMaster } = spec;
+  const { workload } = observer;
+  const finalSnapshot = await observeAfterCatchUp(ctx, workload.roleKey);
+  const master = finalSnapshot.master?.node ?? null;
+  const acknowledged = workload.listAcknowledgedWrites().map((write) => write.at);
+  const onMaster = master === null ? null : await workload.auditNode(master);
+  const nodes = await Promise.all(
+    finalSnapshot.nodes.map(async ({ node, role, link }): Promise<NodeAudit> => {
+      const count = node === master ? onMaster : await workload.auditNode(node);
+      return { node, role, link, missing: count?.missing.length ?? null };
+    }),
+  );
+  const safeAt = backedUpAt ?? observer.firstFaultAt - getMaxPersistenceDelayMs(ctx.topology);
+  const gap = findLongestWriteGap(acknowledged, observer.firstFaultAt);
+  const failed = workload.listFailedWrites().filter((write) => write.at >= observer.firstFaultAt);
+  const writes: DrillWriteMetrics = {
+    writers: workload.writerCount,
+    acknowledged: acknowledged.length,
+    failed: countByReason(failed.map((write) => write.reason)),
+    confirmedBy: workload.requiredReplicas,
+    lost: onMaster?.missing.length ?? null,
+    lostOnDisk: onMaster?.missing.filter((write) => write.at < safeAt).length ?? null,
+    lostReplicated: onMaster && countUnexplainedLostWrites(onMaster.missing, oldMaster, faultAt),
+    duplicated: onMaster?.duplicates ?? null,
+    gapMs: gap?.ms ?? null,
+    gapFromMs: gap === null ? null : observer.toTimelineMs(gap.from),
+  };
+  const lostWriteIds = new Set(onMaster?.missing.map((write) => `${write.key} ${write.number}`));
+  return {
+    lostAt: onMaster?.missing.map((write) => write.at) ?? [],
+    after: { master, epoch: finalSnapshot.epoch },
+    promoted: listPromotedNodes(observer.switches, oldMaster.id, master),
+    promotedDuringFault: listPromotedNodes(
+      observer.switches.filter(({ at }) => at < observer.healedAt),
+      oldMaster.id,
+      null,
+    ),
+    timings,
+    writes,
+    reads: computeReadMetrics(observer, lostWriteIds),
+    secondMaster: findSplitBrainWrites(observer.accepted, observer.switches),
+    nodes,
+    missing,
+  };
+}
+
+/**
+ * Computes the read metrics. Excludes reads of lost writes, which never appear and so do not measure replica
+ * staleness.
+ */
+function computeReadMetrics({ workload }: DrillObserver, lost: ReadonlySet<string>): DrillReadMetrics {
+  const { collectReads, unanswered } = workload.collectReads();
+  const counted = collectReads.filter(({ key, number }) => !lost.has(`${key} ${number}`));
+  return {
+    reads: counted.length,
+    stale: counted.filter((read) => read.staleMs > 0).length,
+    maxStaleMs: counted.reduce((max, read) => Math.max(max, read.staleMs), 0),
+    unanswered,
+  };
+}
+
+function buildTimeline(
+  observer: DrillObserver,
+  from: number,
+  to: number,
+  lost: readonly number[],
+): Pick<DrillRun, "events" | "throughput" | "roleTimelines"> {
+  const { firstFaultAt, workload, timelines: roleTimelines } = observer;
+  const acknowledged = workload.listAcknowledgedWrites().map((write) => write.at);
+  const failed = workload.listFailedWrites().map((write) => write.at);
+  return {
+    events: observer.events
+      .filter(({ at }) => at >= firstFaultAt)
+      .toSorted((a, b) => a.at - b.at)
+      .map(({ at, event }) => ({ ms: observer.toTimelineMs(at), ...event })),
+    throughput: computeThroughput(
+      { acknowledged, lost, failed: failed.filter((at) => at >= firstFaultAt) },
+      // Align a bucket boundary with the fault, so that no bucket mixes writes from before and after it.
+      {
+        from: firstFaultAt - BUCKET_MS * Math.floor((firstFaultAt - from) / BUCKET_MS),
+        to,
+        zeroAt: firstFaultAt,
+      },
+      BUCKET_MS,
+    ),
+    roleTimelines: roleTimelines.map((roleTimeline) =>
+      toRoleTimelineRecord(roleTimeline.node, roleTimeline.periods, { to, zeroAt: firstFaultAt }),
+    ),
+  };
+}
+
+/** Waits for the replicas to catch up with the master, then returns a snapshot of the cluster. */
+async function observeAfterCatchUp(ctx: Context, key: string): Promise<Snapshot> {
+  const snapshot = await observeCluster(ctx);
+  const id = snapshot.master?.node ?? null;
+  if (id === null) return snapshot;
+  const replicas = snapshot.nodes.filter((node) => node.role === "replica" && node.state === "up").length;
+  try {
+    await withNode(ctx, id, async (redis) => {
+      await redis.call("SET", key, "audit", "EX", 60);
+      await redis.callWithTimeout(2 * CATCH_UP_TIMEOUT_MS, "WAIT", replicas, CATCH_UP_TIMEOUT_MS);
+    });
+  } catch {
+    // Ignore the error: the audit reports which node lacks which writes.
+  }
+  return observeCluster(ctx);
+}
+
+/**
+ * How long to wait for lost writes to be collected, in ms. This exceeds the supervisor's search for the
+ * divergence point (`isDivergenceSearchPending`). The supervisor may also be collecting, and the two must
+ * take turns.
+ */
+const COLLECT_TIMEOUT_MS = 20_000;
+
+/**
+ * Returns informational checks for the writes of other clients that the drill's failover dropped and that
+ * were saved. Returns none if there are no such writes.
+ *
+ * @param oldMaster the master that was replaced; null if there was no failover
+ */
+export async function checkDroppedClientWrites(
+  ctx: Context,
+  oldMaster: NodeId | null,
+  action: string,
+  since: number,
+): Promise<DrillCheck[]> {
+  if (ctx.runtime.data === NO_DATA_ACCESS) return [];
+  const collect = async () => {
+    await collectLostWrites(ctx, action);
+    // Collection skips a node that it could not observe, and a node whose divergence point is not yet known.
+    return oldMaster !== null && (await hasUncollectedWrites(ctx, oldMaster))
+      ? `the files of ${oldMaster} are not read yet`
+      : null;
+  };
+  const pendingReason = await pollLastValue(
+    () => collect().catch(describeError),
+    (last) => last === null,
+    { timeoutMs: COLLECT_TIMEOUT_MS, intervalMs: 200, clock: ctx.clock },
+  );
+  const checks = (await readLostWrites(ctx.runtime.store))
+    .filter(({ at }) => at >= since)
+    .map(({ id, node, ...lost }) =>
+      createDroppedCheck(
+        `${formatLostWriteAmount(lost)} of ${node}`,
+        `vedette lost-writes ${id} shows them, and --apply puts them back`,
+      ),
+    );
+  if (pendingReason === null || oldMaster === null) return checks;
+  return [
+    ...checks,
+    createDroppedCheck(`not known: ${pendingReason}`, "vedette lost-writes tells once they are read"),
+  ];
+}
+
+function createDroppedCheck(measured: string, expected: string): DrillCheck {
+  return {
+    id: "dropped",
+    description: "writes of others that the failover dropped",
+    expected,
+    measured,
+    ok: null,
+  };
+}

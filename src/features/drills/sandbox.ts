@@ -1,0 +1,92 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { systemClock } from "../../base/clock.ts";
+import { createContext, type Context } from "../../engine/context.ts";
+import { bringClusterUp } from "../lifecycle/up.ts";
+import { findAuxServiceBinary } from "../../runtimes/local/aux-service-binaries.ts";
+import { reservePorts, type PortBlock } from "../../runtimes/local/port-reservation.ts";
+import { LocalRuntime } from "../../runtimes/local/local-runtime.ts";
+import { ensureSecrets, readSecrets } from "../../runtimes/host/cluster-secrets.ts";
+import { mountSmallDisk, TemporaryCluster } from "../../runtimes/local/temporary-cluster.ts";
+import { loadTopology } from "../../config/load-topology.ts";
+import type { Topology } from "../../config/topology.ts";
+import { countSandboxPorts, renderSandboxConfig } from "../../config/sandbox-config.ts";
+
+/** The size of each node's file system in the disk-full drill, in MB. */
+const SMALL_DISK_MB = 64;
+
+export interface DrillSandbox {
+  ctx: Context;
+  /** True if each node's data is on its own small file system. */
+  smallDisk: boolean;
+  /** Stops all processes and deletes the sandbox. */
+  destroy(): Promise<void>;
+}
+
+/**
+ * Starts a temporary copy of a cluster: the same topology on free ports, in a temporary directory, with a
+ * supervisor. The copy is destroyed when this process exits for any reason, even if `DrillSandbox.destroy`
+ * was not called.
+ */
+export async function startDrillSandbox(
+  topology: Topology,
+  options: { smallDisk: boolean },
+  report: (line: string) => void,
+): Promise<DrillSandbox> {
+  if (topology.runtime !== "local") report("the copy runs as processes of this machine, not in containers");
+  const dir = mkdtempSync(join(tmpdir(), "vedette-sandbox-"));
+  let ports: PortBlock | null = null;
+  let tempCluster: TemporaryCluster | null = null;
+  try {
+    const monitored = canMonitor(topology, report);
+    ports = await reservePorts(countSandboxPorts(topology, monitored), systemClock.now());
+    const ctx = await createSandboxContext(topology, dir, { firstPort: ports.first, monitored }, report);
+    tempCluster = await TemporaryCluster.createWithReaper(dir, ports, ctx.runtime);
+    const smallDisk = options.smallDisk && ctx.topology.redis.nodes.every(tryMountSmallDisk);
+    await bringClusterUp(ctx, { force: null, steward: true });
+    const created = tempCluster;
+    return { ctx, smallDisk, destroy: () => created.destroy() };
+  } catch (error) {
+    if (tempCluster === null) {
+      ports?.release();
+      rmSync(dir, { recursive: true, force: true });
+    } else await tempCluster.destroy();
+    throw error;
+  }
+}
+
+/**
+ * Returns true if the sandbox can run exporters and Prometheus. Without them the drills still run, but cannot
+ * report which alerts fire.
+ */
+function canMonitor({ monitoring }: Topology, report: (line: string) => void): boolean {
+  if (monitoring?.prometheus == null) return false;
+  for (const kind of ["exporter", "prometheus"] as const) {
+    const binary = findAuxServiceBinary(kind, process.env);
+    if (!("missing" in binary)) continue;
+    report(`alerts are not practised: ${binary.missing}`);
+    return false;
+  }
+  return true;
+}
+
+async function createSandboxContext(
+  topology: Topology,
+  dir: string,
+  { firstPort, monitored }: { firstPort: number; monitored: boolean },
+  report: (line: string) => void,
+) {
+  const file = join(dir, "vedette.yaml");
+  const text = topology.file === null ? "" : readFileSync(topology.file, "utf8");
+  writeFileSync(file, renderSandboxConfig(text, topology, firstPort, monitored), { mode: 0o600 });
+  const copy = loadTopology(file, dir).topology;
+  await ensureSecrets(copy, Date.now());
+  const secrets = readSecrets(copy);
+  const runtime = new LocalRuntime(copy, secrets);
+  return { ...createContext(copy, runtime, secrets, report), runtime };
+}
+
+function tryMountSmallDisk({ dataDir }: { dataDir: string }): boolean {
+  return mountSmallDisk(dataDir, SMALL_DISK_MB);
+}

@@ -1,0 +1,52 @@
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { Context } from "../../../engine/context.ts";
+import { SentinelSubscription, type ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import type { MasterDecision } from "../stale-masters.ts";
+import { SplitBrainGuard, type SplitBrainGuardEvents } from "../split-brain-guard.ts";
+import { FailoverPropagator, type FailoverPropagatorEvents } from "./failover-propagator.ts";
+
+export interface FailoverListenerEvents extends FailoverPropagatorEvents, SplitBrainGuardEvents {
+  /** Called when a Sentinel announces a new master (`+switch-master`). */
+  onMasterAnnounced(): void;
+}
+
+/**
+ * Subscribes to the Sentinels' events and propagates their failover decisions to the other Sentinels, the
+ * replicas and the old master.
+ */
+export class FailoverListener {
+  private readonly subscriptions: readonly SentinelSubscription[];
+  private readonly guard: SplitBrainGuard;
+
+  constructor(ctx: Context, recorded: MasterDecision | null, events: FailoverListenerEvents) {
+    this.guard = new SplitBrainGuard(ctx, recorded, events);
+    const propagator = new FailoverPropagator(ctx, {
+      ...events,
+      onPropagating: (to, epoch) => {
+        this.guard.enforceDecision({ master: to, epoch }, null);
+        events.onPropagating(to, epoch);
+      },
+    });
+    const onEvent = (received: ReceivedSentinelEvent) => {
+      if (received.event.kind === "switch-master") {
+        void this.guard.onMasterAnnounced();
+        events.onMasterAnnounced();
+      }
+      if (ctx.topology.failover.propagate) propagator.onEvent(received);
+    };
+    this.subscriptions = ctx.topology.sentinel.nodes.map(
+      (node) =>
+        new SentinelSubscription(ctx, node, { onEvent, onLost: () => propagator.resetProgress(node.id) }),
+    );
+  }
+
+  onSnapshot(snapshot: Snapshot): void {
+    for (const subscription of this.subscriptions) subscription.updateFromSnapshot(snapshot);
+    this.guard.onSnapshot(snapshot);
+  }
+
+  close(): void {
+    for (const subscription of this.subscriptions) subscription.close();
+    this.guard.close();
+  }
+}

@@ -1,0 +1,243 @@
+import { getActiveOperation } from "../../../cluster/cluster-view.ts";
+import { getActivePause, describePause } from "../../../cluster/failover-pause.ts";
+import { pollUntil } from "../../../base/clock.ts";
+import type { OperationStatus, Snapshot } from "../../../cluster/snapshot.ts";
+import { describeError } from "../../../base/errors.ts";
+import { requireNode, withNode, type Context } from "../../../engine/context.ts";
+import {
+  RolePoller,
+  FAILOVER_COMMAND_TIMEOUT_MS,
+  propagateFailover,
+} from "../../../engine/actions/promotion/propagate-failover.ts";
+import type { ReceivedSentinelEvent } from "../../history/sentinel-subscription.ts";
+import { parseSentinelMaster, parseSentinelPeriods } from "../../../redis/sentinel-replies.ts";
+import { findNodeByAddress, type NodeId, type SentinelNode } from "../../../config/topology.ts";
+import {
+  getDecidedFailover,
+  applySentinelEvent,
+  INITIAL_SENTINEL_PROGRESS,
+  type DecidedFailover,
+  type SentinelProgress,
+} from "./election-progress.ts";
+import {
+  hasEnoughSentinelReplies,
+  decidePropagation,
+  PROMOTION_TIMEOUT_MS,
+  type SentinelFailoverReply,
+} from "./propagation-decision.ts";
+import { PAUSE_RECORD } from "../../../state/state-records.ts";
+
+/**
+ * A failover that no Vedette operation requested and that the supervisor propagated. Durations are in ms
+ * since the leader selected the replica.
+ */
+export interface PropagatedFailover {
+  leader: NodeId;
+  from: NodeId | null;
+  to: NodeId;
+  epoch: number;
+  durationsMs: { promoted: number; propagated: number };
+}
+
+export interface FailoverPropagatorEvents {
+  getLastSnapshot(): Snapshot | null;
+  /** Returns true while a failover that the supervisor itself requested is in progress. */
+  isRequestingFailover(): boolean;
+  /** Selects the failovers to propagate. If omitted, all are considered. */
+  shouldPropagate?(decided: DecidedFailover): boolean;
+  /** Called right before propagation. From then on, an observation may show the new master. */
+  onPropagating(to: NodeId, epoch: number): void;
+  onPropagated(result: PropagatedFailover): void;
+}
+
+/**
+ * Follows each Sentinel's events and, once an elected leader's replica is promoted, propagates the decision
+ * to the other Sentinels and replicas. The leader would notice the promotion only at its next INFO poll, up
+ * to 1 s later.
+ */
+export class FailoverPropagator {
+  private readonly progress = new Map<NodeId, SentinelProgress>();
+  /** The attempts already handled, keyed by leader and epoch. */
+  private readonly handled = new Set<string>();
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly events: FailoverPropagatorEvents,
+  ) {}
+
+  onEvent({ sentinel, event }: ReceivedSentinelEvent): void {
+    const progress = applySentinelEvent(
+      this.progress.get(sentinel) ?? INITIAL_SENTINEL_PROGRESS,
+      this.ctx.topology.name,
+      event,
+    );
+    this.progress.set(sentinel, progress);
+    const decided = getDecidedFailover(sentinel, progress);
+    if (decided === null || this.handled.has(getAttemptKey(decided))) return;
+    this.handled.add(getAttemptKey(decided));
+    if (this.events.shouldPropagate?.(decided) !== false) void this.propagate(decided);
+  }
+
+  resetProgress(sentinel: NodeId): void {
+    this.progress.delete(sentinel);
+  }
+
+  /**
+   * Propagates a failover, under the repair lease if no operation is active. Runs in the background, so it
+   * logs errors and never rejects.
+   */
+  private async propagate(decided: DecidedFailover): Promise<void> {
+    let skipReason: string | null = null;
+    try {
+      const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
+      const name = `spreading of failover ${decided.epoch}`;
+      const lease = operation === null ? await this.ctx.runtime.acquireLease(name, "repair") : null;
+      try {
+        skipReason = await this.tryPropagate(decided, operation);
+      } finally {
+        await lease?.release();
+      }
+    } catch (error) {
+      skipReason = describeError(error);
+    }
+    if (skipReason === null) return;
+    this.ctx.report(
+      `${decided.leader} leads failover ${decided.epoch}; telling others is left to it: ${skipReason}`,
+    );
+  }
+
+  private async findBlockedReason(operation: OperationStatus | null): Promise<string | null> {
+    if (operation !== null && operation.kind !== "practise") return `\`${operation.name}\` is at work`;
+    const now = this.ctx.clock.now();
+    const pause = getActivePause(await this.ctx.runtime.store.read(PAUSE_RECORD), now);
+    return pause === null ? null : describePause(pause, now);
+  }
+
+  /** Waits for the promotion and propagates it. Returns null on success, or else the reason for skipping. */
+  private async tryPropagate(
+    decided: DecidedFailover,
+    operation: OperationStatus | null,
+  ): Promise<string | null> {
+    const { ctx } = this;
+    // An operation propagates the failover that it requests, and so does the supervisor during a drill. A pod
+    // that a drill terminates does not.
+    const isOwnedByOperation =
+      operation !== null && (operation.kind !== "practise" || this.events.isRequestingFailover());
+    if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` has asked for it`;
+    const receivedAt = ctx.clock.monotonic();
+    const elapsedMs = () => Math.round(ctx.clock.monotonic() - receivedAt);
+    const [replies, promoted] = await Promise.all([
+      this.querySentinels(decided),
+      this.waitForPromotion(decided),
+    ]);
+    if (!promoted) return "it told of the promotion itself, or there was none";
+    const promotedMs = elapsedMs();
+    // `test-failover` and drills fail the master to test the cluster's response, which includes propagation.
+    const blockedReason = await this.findBlockedReason(operation);
+    const lastSnapshot = this.events.getLastSnapshot();
+    const decision = decidePropagation(ctx.topology, decided, {
+      blockedReason,
+      ageMs: elapsedMs(),
+      replies,
+      lastSnapshot,
+    });
+    if (decision.action === "skip") return decision.reason;
+    const leader = requireNode(ctx.topology, decided.leader);
+    const { id, promoted: to, others } = decision;
+    this.events.onPropagating(to.id, decided.epoch);
+    await propagateFailover(ctx, {
+      leader,
+      leaderRunId: id,
+      epoch: decided.epoch,
+      promoted: to,
+      otherReplicas: others,
+    });
+    const from = findNodeByAddress(ctx.topology, decided.from.host, decided.from.port)?.id ?? null;
+    const durationsMs = { promoted: promotedMs, propagated: elapsedMs() };
+    this.events.onPropagated({ leader: leader.id, from, to: to.id, epoch: decided.epoch, durationsMs });
+    return null;
+  }
+
+  /**
+   * Waits until the selected replica reports the master role. Returns false on timeout, or if the leader's
+   * attempt ends first.
+   */
+  private async waitForPromotion(decided: DecidedFailover): Promise<boolean> {
+    const { ctx } = this;
+    const node = findNodeByAddress(ctx.topology, decided.selectedReplica.host, decided.selectedReplica.port);
+    if (node?.kind !== "redis") return false;
+    const watch = new RolePoller(ctx, node);
+    const isAttemptCurrent = () => {
+      const current = getDecidedFailover(
+        decided.leader,
+        this.progress.get(decided.leader) ?? INITIAL_SENTINEL_PROGRESS,
+      );
+      return current !== null && getAttemptKey(current) === getAttemptKey(decided);
+    };
+    const controller = new AbortController();
+    try {
+      const isPromoted = async () => {
+        if (!isAttemptCurrent()) controller.abort();
+        return !controller.signal.aborted && (await watch.isMaster());
+      };
+      const options = {
+        timeoutMs: PROMOTION_TIMEOUT_MS,
+        intervalMs: 5,
+        clock: ctx.clock,
+        signal: controller.signal,
+      };
+      return (await pollUntil(isPromoted, options)) === true && isAttemptCurrent();
+    } finally {
+      watch.close();
+    }
+  }
+
+  /**
+   * Queries all Sentinels and resolves once the leader and a majority have replied. Later replies are
+   * appended to the returned array.
+   *
+   * A failed host takes a Sentinel down with the master, and waiting for that Sentinel would cost as much
+   * time as propagation saves.
+   */
+  private querySentinels({ leader }: DecidedFailover): Promise<SentinelFailoverReply[]> {
+    const { topology } = this.ctx;
+    const replies: SentinelFailoverReply[] = [];
+    return new Promise((resolve) => {
+      const queries = topology.sentinel.nodes.map(async (node) => {
+        replies.push(await this.querySentinel(node));
+        if (hasEnoughSentinelReplies(topology, replies) && replies.some((each) => each.node === leader))
+          resolve(replies);
+      });
+      void Promise.allSettled(queries).then(() => resolve(replies));
+    });
+  }
+
+  private async querySentinel(node: SentinelNode): Promise<SentinelFailoverReply> {
+    const { name } = this.ctx.topology;
+    const [id, entry, debug] = await withNode(
+      this.ctx,
+      node,
+      (redis) =>
+        redis.callPipelined([
+          ["SENTINEL", "MYID"],
+          ["SENTINEL", "MASTER", name],
+          ["SENTINEL", "DEBUG"],
+        ]),
+      FAILOVER_COMMAND_TIMEOUT_MS,
+    );
+    const master = parseSentinelMaster(entry);
+    return {
+      node: node.id,
+      id: String(id),
+      flags: master?.flags ?? [],
+      epoch: master?.configEpoch ?? null,
+      downAfterMs: master?.downAfterMs ?? null,
+      quorum: master?.quorum ?? null,
+      pingMs: parseSentinelPeriods(debug)?.ping ?? null,
+    };
+  }
+}
+
+function getAttemptKey({ leader, epoch }: DecidedFailover): string {
+  return `${leader} ${epoch}`;
+}

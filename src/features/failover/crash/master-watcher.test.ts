@@ -1,0 +1,31 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import type { NodeProcess } from "../../../cluster/snapshot.ts";
+import type { Context } from "../../../engine/context.ts";
+import { MasterWatcher } from "./master-watcher.ts";
+
+const masterProcesses = (pid: number | null) => [
+  { node: "redis-master", pid, state: pid === null ? "stopped" : "running" } as NodeProcess,
+];
+
+/**
+ * Creates a watcher that has observed a healthy master. Any reaction fails at its first store access with the
+ * error "reacting".
+ */
+function createWatcher(): MasterWatcher {
+  const { topology, snapshot } = buildDefaultCluster();
+  const store = { getOperation: () => Promise.reject(new Error("reacting")) };
+  const watch = new MasterWatcher({ topology, runtime: { store } } as unknown as Context);
+  watch.onSnapshot(snapshot, masterProcesses(7));
+  return watch;
+}
+
+it("does not react while the master's process is running", async () => {
+  expect(await createWatcher().handleMasterExit(masterProcesses(7), false)).toBeNull();
+});
+
+it("reacts only once to the exit of the master's process", async () => {
+  const watch = createWatcher();
+  await expect(watch.handleMasterExit(masterProcesses(null), false)).rejects.toThrow("reacting");
+  expect(await watch.handleMasterExit(masterProcesses(null), false)).toBeNull();
+});

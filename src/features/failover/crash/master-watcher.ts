@@ -1,0 +1,245 @@
+import { pollUntil } from "../../../base/clock.ts";
+import { getActiveOperation } from "../../../cluster/cluster-view.ts";
+import type { NodeProcess, Snapshot } from "../../../cluster/snapshot.ts";
+import { describeError } from "../../../base/errors.ts";
+import type { HistoryCandidate } from "../../../state/history-file.ts";
+import { listPromotionCandidates } from "../../history/promotion-choice.ts";
+import type { Context } from "../../../engine/context.ts";
+import { observeWithoutLogs } from "../../../engine/observe-cluster.ts";
+import { requestFailover, type PromotionResult } from "../../../engine/actions/promotion/request-failover.ts";
+import { refreshReplicaInfo } from "../../../engine/actions/promotion/refresh-replica-info.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import type { Lease } from "../../../state/cluster-store.ts";
+import type { NodeId } from "../../../config/topology.ts";
+import { decideFastFailover, type FastFailoverDecision, type MasterExit } from "./fast-failover-decision.ts";
+
+/**
+ * The result of reacting to a master's exit: the promotion, or the reason why the failover was left to
+ * Sentinel.
+ */
+export type MasterExitReaction =
+  | { from: NodeId; promotion: PromotionResult; candidates: HistoryCandidate[] }
+  /** `failoverRequested` is true if a failover was requested from a Sentinel and its outcome is unknown. */
+  | { from: NodeId; skipReason: string; failoverRequested: boolean };
+
+interface KnownMaster {
+  master: NodeId;
+  pid: number;
+  epoch: number | null;
+  snapshot: Snapshot;
+}
+
+/**
+ * How long to wait for a process to exit after its connections close, in ms. A large process takes time to
+ * free its memory.
+ */
+const PROCESS_EXIT_TIMEOUT_MS = 250;
+/**
+ * Duration of the old master's restart hold, in ms. Covers the slowest failover that Sentinel can still
+ * complete.
+ */
+const RESTART_HOLD_MS = 30_000;
+/**
+ * How long to wait for a Sentinel to become free, in ms. After a promotion, it reconfigures the replicas
+ * within a few ticks.
+ */
+const SENTINEL_READY_TIMEOUT_MS = 1_000;
+/**
+ * How long to wait for the Sentinels to agree on the new master, in ms. Without propagation, the leader
+ * informs its peers after its next poll, within 1 s.
+ */
+const AGREEMENT_TIMEOUT_MS = 5_000;
+
+/** Watches the master's process and reacts once when it exits, by forcing a failover if that is safe. */
+export class MasterWatcher {
+  /** True while a failover requested by this watcher is in progress. */
+  isRequestingFailover = false;
+  private knownMaster: KnownMaster | null = null;
+  private handledPid: number | null = null;
+
+  constructor(private readonly ctx: Context) {}
+
+  /** Records the current master and its PID from a snapshot. */
+  onSnapshot(snapshot: Snapshot, processes: readonly NodeProcess[]): void {
+    const status = snapshot.nodes.find((each) => each.node === snapshot.master?.node);
+    const pid = processes.find((each) => each.node === status?.node)?.pid ?? null;
+    if (status?.state === "up" && status.role === "master" && pid !== null) {
+      this.knownMaster = { master: status.node, pid, epoch: snapshot.epoch, snapshot };
+    }
+  }
+
+  /**
+   * Returns the replicas that could have replaced `from`, as last observed before `to` became master. Returns
+   * null unless `from` is the last observed master.
+   */
+  getCandidates(from: NodeId, to: NodeId, latest: Snapshot | null): HistoryCandidate[] | null {
+    if (this.knownMaster?.master !== from) return null;
+    const { snapshot } = this.knownMaster;
+    const latestPredatesPromotion = latest?.nodes.some((each) => each.node === to && each.role === "replica");
+    return listPromotionCandidates(
+      from,
+      snapshot,
+      latestPredatesPromotion === true && latest !== null ? latest : snapshot,
+    );
+  }
+
+  /**
+   * Returns the known master's process status if the process has exited, or was replaced by the runtime's
+   * automatic restart. Returns null otherwise, or if the exit was already handled.
+   */
+  findExitedMaster(processes: readonly NodeProcess[]): NodeProcess | null {
+    const process = processes.find((each) => each.node === this.knownMaster?.master);
+    if (process === undefined || this.handledPid === this.knownMaster?.pid) return null;
+    const replaced = this.ctx.runtime.autoRestarts && process.pid !== this.knownMaster?.pid;
+    return process.state === "stopped" || replaced ? process : null;
+  }
+
+  /**
+   * Waits briefly for the master's process to exit and returns all processes. A process closes its
+   * connections shortly before it exits.
+   */
+  async waitForMasterExit(): Promise<NodeProcess[]> {
+    const { runtime, clock } = this.ctx;
+    let processes = await runtime.inspect();
+    const hasExited = async () =>
+      this.findExitedMaster(processes) ?? void (processes = await runtime.inspect());
+    await pollUntil(hasExited, { timeoutMs: PROCESS_EXIT_TIMEOUT_MS, intervalMs: 2, clock });
+    return processes;
+  }
+
+  /** Reacts to the exit of the master's process. Returns null if there is no unhandled exit. */
+  async handleMasterExit(
+    processes: readonly NodeProcess[],
+    tilted: boolean,
+  ): Promise<MasterExitReaction | null> {
+    const process = this.findExitedMaster(processes);
+    const { knownMaster } = this;
+    if (process === null || knownMaster === null) return null;
+    this.handledPid = knownMaster.pid;
+    const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
+    const { runtime, topology } = this.ctx;
+    const holdEarly = runtime.autoRestarts && topology.failover.fast && operation === null;
+    // The runtime is already restarting the node, which would become master again before the decision is
+    // made.
+    if (holdEarly) await this.holdRestart(knownMaster.master);
+    const exit: MasterExit = {
+      master: knownMaster.master,
+      epoch: knownMaster.epoch,
+      desired: process.shouldRun,
+      // A drill kills the master to test the cluster's response, which includes fast failover.
+      operation: operation === null || operation.kind === "practise" ? null : operation.name,
+      tilted,
+    };
+    const reaction = await this.attemptFailover(exit, operation !== null);
+    if (holdEarly && "skipReason" in reaction && !reaction.failoverRequested)
+      await this.ctx.runtime.releaseHold(knownMaster.master);
+    if ("promotion" in reaction) this.recordNewMaster(reaction.promotion, processes, knownMaster.snapshot);
+    return reaction;
+  }
+
+  /**
+   * Records the promoted node as the known master immediately. It may exit before the next observation, which
+   * would not recognize that as a master's exit.
+   */
+  private recordNewMaster(
+    { promoted, epoch }: PromotionResult,
+    processes: readonly NodeProcess[],
+    snapshot: Snapshot,
+  ): void {
+    const pid = processes.find((each) => each.node === promoted)?.pid ?? null;
+    if (pid !== null) this.knownMaster = { master: promoted, pid, epoch, snapshot };
+  }
+
+  private async attemptFailover(exit: MasterExit, isLeaseHeld: boolean): Promise<MasterExitReaction> {
+    const { decision, snapshot } = await this.pollDecision(exit);
+    if (decision.action !== "ask")
+      return { from: exit.master, skipReason: decision.reason, failoverRequested: false };
+    const ready = await this.prepareSentinel(exit, decision.sentinel, snapshot);
+    if ("skipReason" in ready)
+      return { from: exit.master, skipReason: ready.skipReason, failoverRequested: false };
+    return this.forceFailover(exit.master, decision.sentinel, ready, isLeaseHeld);
+  }
+
+  private async pollDecision(
+    exit: MasterExit,
+  ): Promise<{ decision: FastFailoverDecision; snapshot: Snapshot }> {
+    const { clock, topology } = this.ctx;
+    const deadline = clock.monotonic() + SENTINEL_READY_TIMEOUT_MS;
+    for (;;) {
+      const snapshot = await observeWithoutLogs(this.ctx);
+      const decision = decideFastFailover(topology, exit, snapshot);
+      if (decision.action !== "wait" || clock.monotonic() > deadline) return { decision, snapshot };
+      await clock.sleep(20);
+    }
+  }
+
+  /**
+   * Refreshes the Sentinel's replica information so that it selects the best replica. If that took time,
+   * decides again, because the Sentinels may have started their own failover.
+   */
+  private async prepareSentinel(
+    exit: MasterExit,
+    sentinel: NodeId,
+    snapshot: Snapshot,
+  ): Promise<Snapshot | { skipReason: string }> {
+    const { topology } = this.ctx;
+    const refreshed = await refreshReplicaInfo(this.ctx, sentinel, snapshot);
+    if (refreshed === snapshot) return snapshot;
+    if (refreshed === null && topology.durability === "confirmed")
+      return { skipReason: "durability is confirmed, and the Sentinel does not know who has the most data" };
+    const later = await observeWithoutLogs(this.ctx);
+    const decision = decideFastFailover(topology, exit, later, sentinel);
+    return decision.action === "ask" ? later : { skipReason: decision.reason };
+  }
+
+  private async forceFailover(
+    from: NodeId,
+    sentinel: NodeId,
+    snapshot: Snapshot,
+    isLeaseHeld: boolean,
+  ): Promise<MasterExitReaction> {
+    const { runtime } = this.ctx;
+    let lease: Lease | null = null;
+    this.isRequestingFailover = true;
+    try {
+      lease = isLeaseHeld ? null : await runtime.acquireLease(`failover of ${from}`, "repair");
+      await this.holdRestart(from);
+      const promotion = await requestFailover(this.ctx, sentinel, snapshot);
+      await this.waitForAgreement(from);
+      await runtime.releaseHold(from);
+      return {
+        from,
+        promotion,
+        candidates: listPromotionCandidates(from, this.knownMaster?.snapshot ?? null, snapshot),
+      };
+    } catch (error) {
+      // An error reply means that no failover started. After any other error, one may be in progress, so keep
+      // the restart hold.
+      if (error instanceof RedisError && error.reply !== null) await runtime.releaseHold(from);
+      return { from, skipReason: describeError(error), failoverRequested: isLeaseHeld || lease !== null };
+    } finally {
+      this.isRequestingFailover = false;
+      await lease?.release();
+    }
+  }
+
+  private async holdRestart(node: NodeId): Promise<void> {
+    const { runtime, clock } = this.ctx;
+    await runtime.hold(node, clock.now() + RESTART_HOLD_MS, "the Sentinels were asked to fail it over");
+  }
+
+  /**
+   * Waits until a majority of the Sentinels reports another master. Until then, the old master could still
+   * restart as master.
+   */
+  private async waitForAgreement(from: NodeId): Promise<void> {
+    await pollUntil(
+      async () => ![null, undefined, from].includes((await observeWithoutLogs(this.ctx)).master?.node),
+      {
+        timeoutMs: AGREEMENT_TIMEOUT_MS,
+        intervalMs: 20,
+        clock: this.ctx.clock,
+      },
+    );
+  }
+}

@@ -1,0 +1,140 @@
+import { describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import type { DecidedFailover } from "./election-progress.ts";
+import {
+  decidePropagation,
+  type SentinelFailoverReply,
+  type PropagationInput,
+} from "./propagation-decision.ts";
+
+const built = buildDefaultCluster();
+const { topology } = built;
+
+const DECIDED: DecidedFailover = {
+  leader: "redis-sentinel-2",
+  forced: false,
+  epoch: 3,
+  from: built.getAddress("redis-master"),
+  selectedReplica: built.getAddress("redis-slave-2"),
+};
+
+function reply(index: 1 | 2 | 3, changes: Partial<SentinelFailoverReply> = {}): SentinelFailoverReply {
+  const flags = index === 2 ? ["master", "s_down", "o_down", "failover_in_progress"] : ["master", "s_down"];
+  return {
+    node: `redis-sentinel-${index}`,
+    id: `id${index}`,
+    flags,
+    epoch: 2,
+    downAfterMs: 1500,
+    quorum: 2,
+    pingMs: 1000,
+    ...changes,
+  };
+}
+
+function decide(
+  changes: Partial<PropagationInput> = {},
+  decided: Partial<DecidedFailover> = {},
+  propagate = true,
+) {
+  const facts: PropagationInput = {
+    blockedReason: null,
+    ageMs: 120,
+    replies: [reply(1), reply(2), reply(3)],
+    lastSnapshot: built.snapshot,
+    ...changes,
+  };
+  const { failover } = topology;
+  const decision = decidePropagation(
+    { ...topology, failover: { ...failover, propagate } },
+    { ...DECIDED, ...decided },
+    facts,
+  );
+  return decision.action === "skip" ? decision.reason : decision;
+}
+
+describe("propagating a failover that a Sentinel leads", () => {
+  it("uses the leader's ID and targets the replicas other than the promoted one", () => {
+    const decision = decide();
+    expect(decision).toMatchObject({ action: "spread", id: "id2", promoted: { id: "redis-slave-2" } });
+    expect(decision).toHaveProperty("others.length", 2);
+    expect(decision).toHaveProperty("others.0.id", "redis-slave-1");
+    expect(decision).toHaveProperty("others.1.id", "redis-slave-3");
+  });
+
+  it("skips replicas that were down, and the old master", () => {
+    const { topology: _, snapshot } = buildDefaultCluster();
+    const dead = snapshot.nodes.find((each) => each.node === "redis-slave-1");
+    Object.assign(dead ?? {}, { state: "down", role: null });
+    Object.assign(snapshot.nodes[0] ?? {}, { role: "replica" });
+    expect(decide({ lastSnapshot: snapshot })).toMatchObject({ others: [{ id: "redis-slave-3" }] });
+  });
+
+  it("propagates if one Sentinel is down, or if Redis 6.2 reports no ping period", () => {
+    expect(decide({ replies: [reply(2), reply(3)] })).toMatchObject({ action: "spread" });
+    expect(decide({ replies: [reply(2, { pingMs: null }), reply(3, { pingMs: null })] })).toMatchObject({
+      action: "spread",
+    });
+  });
+
+  it("propagates with short down-after and ping periods", () => {
+    const fast = { downAfterMs: 1000, pingMs: 250 };
+    expect(decide({ replies: [reply(1, fast), reply(2, fast), reply(3, fast)] })).toMatchObject({
+      action: "spread",
+    });
+  });
+
+  it.each<[string, string, Partial<PropagationInput>]>([
+    ["an operation is in progress", "`restore` is at work", { blockedReason: "`restore` is at work" }],
+    ["the supervisor was suspended", "we were frozen, or the promotion took too long", { ageMs: 3001 }],
+    ["fewer Sentinels than the quorum reply", "only 1 Sentinels answer", { replies: [reply(2)] }],
+    [
+      "the leader does not answer",
+      "redis-sentinel-2, which leads it, does not answer",
+      { replies: [reply(1), reply(3)] },
+    ],
+    [
+      "the failover has finished",
+      "redis-sentinel-2 leads no failover any more",
+      { replies: [reply(1), reply(2, { flags: ["master"] })] },
+    ],
+    [
+      "another Sentinel has a newer epoch",
+      "redis-sentinel-1 is at epoch 4 already",
+      { replies: [reply(1, { epoch: 4 }), reply(2)] },
+    ],
+    [
+      "another Sentinel already has this epoch",
+      "redis-sentinel-3 is at epoch 3 already",
+      { replies: [reply(2), reply(3, { epoch: 3 })] },
+    ],
+    [
+      "a Sentinel does not monitor this master",
+      "redis-sentinel-1 is at epoch unknown already",
+      { replies: [reply(1, { epoch: null }), reply(2)] },
+    ],
+    [
+      "a restarted Sentinel's down-after is too short",
+      "the down-after of redis-sentinel-3 is too short for its ping period",
+      { replies: [reply(2), reply(3, { downAfterMs: 1000 })] },
+    ],
+    [
+      "down-after is too short for the default ping period of Redis 6.2",
+      "the down-after of redis-sentinel-3 is too short for its ping period",
+      { replies: [reply(2), reply(3, { downAfterMs: 1000, pingMs: null })] },
+    ],
+    ["there is no snapshot yet", "the steward has not looked around yet", { lastSnapshot: null }],
+  ])("skips when %s", (_, reason, changes) => {
+    expect(decide(changes)).toBe(reason);
+  });
+
+  it("skips if the selected replica is not a managed Redis node, or if propagation is off", () => {
+    expect(decide({}, { selectedReplica: { host: "10.9.9.9", port: 1 } })).toBe(
+      "the chosen replica is no node of this cluster",
+    );
+    expect(decide({}, { selectedReplica: { host: "127.0.0.1", port: 26379 } })).toBe(
+      "the chosen replica is no node of this cluster",
+    );
+    expect(decide({}, {}, false)).toBe("spreadDecision is off");
+  });
+});

@@ -1,0 +1,134 @@
+import { getMinDownAfterMs } from "../../../config/settings/failover-profiles.ts";
+import { getRequiredFailoverVotes } from "../../../cluster/failover-readiness.ts";
+import { findNodeByAddress, type NodeId, type RedisNode, type Topology } from "../../../config/topology.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { DecidedFailover } from "./election-progress.ts";
+
+/** A Sentinel's reply while the selected replica is being promoted. */
+export interface SentinelFailoverReply {
+  node: NodeId;
+  /** The ID that the Sentinel votes with (`SENTINEL MYID`), which differs from the run ID in its INFO. */
+  id: string;
+  flags: readonly string[];
+  /** The `config-epoch` of the Sentinel's master entry. */
+  epoch: number | null;
+  downAfterMs: number | null;
+  quorum: number | null;
+  /**
+   * The ping period in ms. Null if the Sentinel cannot report it (Redis 6.2), in which case the default
+   * applies.
+   */
+  pingMs: number | null;
+}
+
+export interface PropagationInput {
+  /** The operation or pause that blocks propagation, as text for a message; null if there is none. */
+  blockedReason: string | null;
+  /** Time since the `+selected-slave` event was received, in ms. */
+  ageMs: number;
+  /** The replies of the Sentinels that responded. */
+  replies: readonly SentinelFailoverReply[];
+  /** The latest snapshot, which may predate the failover. */
+  lastSnapshot: Snapshot | null;
+}
+
+export type PropagationDecision =
+  | { action: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
+  | { action: "skip"; reason: string };
+
+/**
+ * Maximum time from replica selection to promotion, in ms. A promotion takes a few Sentinel ticks; any longer
+ * means that it failed or the supervisor was suspended.
+ */
+export const PROMOTION_TIMEOUT_MS = 3_000;
+
+/** The default `sentinel_ping_period`, in ms, for versions in which it cannot be changed. */
+const DEFAULT_PING_PERIOD_MS = 1000;
+
+/**
+ * Decides whether the supervisor propagates a Sentinel's failover decision to the other Sentinels and
+ * replicas. Skips in every doubtful case, and Sentinel then completes the failover at its own pace.
+ */
+export function decidePropagation(
+  topology: Topology,
+  decided: DecidedFailover,
+  facts: PropagationInput,
+): PropagationDecision {
+  const { replies, lastSnapshot } = facts;
+  const reason =
+    findSupervisorBlocker(topology, facts) ??
+    findSentinelBlocker(topology, decided, replies) ??
+    findUnsafeDownAfter(replies);
+  if (reason !== null) return { action: "skip", reason };
+  const id = replies.find((each) => each.node === decided.leader)?.id;
+  const promoted = findNodeByAddress(topology, decided.selectedReplica.host, decided.selectedReplica.port);
+  if (id === undefined || promoted?.kind !== "redis")
+    return { action: "skip", reason: "the chosen replica is no node of this cluster" };
+  if (lastSnapshot === null) return { action: "skip", reason: "the steward has not looked around yet" };
+  return {
+    action: "spread",
+    id,
+    promoted,
+    others: listReplicasToReconfigure(topology, decided, promoted, lastSnapshot),
+  };
+}
+
+function findSupervisorBlocker(
+  topology: Topology,
+  { blockedReason, ageMs }: PropagationInput,
+): string | null {
+  if (!topology.failover.propagate) return "spreadDecision is off";
+  if (blockedReason !== null) return blockedReason;
+  return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
+}
+
+/** Returns true if enough Sentinels replied to elect a leader. */
+export function hasEnoughSentinelReplies(
+  topology: Topology,
+  replies: readonly SentinelFailoverReply[],
+): boolean {
+  const answering = replies.map(({ quorum }) => ({ up: true, quorum }));
+  return replies.length >= getRequiredFailoverVotes(topology, answering);
+}
+
+function findSentinelBlocker(
+  topology: Topology,
+  decided: DecidedFailover,
+  replies: readonly SentinelFailoverReply[],
+): string | null {
+  if (!hasEnoughSentinelReplies(topology, replies)) return `only ${replies.length} Sentinels answer`;
+  const leader = replies.find((each) => each.node === decided.leader);
+  if (leader === undefined) return `${decided.leader}, which leads it, does not answer`;
+  if (!leader.flags.includes("failover_in_progress")) return `${decided.leader} leads no failover any more`;
+  const later = replies.find((each) => (each.epoch ?? Infinity) >= decided.epoch);
+  return later === undefined ? null : `${later.node} is at epoch ${later.epoch ?? "unknown"} already`;
+}
+
+/**
+ * Returns a reason to skip if a Sentinel's effective down-after is too short for its ping period (see
+ * `getMinDownAfterMs`). Such a Sentinel would mark the new master down if it learned about it early.
+ */
+function findUnsafeDownAfter(replies: readonly SentinelFailoverReply[]): string | null {
+  const tooShort = replies.find(
+    ({ downAfterMs, pingMs }) => (downAfterMs ?? 0) < getMinDownAfterMs(pingMs ?? DEFAULT_PING_PERIOD_MS),
+  );
+  return tooShort === undefined
+    ? null
+    : `the down-after of ${tooShort.node} is too short for its ping period`;
+}
+
+/** Lists the replicas that were up in the snapshot, except the old and the new master. */
+function listReplicasToReconfigure(
+  topology: Topology,
+  { from }: DecidedFailover,
+  promoted: RedisNode,
+  { nodes }: Snapshot,
+): RedisNode[] {
+  const oldMaster = findNodeByAddress(topology, from.host, from.port);
+  return topology.redis.nodes.filter(
+    ({ id }) =>
+      id !== promoted.id &&
+      id !== oldMaster?.id &&
+      nodes.some((status) => status.node === id && status.state === "up" && status.role === "replica"),
+  );
+}

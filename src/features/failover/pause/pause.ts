@@ -1,0 +1,176 @@
+import { randomUUID } from "node:crypto";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { isWindowActive } from "../../../base/time-window.ts";
+import type { NodeId } from "../../../config/topology.ts";
+import {
+  assertOperationAllowed,
+  assertManagedCluster,
+  withoutOwnOperation,
+} from "../../../engine/preconditions.ts";
+import { appendHistory, withLease, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import {
+  setDownAfter,
+  getPostPauseFailoverTimeoutMs,
+  endExpiredPause,
+} from "../../../engine/actions/pause-timing.ts";
+import { buildPauseRecord, planPause, planResume, type PauseRequest } from "./plan-pause.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
+import type { Step } from "../../../engine/steps.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { PAUSE_RECORD, type PauseRecord } from "../../../state/state-records.ts";
+
+export interface PausePlan {
+  record: PauseRecord;
+  steps: Step[];
+  /** The Sentinels that are not running. They receive the pause when they start. */
+  downSentinels: NodeId[];
+  /** The Sentinels whose `down-after-milliseconds` differed from the configured value before the pause. */
+  manualOverrides: { node: NodeId; ms: number }[];
+}
+
+/** The result of `pause`, as returned by every interface. Times are ISO 8601 in UTC. */
+export interface PauseResult {
+  pause: { by: string; reason: string; since: string; until: string };
+  /** The Sentinels' `down-after-milliseconds` during the pause. */
+  downAfterMs: number;
+  previousDownAfterMs: PauseRecord["previousDownAfterMs"];
+  /** The Sentinels that are not running. They receive the pause when they start. */
+  downSentinels: NodeId[];
+  /** The Sentinels whose `down-after-milliseconds` had been changed manually, with that value. */
+  manualOverrides: PausePlan["manualOverrides"];
+}
+
+export const pauseOperation: Operation<PauseRequest, { steps: Step[] }, PauseResult> = {
+  propose: async (ctx, request, isShown) => ({
+    plan: { steps: isShown ? (await preparePause(ctx, await observeCluster(ctx), request)).steps : [] },
+    question: null,
+  }),
+  run: async (ctx, request) => {
+    const { record, downSentinels, manualOverrides } = await pauseFailover(ctx, request);
+    const { by, reason, since, until, previousDownAfterMs } = record;
+    return {
+      pause: { by, reason, since: new Date(since).toISOString(), until: new Date(until).toISOString() },
+      downAfterMs: Math.max(ctx.topology.sentinel.downAfterMs, until - since),
+      previousDownAfterMs,
+      downSentinels,
+      manualOverrides,
+    };
+  },
+};
+
+interface ResumeRequest {
+  /** Resumes only if the pause has expired. */
+  expired: boolean;
+}
+
+/**
+ * Ends a failover pause. In the result, `paused` is true if there was a pause, and `problems` has one message for
+ * each setting that could not be restored yet.
+ */
+export const resumeOperation: Operation<
+  ResumeRequest,
+  { steps: Step[] },
+  { paused: boolean; problems: string[] }
+> = {
+  propose: async ({ runtime }, _, isShown) => ({
+    plan: { steps: isShown && (await runtime.store.read(PAUSE_RECORD)) !== null ? planResume() : [] },
+    question: null,
+  }),
+  run: async (ctx, { expired }) => {
+    const unrestored = await (expired ? resumeExpired(ctx) : resumeFailover(ctx));
+    return { paused: unrestored !== null, problems: unrestored ?? [] };
+  },
+};
+
+/** Suspends automatic failover and the supervisor's repairs for a limited time. Replaces any active pause. */
+export async function pauseFailover(ctx: Context, request: PauseRequest): Promise<PausePlan> {
+  return withLease(ctx, "pause", "change", async (lease) => {
+    await endExpiredPause(ctx, "vedette pause");
+    const previousPause = await ctx.runtime.store.read(PAUSE_RECORD);
+    const pausePlan = await preparePause(ctx, withoutOwnOperation(await observeCluster(ctx)), request);
+    try {
+      await runSteps(ctx, "pause", lease, pausePlan.steps);
+    } catch (error) {
+      await rollBackPause(ctx, previousPause, error);
+    }
+    await appendPauseToHistory(ctx, pausePlan.record);
+    return pausePlan;
+  });
+}
+
+/**
+ * Ends the failover pause.
+ * @returns one message for each setting that could not be restored yet, or null if there was no pause
+ */
+export async function resumeFailover(ctx: Context): Promise<string[] | null> {
+  return withLease(ctx, "resume", "change", async (lease) => {
+    if ((await ctx.runtime.store.read(PAUSE_RECORD)) === null) return null;
+    await assertManagedCluster(ctx, `resuming ${ctx.topology.name}`);
+    await runSteps(ctx, "resume", lease, planResume());
+    const remainingPause = await ctx.runtime.store.read(PAUSE_RECORD);
+    return remainingPause === null ? [] : endExpiredPause(ctx, "vedette resume");
+  });
+}
+
+/** Ends a pause that has expired; called by the pause timer. Returns null if there is no expired pause. */
+async function resumeExpired(ctx: Context): Promise<string[] | null> {
+  const record = await ctx.runtime.store.read(PAUSE_RECORD);
+  if (record === null || isWindowActive(record, ctx.clock.now())) return null;
+  return withLease(ctx, "resume", "change", () =>
+    endExpiredPause(ctx, "the pause's timer", getPostPauseFailoverTimeoutMs(ctx.topology)),
+  );
+}
+
+/**
+ * Returns the plan that `pauseFailover` would run now. Throws without changing anything if pausing is not
+ * allowed.
+ */
+async function preparePause(ctx: Context, snapshot: Snapshot, request: PauseRequest): Promise<PausePlan> {
+  const { topology, clock, runtime } = ctx;
+  assertOperationAllowed(ctx, snapshot, { operation: "pause" }, `pausing ${topology.name}`);
+  const previousPause = await runtime.store.read(PAUSE_RECORD);
+  const record = buildPauseRecord(snapshot, previousPause, request, clock.now(), randomUUID());
+  const manualOverrides = Object.entries(record.previousDownAfterMs).flatMap(([node, ms]) =>
+    ms === null || ms === topology.sentinel.downAfterMs ? [] : [{ node, ms }],
+  );
+  const downSentinels = snapshot.sentinels.filter((each) => !each.up).map((each) => each.node);
+  return { record, steps: planPause(topology, record), downSentinels, manualOverrides };
+}
+
+/**
+ * Restores the previous state after a failed pause, then throws. A pause that only some Sentinels apply is
+ * ineffective.
+ */
+async function rollBackPause(
+  ctx: Context,
+  previousPause: PauseRecord | null,
+  error: unknown,
+): Promise<never> {
+  if (previousPause === null) {
+    const record = await ctx.runtime.store.read(PAUSE_RECORD);
+    if (record !== null)
+      await ctx.runtime.store.write(PAUSE_RECORD, { ...record, until: ctx.clock.now(), endedEarly: true });
+    await endExpiredPause(ctx, "vedette pause");
+  } else {
+    await ctx.runtime.store.write(PAUSE_RECORD, previousPause);
+    await ctx.runtime.startPauseTimer();
+    await setDownAfter(ctx, previousPause.until - previousPause.since);
+  }
+  const state = previousPause === null ? "nothing is paused" : "the earlier pause stays";
+  throw new VedetteError(`${describeError(error)}; ${state}`, {
+    cause: error,
+    next: "vedette sentinel-status, then pause again",
+  });
+}
+
+async function appendPauseToHistory(ctx: Context, { by, reason, since, until }: PauseRecord): Promise<void> {
+  const action = since < ctx.clock.now() - 1000 ? "extended" : "asked for";
+  await appendHistory(ctx, {
+    kind: "pause",
+    cause: `${action} by ${by}${reason === "" ? "" : `: ${reason}`}`,
+    durationsMs: { length: until - since },
+    by: "vedette pause",
+  });
+}

@@ -1,0 +1,57 @@
+import { describe, expect, it } from "vitest";
+import { FIXTURE_NOW, buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { buildPauseRecord, planPause, planResume } from "./plan-pause.ts";
+
+const REQUEST = { durationMs: 1_800_000, reason: "new kernel", by: "ann" };
+const { topology, snapshot } = buildDefaultCluster();
+
+describe("failover pause", () => {
+  const first = buildPauseRecord(snapshot, null, REQUEST, FIXTURE_NOW, "one");
+
+  it("starts at the current time and records each Sentinel's previous down-after", () => {
+    expect(first).toEqual({
+      id: "one",
+      by: "ann",
+      reason: "new kernel",
+      since: FIXTURE_NOW,
+      until: FIXTURE_NOW + 1_800_000,
+      previousDownAfterMs: { "redis-sentinel-1": 5000, "redis-sentinel-2": 5000, "redis-sentinel-3": 5000 },
+    });
+  });
+
+  it("records the pause and starts its timer before changing any Sentinel", () => {
+    expect(planPause(topology, first)).toEqual([
+      { do: "note-pause", record: first },
+      { do: "time-pause" },
+      { do: "raise-down-after", ms: 1_800_000 },
+    ]);
+  });
+
+  it("keeps the start time and the previous values when extended", () => {
+    const pausedSnapshot = buildDefaultCluster().paused().snapshot;
+    const extended = buildPauseRecord(
+      pausedSnapshot,
+      first,
+      { ...REQUEST, by: "bob" },
+      FIXTURE_NOW + 600_000,
+      "two",
+    );
+    expect(extended).toMatchObject({
+      id: "two",
+      by: "bob",
+      since: FIXTURE_NOW,
+      until: FIXTURE_NOW + 2_400_000,
+    });
+    expect(extended.previousDownAfterMs).toEqual(first.previousDownAfterMs);
+    expect(planPause(topology, extended)).toContainEqual({ do: "raise-down-after", ms: 2_400_000 });
+  });
+
+  it("starts a new pause if the previous one has expired", () => {
+    const later = first.until + 1;
+    expect(buildPauseRecord(snapshot, first, REQUEST, later, "two").since).toBe(later);
+  });
+
+  it("marks the pause as expired before restoring the Sentinels", () => {
+    expect(planResume().map((step) => step.do)).toEqual(["cut-pause", "end-pause"]);
+  });
+});

@@ -1,0 +1,56 @@
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { PauseRecord } from "../../../state/state-records.ts";
+import { getEffectiveDownAfterMs } from "../../../render/redis/down-after.ts";
+import { isWindowActive } from "../../../base/time-window.ts";
+import type { Topology } from "../../../config/topology.ts";
+import type { Step } from "../../../engine/steps.ts";
+
+/** A user's request to pause automatic failover. */
+export interface PauseRequest {
+  /** Duration of the pause, counted from the time of the request. */
+  durationMs: number;
+  /** The reason that the user gave, or an empty string. */
+  reason: string;
+  by: string;
+}
+
+/**
+ * Builds the state record for a requested pause. An active pause is extended or shortened but keeps its start
+ * time, because the master may have been unreachable since then.
+ */
+export function buildPauseRecord(
+  snapshot: Snapshot,
+  existing: PauseRecord | null,
+  request: PauseRequest,
+  now: number,
+  id: string,
+): PauseRecord {
+  const { by, reason, durationMs } = request;
+  const activePause = existing !== null && isWindowActive(existing, now) ? existing : null;
+  const previous = Object.fromEntries(snapshot.sentinels.map((each) => [each.node, each.downAfterMs]));
+  return {
+    id,
+    by,
+    reason,
+    since: activePause?.since ?? now,
+    until: now + durationMs,
+    previousDownAfterMs: activePause?.previousDownAfterMs ?? previous,
+  };
+}
+
+/**
+ * Plans a failover pause. The pause is recorded before any Sentinel is changed, so that it can be reverted
+ * even if this process crashes.
+ */
+export function planPause(topology: Topology, record: PauseRecord): Step[] {
+  const ms = getEffectiveDownAfterMs(topology.sentinel.downAfterMs, record, record.since);
+  return [{ do: "note-pause", record }, { do: "time-pause" }, { do: "raise-down-after", ms }];
+}
+
+/**
+ * Plans the end of a failover pause. The pause is marked as expired first, so that an interrupted resume
+ * leaves an expired pause, which any other process will revert.
+ */
+export function planResume(): Step[] {
+  return [{ do: "cut-pause" }, { do: "end-pause" }];
+}

@@ -1,0 +1,146 @@
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { isWritableMaster } from "../../cluster/cluster-view.ts";
+import type { ReplicationPosition, ReplicationPositions, NodeRecords } from "../../runtimes/node-records.ts";
+import { getSentinelMajority, type NodeId, type Topology } from "../../config/topology.ts";
+
+/**
+ * Returns the recorded replication positions of all nodes, updated from a snapshot.
+ *
+ * Updates only a confirmed master and replicas whose link is up. A restarted node that has not synced reports
+ * offset 1 regardless of its data, and must not overwrite its earlier position.
+ */
+export function updatePositions(
+  previous: ReplicationPositions | null,
+  snapshot: Snapshot,
+  dataIds: Readonly<Record<NodeId, string | null>>,
+): ReplicationPositions {
+  const nodes: Record<NodeId, ReplicationPosition> = { ...previous?.nodes };
+  for (const status of snapshot.nodes) {
+    const position = getPosition(status, snapshot, dataIds[status.node] ?? null);
+    if (position !== null) nodes[status.node] = position;
+  }
+  const epoch = Math.max(previous?.epoch ?? 0, snapshot.epoch ?? 0);
+  return { at: snapshot.observedAt, epoch, master: snapshot.master?.node ?? previous?.master ?? null, nodes };
+}
+
+/**
+ * Returns true if the positions differ in more than their timestamps, so that an idle cluster causes no
+ * writes.
+ */
+export function havePositionsChanged(
+  previous: ReplicationPositions | null,
+  next: ReplicationPositions,
+): boolean {
+  return previous === null || serializeWithoutTimes(previous) !== serializeWithoutTimes(next);
+}
+
+function getPosition(
+  status: RedisStatus,
+  snapshot: Snapshot,
+  dataId: string | null,
+): ReplicationPosition | null {
+  const isMaster = isWritableMaster(status) && status.node === snapshot.master?.node;
+  const isReplica = status.role === "replica" && status.link === "up";
+  if (status.state !== "up" || !(isMaster || isReplica) || status.offset === null || status.replId === null)
+    return null;
+  const keys = Object.values(status.keys ?? {}).reduce((sum, count) => sum + count, 0);
+  const role = isMaster ? "master" : "replica";
+  const appended = isMaster ? status.persistence?.aofSize : null;
+  const { replId, offset } = status;
+  return {
+    at: snapshot.observedAt,
+    role,
+    replId,
+    offset,
+    keys,
+    dataId,
+    ...(appended && { aofSize: appended }),
+  };
+}
+
+function serializeWithoutTimes(positions: ReplicationPositions): string {
+  const nodes = Object.entries(positions.nodes).map(([id, position]) => [id, { ...position, at: 0 }]);
+  return JSON.stringify([positions.epoch, positions.master, nodes]);
+}
+
+/**
+ * Returns the replicas that may be promoted although they have not synced since their restart: those whose
+ * recorded positions show that no surviving node has newer data.
+ *
+ * A last resort, used only if `needsFreshestReplica` is true. Live offsets are useless here, because they all
+ * restart at 1.
+ */
+export function findFreshestReplicas(topology: Topology, snapshot: Snapshot, records: NodeRecords): NodeId[] {
+  const master = snapshot.master?.node ?? null;
+  const { positions } = records;
+  if (master === null || positions === null) return [];
+  if (positions.epoch < (snapshot.epoch ?? 0)) return [];
+  const candidates = topology.redis.nodes.filter((node) => node.id !== master);
+  const replId =
+    positions.nodes[master]?.replId ?? getCommonReplId(candidates.map((node) => positions.nodes[node.id]));
+  // A node without a recorded position may have newer data.
+  if (replId === null || candidates.some((node) => positions.nodes[node.id] === undefined)) return [];
+  const intact = candidates.filter((node) => hasRecordedData(node.id, records, positions));
+  const bestOffset = Math.max(...intact.map((node) => positions.nodes[node.id]?.offset ?? -1));
+  return intact
+    .filter((node) => node.priority > 0)
+    .filter((node) => isWaitingReplica(snapshot, node.id))
+    .filter((node) => isAtBestOffset(positions.nodes[node.id], replId, bestOffset))
+    .map((node) => node.id);
+}
+
+/**
+ * Returns true if the master is down and no replica is promotable, which justifies reading every node's
+ * records to find the freshest replica.
+ *
+ * The master counts as down if a majority of the Sentinels flags it, or if it was also down in the snapshot
+ * `before`, like a server that keeps exiting because it cannot read its data. The Sentinels' first failover
+ * attempt must find a candidate, because the next one comes only after twice `failover-timeout`.
+ */
+export function needsFreshestReplica(
+  topology: Topology,
+  before: Snapshot | null,
+  snapshot: Snapshot,
+): boolean {
+  const promotable = snapshot.nodes.some((node) => node.role === "replica" && (node.priority ?? 0) > 0);
+  const state = getMasterState(snapshot);
+  if (promotable || (state !== "down" && state !== "waiting")) return false;
+  const isStillDown = state === "down" && before !== null && getMasterState(before) === "down";
+  const reportingDown = snapshot.sentinels.filter(
+    (each) => each.flags.includes("o_down") || each.flags.includes("s_down"),
+  );
+  return isStillDown || reportingDown.length >= getSentinelMajority(topology);
+}
+
+function getMasterState({ master, nodes }: Snapshot): RedisStatus["state"] | null {
+  return nodes.find((node) => node.node === master?.node)?.state ?? null;
+}
+
+/**
+ * Returns true if the node still has the data set whose position was recorded. A wipe changes or removes the
+ * data ID; being down does not.
+ */
+function hasRecordedData(id: NodeId, records: NodeRecords, positions: ReplicationPositions): boolean {
+  const record = records.redis.find((each) => each.node === id);
+  const dataId = positions.nodes[id]?.dataId ?? null;
+  return record !== undefined && record.hasData && dataId !== null && record.dataId === dataId;
+}
+
+function isWaitingReplica(snapshot: Snapshot, id: NodeId): boolean {
+  return snapshot.nodes.some(
+    (node) => node.node === id && node.state === "up" && node.role === "replica" && node.priority === 0,
+  );
+}
+
+function isAtBestOffset(
+  position: ReplicationPosition | undefined,
+  replId: string,
+  bestOffset: number,
+): boolean {
+  return position !== undefined && position.replId === replId && position.offset === bestOffset;
+}
+
+function getCommonReplId(positions: (ReplicationPosition | undefined)[]): string | null {
+  const [first, ...rest] = positions;
+  return first !== undefined && rest.every((each) => each?.replId === first.replId) ? first.replId : null;
+}

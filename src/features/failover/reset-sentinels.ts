@@ -1,0 +1,99 @@
+import { VedetteError } from "../../base/errors.ts";
+import {
+  assertOperationAllowed,
+  assertManagedCluster,
+  withoutOwnOperation,
+} from "../../engine/preconditions.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  planSentinelReset,
+  RESET_SPACING_MS,
+  findStaleSentinelEntries,
+  type StaleSentinelEntries,
+} from "./plan-sentinel-reset.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { NodeId } from "../../config/topology.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Operation, ConfirmationPrompt } from "../../engine/operation.ts";
+
+export interface ResetRequest {
+  /** Resets every Sentinel, including those without stale entries. */
+  all: boolean;
+  spacingMs?: number;
+  /** Limits the reset to these Sentinels, which the user has confirmed. */
+  only?: readonly NodeId[];
+}
+
+/**
+ * Returns each Sentinel's stale entries and the steps that `vedette reset` would run. Throws if a reset is
+ * currently not allowed.
+ */
+export async function previewSentinelReset(
+  ctx: Context,
+  request: ResetRequest,
+): Promise<{ stale: StaleSentinelEntries[]; steps: Step[] }> {
+  // Another cluster's Sentinels report no entries, which would look as if nothing were stale.
+  await assertManagedCluster(ctx, `resetting the Sentinels of ${ctx.topology.name}`);
+  const stale = findStaleSentinelEntries(ctx.topology, await observeCluster(ctx));
+  const candidates = stale.filter(({ entries }) => request.all || entries.length > 0).map(({ node }) => node);
+  const nodes = candidates.filter((node) => request.only?.includes(node) !== false);
+  if (nodes.length > 0) await assertResetAllowed(ctx);
+  return { stale, steps: planSentinelReset(nodes, request.spacingMs ?? RESET_SPACING_MS) };
+}
+
+export interface ResetPlan {
+  stale: StaleSentinelEntries[];
+  /** The Sentinels to reset, one at a time. */
+  reset: NodeId[];
+  /** The stale entries that remain after the reset. */
+  remaining: StaleSentinelEntries[];
+  steps: Step[];
+}
+
+export const resetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> = {
+  propose: async (ctx, request) => {
+    const { stale, steps } = await previewSentinelReset(ctx, request);
+    const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));
+    const question: ConfirmationPrompt = { text: `Reset ${nodes.join(", ")}, one at a time?`, answer: "yes" };
+    return {
+      plan: { stale, reset: nodes, remaining: stale, steps },
+      question: nodes.length > 0 ? question : null,
+    };
+  },
+  run: async (ctx, request, { stale, reset: nodes }) => ({
+    stale,
+    reset: nodes,
+    remaining: nodes.length === 0 ? stale : await resetSentinels(ctx, { ...request, only: nodes }),
+  }),
+};
+
+/**
+ * Resets Sentinels so that they forget removed replicas and Sentinels.
+ * @returns the entries that remain because those servers still respond and were rediscovered
+ */
+export async function resetSentinels(ctx: Context, request: ResetRequest): Promise<StaleSentinelEntries[]> {
+  return withLease(ctx, "reset", "change", async (lease) => {
+    const { steps } = await previewSentinelReset(ctx, request);
+    if (steps.length > 0) await runSteps(ctx, "reset", lease, steps);
+    return findStaleSentinelEntries(ctx.topology, await observeCluster(ctx)).filter(
+      ({ entries }) => entries.length > 0,
+    );
+  });
+}
+
+async function assertResetAllowed(ctx: Context): Promise<void> {
+  const activity = `resetting the Sentinels of ${ctx.topology.name}`;
+  const droppedNodes = await ctx.runtime.listOrphanedNodes();
+  if (droppedNodes.length > 0) {
+    throw new VedetteError(`${activity}: ${droppedNodes.join(", ")} still run and would be found again`, {
+      next: "vedette up, which stops what vedette.yaml no longer names",
+    });
+  }
+  assertOperationAllowed(
+    ctx,
+    withoutOwnOperation(await observeCluster(ctx)),
+    { operation: "reset" },
+    activity,
+  );
+}

@@ -1,0 +1,108 @@
+import { isSentinelClockSetBack } from "../../cluster/checks/sentinel-timing-checks.ts";
+import type { SentinelStatus, Snapshot, PauseStatus } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { applySentinelTiming } from "../../engine/actions/sentinel-periods.ts";
+import {
+  getDesiredSentinelTiming,
+  describeTimingStep,
+  planSentinelTimingSteps,
+} from "../../cluster/sentinel-timing.ts";
+import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
+import { getActivePause } from "../../cluster/failover-pause.ts";
+import { endExpiredPause } from "../../engine/actions/pause-timing.ts";
+import { PAUSE_RECORD } from "../../state/state-records.ts";
+
+const STOP_TIMEOUT_MS = 10_000;
+
+/** Lists the reachable Sentinels whose periods or down-after differ from the desired values. */
+export function findSentinelsWithTimingDrift(topology: Topology, snapshot: Snapshot): SentinelNode[] {
+  return topology.sentinel.nodes.filter((node) => {
+    const status = snapshot.sentinels.find((each) => each.node === node.id);
+    const desired = getDesiredSentinelTiming(topology.sentinel, snapshot.pause, snapshot.observedAt);
+    return status !== undefined && status.up && planSentinelTimingSteps(desired, status).length > 0;
+  });
+}
+
+/**
+ * Returns one Sentinel that needs a restart because its clock was set back. Returns null during a pause or
+ * while any Sentinel is down.
+ */
+export function findSentinelWithClockSetBack({ sentinels, pause }: Snapshot): SentinelStatus | null {
+  if (pause !== null || sentinels.some(({ up }) => !up)) return null;
+  return sentinels.find(isSentinelClockSetBack) ?? null;
+}
+
+/**
+ * Restores the Sentinels' timing settings when a restart or a manual change has altered them, and restarts
+ * Sentinels whose clock was set back.
+ */
+export class SentinelTimingReconciler {
+  /** Sentinels whose error has been reported, so that it is not repeated at every observation. */
+  private readonly failing = new Set<NodeId>();
+  /**
+   * The Sentinel whose clock appeared set back in the last observation. A second observation must confirm it,
+   * because a Sentinel that was frozen looks the same until its next PING.
+   */
+  private suspectedSentinel: NodeId | null = null;
+
+  constructor(private readonly ctx: Context) {}
+
+  async reconcile(snapshot: Snapshot): Promise<void> {
+    await Promise.all(
+      findSentinelsWithTimingDrift(this.ctx.topology, snapshot).map((node) => this.restoreTiming(node)),
+    );
+    const suspect = findSentinelWithClockSetBack(snapshot);
+    const isConfirmed = suspect !== null && suspect.node === this.suspectedSentinel;
+    this.suspectedSentinel = suspect?.node ?? null;
+    if (isConfirmed) await this.restart(suspect);
+  }
+
+  /**
+   * Restarts a Sentinel to clear its timestamps that now lie in the future. Its desired state stays "up", so
+   * the next supervisor starts it if this one dies.
+   */
+  private async restart({ node }: SentinelStatus): Promise<void> {
+    const { runtime } = this.ctx;
+    const lease = await runtime.acquireLease(`restart of ${node}`, "repair").catch(() => null);
+    if (lease === null) return; // an operation has just started; retry in the next pass
+    try {
+      this.ctx.report(`${node}: its clock was set back; restarts it`);
+      await runtime.stop(node, "graceful", STOP_TIMEOUT_MS);
+      await runtime.start(node);
+    } finally {
+      await lease.release();
+    }
+  }
+
+  private async restoreTiming(node: SentinelNode): Promise<void> {
+    try {
+      const steps = await applySentinelTiming(this.ctx, node);
+      this.failing.delete(node.id);
+      for (const step of steps) this.ctx.report(`${node.id}: ${describeTimingStep(step)}`);
+    } catch (error) {
+      if (!this.failing.has(node.id))
+        this.ctx.report(`${node.id}: could not be timed: ${describeError(error)}`);
+      this.failing.add(node.id);
+    }
+  }
+}
+
+/**
+ * Returns the active pause, or null. Ends an expired pause and restores its settings, unless an operation is
+ * running, which does that itself.
+ */
+export async function reconcilePause(ctx: Context): Promise<PauseStatus | null> {
+  const { runtime, clock } = ctx;
+  const record = await runtime.store.read(PAUSE_RECORD);
+  if (record === null) return null;
+  const activePause = getActivePause(record, clock.now());
+  if (activePause !== null) return activePause;
+  if ((await runtime.store.getOperation()) !== null) return null;
+  try {
+    await withLease(ctx, "resume", "change", () => endExpiredPause(ctx, "steward"));
+  } catch (error) {
+    ctx.report(`could not end the pause yet: ${describeError(error)}`);
+  }
+  return null;
+}

@@ -1,0 +1,193 @@
+import type { OperationStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
+import { PendingDemotion } from "../../engine/actions/promotion/pending-demotion.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import type { NodeId, SentinelNode, Topology } from "../../config/topology.ts";
+import {
+  applyMasterDecision,
+  markMasterDemoted,
+  listReplacedMasters,
+  applySnapshotToMasterState,
+  createStaleMasterState,
+  getMajorityDecision,
+  type StaleMasterState,
+  type MasterDecision,
+  type SentinelMasterReply,
+} from "./stale-masters.ts";
+import { queryNodeBatch, type ObserveOptions } from "../../cluster/batch-query.ts";
+import { parseMasterAddress, parseSentinelMaster } from "../../redis/sentinel-replies.ts";
+
+/** Retry delays for a demotion, in ms: after a connection error, and after a BUSY reply during a script. */
+const RETRY_DELAY_MS = 50;
+const BUSY_RETRY_DELAY_MS = 5;
+/**
+ * Duration of the fence, in ms. Long enough to read the node's last writes, and expires by itself if the
+ * supervisor exits.
+ */
+const FENCE_MS = 10_000;
+
+export interface SplitBrainGuardEvents {
+  /**
+   * Called before a running master that was replaced is demoted.
+   *
+   * @returns null, or a function that runs after the node stops accepting writes and before it becomes a
+   *   replica, to save data that is only in memory
+   */
+  onMasterReplaced(node: NodeId, epoch: number): (() => Promise<void>) | null;
+  /**
+   * Called when a replaced master has resumed or become reachable again, and now replicates from the new
+   * master.
+   */
+  onDemoted(node: NodeId, decision: MasterDecision): void;
+}
+
+/**
+ * Ensures that a replaced master accepts no more writes.
+ *
+ * With Sentinel alone, a master that resumes from a freeze or becomes reachable again stays master for four
+ * publish periods plus one INFO period (about 10 s), and connected clients lose all writes in that time. The
+ * guard therefore sends the demotion in advance, so that the node reads it before anything else.
+ */
+export class SplitBrainGuard {
+  private state: StaleMasterState;
+  private readonly demotions: ReadonlyMap<NodeId, PendingDemotion>;
+  /** The decision for which each node's demotion is in progress. */
+  private readonly demoting = new Map<NodeId, MasterDecision>();
+  /** The epoch of the last decision sent to each node. */
+  private readonly sentEpochs = new Map<NodeId, number>();
+  private closed = false;
+
+  constructor(
+    private readonly ctx: Context,
+    recorded: MasterDecision | null,
+    private readonly events: SplitBrainGuardEvents,
+  ) {
+    const { nodes } = ctx.topology.redis;
+    this.demotions = new Map(nodes.map((node) => [node.id, new PendingDemotion(ctx, node)]));
+    this.state = createStaleMasterState([...this.demotions.keys()], recorded);
+  }
+
+  /** Updates the state from a snapshot, and keeps a connection open to every reachable node. */
+  onSnapshot(snapshot: Snapshot): void {
+    this.state = applySnapshotToMasterState(this.state, snapshot);
+    const responsive = snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node);
+    const undelivered = listReplacedMasters(this.state).filter(
+      (id) => responsive.includes(id) && this.demoting.has(id),
+    );
+    // These nodes respond but have not received the demotion, which is stuck on a connection from before a
+    // network partition.
+    for (const id of undelivered) this.demotions.get(id)?.withdraw();
+    for (const id of responsive) void this.demotions.get(id)?.prepare();
+    const decision = getMajorityDecision(this.ctx.topology, snapshot.sentinels);
+    if (decision !== null) this.enforceDecision(decision, snapshot.operation);
+  }
+
+  /** Handles a Sentinel's announcement of a new master by checking whether a majority agrees. */
+  async onMasterAnnounced(): Promise<void> {
+    const { topology, access, clock, pool, runtime } = this.ctx;
+    const options = { access, clock, timeoutMs: QUERY_TIMEOUT_MS, ...(pool && { pool }) };
+    const [decision, operation] = await Promise.all([
+      queryMajorityDecision(topology, options),
+      runtime.store.getOperation(),
+    ]);
+    if (decision !== null) this.enforceDecision(decision, operation);
+  }
+
+  /** Records a decision and demotes every replaced master to a replica of the decided one. */
+  enforceDecision(decision: MasterDecision, operation: OperationStatus | null): void {
+    this.state = applyMasterDecision(this.state, decision);
+    // A switchover demotes the old master itself, after its last write is accounted for.
+    if (operation?.kind === "move-master") return;
+    for (const id of listReplacedMasters(this.state)) void this.demoteWithRetry(id);
+  }
+
+  close(): void {
+    this.closed = true;
+    for (const demotion of this.demotions.values()) demotion.close();
+  }
+
+  /**
+   * Retries a node's demotion until it succeeds, the node is no longer a master, or a newer decision takes
+   * over. Does not reject on Redis errors.
+   */
+  private async demoteWithRetry(id: NodeId): Promise<void> {
+    const decision = this.state.latestDecision;
+    if (decision === null || this.demoting.get(id)?.epoch === decision.epoch) return;
+    this.demoting.set(id, decision);
+    const beforeDemotion = this.events.onMasterReplaced(id, decision.epoch);
+    const isStillNeeded = () =>
+      !this.closed && this.demoting.get(id) === decision && listReplacedMasters(this.state).includes(id);
+    while (isStillNeeded()) {
+      const error = await this.tryDemote(id, decision, beforeDemotion);
+      if (error === null && isStillNeeded()) {
+        this.state = markMasterDemoted(this.state, id);
+        this.events.onDemoted(id, decision);
+      } else if (error !== null) {
+        // Retry quickly on BUSY, because the node serves clients again as soon as the script ends.
+        await this.ctx.clock.sleep(error.reply === "BUSY" ? BUSY_RETRY_DELAY_MS : RETRY_DELAY_MS);
+      }
+    }
+    if (this.demoting.get(id) === decision) this.demoting.delete(id);
+  }
+
+  /**
+   * Makes one attempt to demote a node. Returns null once it replicates from the decided master, or else the
+   * Redis error.
+   */
+  private async tryDemote(
+    id: NodeId,
+    { master, epoch }: MasterDecision,
+    beforeDemotion: (() => Promise<void>) | null,
+  ): Promise<RedisError | null> {
+    const newMaster = this.ctx.topology.redis.nodes.find((node) => node.id === master);
+    const demotion = this.demotions.get(id);
+    try {
+      if (beforeDemotion !== null) {
+        await (
+          await demotion?.fence(FENCE_MS)
+        )?.applied;
+        await beforeDemotion();
+      }
+      const command = newMaster && (await demotion?.demote(newMaster));
+      if (this.sentEpochs.get(id) !== epoch)
+        this.ctx.report(`${id}: is told that ${master} was named in its place (config epoch ${epoch})`);
+      this.sentEpochs.set(id, epoch);
+      await command?.applied;
+      return null;
+    } catch (error) {
+      if (error instanceof RedisError) return error;
+      throw error;
+    }
+  }
+}
+
+/**
+ * Queries the Sentinels and returns as soon as a majority agrees, so that a hung Sentinel causes no delay.
+ * Returns null without a majority.
+ */
+async function queryMajorityDecision(
+  topology: Topology,
+  options: ObserveOptions,
+): Promise<MasterDecision | null> {
+  const replies: SentinelMasterReply[] = [];
+  const queries = topology.sentinel.nodes.map(async (node) => {
+    replies.push(await querySentinelMaster(topology.name, node, options));
+    return getMajorityDecision(topology, replies) ?? Promise.reject(new Error("no majority yet"));
+  });
+  return Promise.any(queries).catch(() => null);
+}
+
+async function querySentinelMaster(
+  name: string,
+  node: SentinelNode,
+  options: ObserveOptions,
+): Promise<SentinelMasterReply> {
+  const commands = [
+    ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", name],
+    ["SENTINEL", "MASTER", name],
+  ] satisfies [string, ...string[]][];
+  const result = await queryNodeBatch(node, commands, options);
+  if ("error" in result) return { master: null, epoch: null };
+  const [address, entry] = result.replies;
+  return { master: parseMasterAddress(address), epoch: parseSentinelMaster(entry)?.configEpoch ?? null };
+}

@@ -1,0 +1,223 @@
+import { pollUntil } from "../../../base/clock.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { describeError, VedetteError } from "../../../base/errors.ts";
+import { findNode, type NodeId } from "../../../config/topology.ts";
+import { requireNode, withLease, withNode, queryNode, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { rewriteConfigFile } from "../../../engine/actions/config-rewrite.ts";
+import { applyTimingToAllSentinels } from "../../../engine/actions/sentinel-periods.ts";
+import {
+  resolveSwitchoverServer,
+  SWITCHOVER_RECORD,
+  type ChangedSetting,
+  type SwitchoverRecord,
+} from "./switchover-record.ts";
+import { getMasterName } from "../../../cluster/cluster-view.ts";
+
+/** The outcome of concluding a switchover: rolled back or finished. */
+export type SwitchoverOutcome = "undone" | "finished";
+
+/**
+ * Waits until the Sentinels have settled a running switchover, then finishes or rolls it back and restores
+ * its temporary settings.
+ * @returns the outcome, or null if no switchover is running
+ * @throws {VedetteError} on timeout
+ */
+export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcome | null> {
+  const { failoverTimeoutMs, downAfterMs, periods } = ctx.topology.sentinel;
+  const timeoutMs = 2 * failoverTimeoutMs + downAfterMs + 8 * periods.publish;
+  let reason = "nothing";
+  const concluded = await pollUntil(
+    async () => {
+      const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+      if (record?.state !== "running") return { outcome: null };
+      const snapshot = await observeCluster(ctx);
+      const decision = evaluateSwitchover(record, snapshot);
+      reason = decision.do === "wait" ? decision.reason : `${record.from} does not answer`;
+      try {
+        const outcome = await tryConcludeSwitchover(ctx, record, snapshot);
+        return outcome === null ? null : { outcome };
+      } catch (error) {
+        reason = describeError(error);
+        return null;
+      }
+    },
+    { timeoutMs, intervalMs: 50, clock: ctx.clock },
+  );
+  if (concluded !== null) return concluded.outcome;
+  throw new VedetteError(
+    `ending the switchover of ${ctx.topology.name}: after ${timeoutMs / 1000} s ${reason}`,
+    {
+      next: "vedette status; the steward, `vedette up` and the next switchover try again",
+    },
+  );
+}
+
+/**
+ * Concludes a switchover whose process has exited, once the Sentinels have settled it. Takes the lease and
+ * checks again, because the command may still be running.
+ * @returns a sentence that describes what was done, or null if nothing was done
+ */
+export async function concludeAbandonedSwitchover(ctx: Context, snapshot: Snapshot): Promise<string | null> {
+  const abandoned = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (abandoned?.state !== "running" || evaluateSwitchover(abandoned, snapshot).do === "wait") return null;
+  return withLease(ctx, "end a switchover", "change", async () => {
+    const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+    if (record?.state !== "running" || record.startedAt !== abandoned.startedAt) return null;
+    const outcome = await tryConcludeSwitchover(ctx, record, await observeCluster(ctx));
+    return (
+      outcome && `the switchover from ${record.from} to ${record.to} had been cut short; it is ${outcome} now`
+    );
+  });
+}
+
+/**
+ * Finishes or rolls back the switchover and restores its settings. Returns null if it is too early to do so.
+ */
+async function tryConcludeSwitchover(
+  ctx: Context,
+  record: SwitchoverRecord,
+  snapshot: Snapshot,
+): Promise<SwitchoverOutcome | null> {
+  const decision = evaluateSwitchover(record, snapshot);
+  if (decision.do === "wait") return null;
+  if (decision.do === "finish" && !(await demoteOldMaster(ctx, record.from, decision.master, snapshot)))
+    return null;
+  await endWritePause(ctx, record.from, snapshot);
+  await restoreSwitchoverSettings(ctx);
+  await applyTimingToAllSentinels(ctx);
+  await ctx.runtime.releaseHold(record.from);
+  const state = decision.do === "undo" ? "undone" : "done";
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: [], state });
+  return decision.do === "undo" ? "undone" : "finished";
+}
+
+/**
+ * Makes the old master a replica of the new one, which the Sentinels would do only 10 s later.
+ * @returns false while the demotion is not certain. A hung node could resume as master, so its fence must
+ *   stay in place.
+ */
+async function demoteOldMaster(
+  ctx: Context,
+  from: NodeId,
+  master: NodeId,
+  snapshot: Snapshot,
+): Promise<boolean> {
+  // an external server stays fenced until the Sentinels demote it
+  if (findNode(ctx.topology, from) === null) return !(await isExternalServerMaster(ctx, from));
+  const status = snapshot.nodes.find((each) => each.node === from);
+  // it asks the Sentinels for its role when it starts
+  if (status?.state === "down" || status?.state === "waiting") return true;
+  if (status?.state !== "up") return false;
+  if (status.role !== "master") return true;
+  const { host, port } = requireNode(ctx.topology, master);
+  const [reply] = await withNode(ctx, from, (redis) =>
+    redis.callPipelined([
+      ["REPLICAOF", host, String(port)],
+      ["CLIENT", "KILL", "TYPE", "normal"],
+    ]),
+  );
+  if (reply instanceof Error) throw reply;
+  return true;
+}
+
+/**
+ * Returns true if an external server still reports the master role; the Sentinels demote it eventually. An
+ * unreachable server counts as not being master.
+ */
+async function isExternalServerMaster(ctx: Context, address: string): Promise<boolean> {
+  const role = await queryNode(ctx, resolveSwitchoverServer(ctx.topology, address), "ROLE").catch(() => null);
+  return Array.isArray(role) && String(role[0]) === "master";
+}
+
+/** Ends the old master's write pause, so that clients do not have to wait for it to expire. */
+async function endWritePause(ctx: Context, from: NodeId, snapshot: Snapshot): Promise<void> {
+  if (snapshot.nodes.find((each) => each.node === from)?.state !== "up") return;
+  await queryNode(ctx, from, "CLIENT", "UNPAUSE");
+}
+
+/**
+ * Restores and persists the settings that a switchover changed. A stopped node is skipped, because its start
+ * sets them again.
+ */
+export async function restoreSwitchoverSettings(ctx: Context): Promise<void> {
+  const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (record === null || record.changed.length === 0) return;
+  const processes = await ctx.runtime.inspect();
+  const failures: { id: NodeId; error: unknown }[] = [];
+  for (const id of new Set(record.changed.map(({ node }) => node))) {
+    const nodeSettings = record.changed.filter(({ node }) => node === id);
+    const isManaged = findNode(ctx.topology, id) !== null;
+    if (isManaged && !processes.some((each) => each.node === id && each.state === "running")) continue;
+    await restoreServer(ctx, id, nodeSettings).catch((error: unknown) => {
+      if (isManaged) failures.push({ id, error });
+      else ctx.report(describeError(error)); // an external server may never come back
+    });
+  }
+  // Throw only after all nodes were tried, so that an unreachable node does not block the others.
+  const remaining = record.changed.filter(({ node }) => failures.some(({ id }) => id === node));
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, changed: remaining });
+  if (failures[0] !== undefined) throw failures[0].error;
+}
+
+async function restoreServer(ctx: Context, id: string, changed: readonly ChangedSetting[]): Promise<void> {
+  try {
+    await withNode(ctx, resolveSwitchoverServer(ctx.topology, id), async (redis) => {
+      for (const { name, previous } of changed) await redis.call("CONFIG", "SET", name, previous);
+      if (findNode(ctx.topology, id) !== null) await redis.call("CONFIG", "REWRITE");
+      else await rewriteConfigFile(redis);
+    });
+  } catch (error) {
+    const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
+    throw new VedetteError(`restoring ${names} on ${id}: ${describeError(error)}`, {
+      cause: error,
+      next: "the steward, `vedette up` and the next switchover try again",
+    });
+  }
+}
+
+/**
+ * The decision on a running or interrupted switchover:
+ *
+ * - `undo`: the master has not changed and no failover is in progress, so everything is restored.
+ * - `finish`: the Sentinels have promoted a new master, so the old one is demoted and the settings are
+ *   restored.
+ * - `wait`: the Sentinels have not finished, or too few of them reply.
+ */
+export type SwitchoverDecision =
+  | { do: "undo" }
+  | { do: "finish"; master: string }
+  | { do: "wait"; reason: string };
+
+/**
+ * Decides whether to finish, roll back or keep waiting for a switchover. It relies on what the Sentinels and
+ * nodes report rather than on recorded progress, because the process may have died between a request and its
+ * reply.
+ */
+export function evaluateSwitchover(record: SwitchoverRecord, snapshot: Snapshot): SwitchoverDecision {
+  const reportedMaster = getMasterName(snapshot);
+  if (reportedMaster === null) return { do: "wait", reason: "no majority of the Sentinels names a master" };
+  const reachable = snapshot.sentinels.filter((each) => each.up);
+  const busy = reachable.find((each) => each.flags.includes("failover_in_progress"));
+  if (reportedMaster !== record.from) return finishIfPromoted(reportedMaster, snapshot);
+  if (busy !== undefined) return { do: "wait", reason: `${busy.node} says that a failover is under way` };
+  // A hung Sentinel still executes a request that is buffered in its socket when it resumes.
+  const requestedSentinel = snapshot.sentinels.find((each) => each.node === record.requestedSentinel);
+  if (requestedSentinel !== undefined && !requestedSentinel.up && requestedSentinel.pid !== null) {
+    return { do: "wait", reason: `${requestedSentinel.node} was asked for the failover and does not answer` };
+  }
+  const other = snapshot.nodes.find((each) => each.role === "master" && each.node !== record.from);
+  if (other !== undefined) {
+    return {
+      do: "wait",
+      reason: `${other.node} is master, too, and the Sentinels still name ${record.from}`,
+    };
+  }
+  return { do: "undo" };
+}
+
+function finishIfPromoted(reportedMaster: string, snapshot: Snapshot): SwitchoverDecision {
+  const status = snapshot.nodes.find((each) => each.node === reportedMaster);
+  if (status?.state === "up" && status.role === "master") return { do: "finish", master: reportedMaster };
+  return { do: "wait", reason: `${reportedMaster} is named and is not master yet` };
+}

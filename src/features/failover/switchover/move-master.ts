@@ -1,0 +1,360 @@
+import { pollUntil } from "../../../base/clock.ts";
+import { checkPreconditions } from "../../../cluster/check-preconditions.ts";
+import { isExternalMaster } from "../../../cluster/external-master.ts";
+import { getMasterName } from "../../../cluster/cluster-view.ts";
+import type { Address, Snapshot } from "../../../cluster/snapshot.ts";
+import { VedetteError } from "../../../base/errors.ts";
+import { getCredentialsForAddress } from "../../../redis/access.ts";
+import { connect, queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { RedisError } from "../../../redis/redis-error.ts";
+import { parseInfo, getPersistenceInfo, getReplicationInfo, getServerInfo } from "../../../redis/info.ts";
+import { PING_PERIOD_DIRECTIVE, SUSPENDED_PING_PERIOD } from "../../../runtimes/temporary-overrides.ts";
+import { START_FENCE_MIN_REPLICAS } from "../../../config/settings/durability.ts";
+import {
+  resolveConnectTarget,
+  findNode,
+  type ClusterNode,
+  type NodeId,
+  type RedisNode,
+} from "../../../config/topology.ts";
+import { withoutOwnOperation } from "../../../engine/preconditions.ts";
+import { listPromotionCandidates } from "../../history/promotion-choice.ts";
+import { requireNode, withPooledConnections, withNode, type Context } from "../../../engine/context.ts";
+import { observeWithoutLogs, observeCluster } from "../../../engine/observe-cluster.ts";
+import { identifyProxyBackend } from "../../../engine/proxy-probe.ts";
+import { requestFailover } from "../../../engine/actions/promotion/request-failover.ts";
+import { FAILOVER_COMMAND_TIMEOUT_MS } from "../../../engine/actions/promotion/propagate-failover.ts";
+import { fenceOnReplicaDisconnect, guardWritePause } from "./switchover-settings.ts";
+import {
+  setSwitchoverSetting,
+  requireRunningSwitchover,
+  SWITCHOVER_RECORD,
+  type MasterMoveResult,
+} from "./switchover-record.ts";
+import type { StepOf } from "../../../engine/steps.ts";
+import { isProxyRunning } from "../../../engine/actions/aux-service-steps.ts";
+import { renewErrorBaseline } from "../../../engine/actions/replication-errors.ts";
+
+type MoveMasterStep = StepOf<"move-master">;
+
+/** The timeout of one command on an idle connection. */
+const COMMAND_TIMEOUT_MS = 1_000;
+/**
+ * How long the old master must not start as master. The failover may still be in progress if this process
+ * exits.
+ */
+const RESTART_HOLD_MS = 60_000;
+const AGREEMENT_TIMEOUT_MS = 5_000;
+/**
+ * How long to wait for the proxy to switch to the new master. It covers several of the proxy's health checks.
+ */
+const PROXY_SWITCH_TIMEOUT_MS = 3_000;
+/**
+ * The duration of the write pause while the proxy switches. If this process exits meanwhile, the supervisor
+ * demotes the old master, or a Sentinel does about 10 s later.
+ */
+const PROXY_WRITE_PAUSE_MS = 30_000;
+
+/**
+ * Runs the critical section of a switchover: pauses writes, waits for the candidate to reach the master's
+ * replication offset, requests a Sentinel failover, and demotes the old master as soon as the candidate is
+ * promoted.
+ *
+ * It is safe even if this process dies. Redis ends the pause by itself, and the old master rejects writes
+ * once the promoted replica disconnects (`min-replicas-to-write`). On failure it throws without restoring
+ * anything; see `concludeSwitchover`.
+ */
+export async function moveMaster(ctx: Context, step: MoveMasterStep): Promise<void> {
+  const snapshot = withoutOwnOperation(await observeCluster(ctx));
+  assertPlanStillValid(ctx, snapshot, step);
+  const to = requireRedisNode(ctx, step.to);
+  if (findNode(ctx.topology, step.from) !== null)
+    await ctx.runtime.hold(step.from, ctx.clock.now() + RESTART_HOLD_MS, "the master is being switched over");
+  const address = resolveConnectTarget(ctx.topology, snapshot.master);
+  const access = isExternalMaster(snapshot, snapshot.master)
+    ? ctx.access
+    : getCredentialsForAddress(ctx.topology, snapshot.master, ctx.access);
+  const connectToMaster = () => connect({ ...address, ...access, timeoutMs: COMMAND_TIMEOUT_MS });
+  const connection = await connectToMaster();
+  try {
+    if (isExternalMaster(snapshot, snapshot.master)) await renewErrorBaseline(ctx, connection);
+    await suspendMinReplicas(ctx, to);
+    await fenceOnReplicaDisconnect(ctx, step.from, connection);
+    const isProxied = await isProxyRunning(ctx);
+    // Suspend replication PINGs: one that the promoted replica never received would force a full resync.
+    if (isProxied) await setSwitchoverSetting(ctx, step.from, PING_PERIOD_DIRECTIVE, SUSPENDED_PING_PERIOD);
+    const state = { ...step, connection, connectToMaster, to, snapshot, isProxied };
+    const moveAndConfirm = async (pooledCtx: Context) => {
+      const moved = await pauseAndMove(pooledCtx, state);
+      await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...(await requireRunningSwitchover(ctx)), moved });
+      await waitForSentinelAgreement(pooledCtx, step.from);
+      if (moved.promoted === to.id) await waitForMinReplicas(pooledCtx, to);
+    };
+    await withPooledConnections(
+      ctx,
+      listPropagationTargets(ctx, snapshot),
+      moveAndConfirm,
+      FAILOVER_COMMAND_TIMEOUT_MS,
+    );
+  } finally {
+    connection.close();
+  }
+}
+
+/**
+ * Throws if the master has changed or the switchover is no longer allowed. This is the last check before
+ * writes are paused.
+ */
+function assertPlanStillValid(
+  ctx: Context,
+  snapshot: Snapshot,
+  { from, to }: MoveMasterStep,
+): asserts snapshot is Snapshot & { master: Address } {
+  const activity = `switching over ${ctx.topology.name}`;
+  if (getMasterName(snapshot) !== from) {
+    throw new VedetteError(
+      `${activity}: the master was ${from} and is now ${getMasterName(snapshot) ?? "nobody"}`,
+    );
+  }
+  const refusal = checkPreconditions(ctx.topology, snapshot, {
+    operation: "switchover",
+    to,
+    lastMoveAt: null,
+  });
+  if (refusal !== null) throw new VedetteError(`${activity}: ${refusal.reason}`, { next: refusal.next });
+}
+
+function requireRedisNode(ctx: Context, id: NodeId): RedisNode {
+  const node = requireNode(ctx.topology, id);
+  if (node.kind === "redis") return node;
+  throw new VedetteError(`switching over ${ctx.topology.name}: ${id} is a Sentinel`);
+}
+
+function listPropagationTargets({ topology }: Context, { nodes, sentinels }: Snapshot): ClusterNode[] {
+  const reachable = [...sentinels.filter(({ up }) => up), ...nodes.filter(({ role }) => role === "replica")];
+  return reachable.flatMap(({ node }) => findNode(topology, node) ?? []);
+}
+
+interface MoveMasterState extends Omit<MoveMasterStep, "to"> {
+  connection: RedisConnection;
+  /** Opens another connection to the old master. */
+  connectToMaster: () => Promise<RedisConnection>;
+  isProxied: boolean;
+  to: RedisNode;
+  snapshot: Snapshot;
+}
+
+async function pauseAndMove(ctx: Context, state: MoveMasterState): Promise<MasterMoveResult> {
+  const { connection, connectToMaster, to, snapshot, from, pauseMs, isProxied } = state;
+  const startedAt = ctx.clock.monotonic();
+  const getElapsedMs = () => Math.round((ctx.clock.monotonic() - startedAt) * 10) / 10;
+  const [paused, replication, persistence] = await connection.callPipelined([
+    ["CLIENT", "PAUSE", String(pauseMs), "WRITE"],
+    ["INFO", "replication"],
+    ["INFO", "persistence"],
+  ]);
+  if (paused !== "OK") throw paused;
+  const pausedPosition = parseWritePosition(replication, persistence);
+  await waitForCatchUp(ctx, to, pausedPosition.offset, pauseMs);
+  const caughtUpMs = getElapsedMs();
+  const sentinel = selectFailoverSentinel(snapshot);
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, {
+    ...(await requireRunningSwitchover(ctx)),
+    requestedSentinel: sentinel,
+  });
+  const fenceCancellation = new AbortController();
+  const pause = { from, pauseMs, endsAt: startedAt + pauseMs };
+  const { assertInTime, settled } = guardWritePause(
+    ctx.clock,
+    pause,
+    () => fenceOldMaster(ctx, from),
+    fenceCancellation.signal,
+  );
+  let demotion = { at: getElapsedMs(), position: pausedPosition };
+  const demoteOldMaster = async (newMaster: RedisNode) => {
+    const elapsedMs = getElapsedMs();
+    try {
+      if (isProxied) {
+        fenceCancellation.abort();
+        await waitForProxySwitch(ctx, connection);
+      }
+      demotion = { position: await demote(connection, newMaster), at: elapsedMs };
+    } catch (error) {
+      // A Sentinel demoted the old master first and closed all its client connections, including this one
+      // (`sentinelSendSlaveOf`).
+      if (!(error instanceof RedisError) || error.kind !== "closed") throw error;
+      const newConnection = await connectToMaster();
+      demotion = {
+        position: await demote(newConnection, newMaster).finally(() => newConnection.close()),
+        at: elapsedMs,
+      };
+    }
+  };
+  const hooks = { onPromoted: demoteOldMaster, assertInTime };
+  try {
+    const { promoted, epoch, requestedAt, durationsMs } = await requestFailover(
+      ctx,
+      sentinel,
+      snapshot,
+      hooks,
+    );
+    const lost = hasNoWritesBetween(pausedPosition, demotion.position) ? 0 : null;
+    return {
+      promoted,
+      epoch,
+      requestedAt,
+      candidates: listPromotionCandidates(from, snapshot, snapshot),
+      pausedMs: demotion.at,
+      offset: pausedPosition.offset,
+      demotionOffset: demotion.position.offset,
+      lost,
+      durationsMs: { caughtUp: caughtUpMs, ...durationsMs },
+    };
+  } finally {
+    fenceCancellation.abort();
+    await settled;
+  }
+}
+
+/**
+ * Fences the old master with the same `min-replicas-to-write` value as a safe start, so that the supervisor
+ * lifts the fence if this process exits.
+ */
+async function fenceOldMaster(ctx: Context, from: string): Promise<void> {
+  await setSwitchoverSetting(ctx, from, "min-replicas-to-write", String(START_FENCE_MIN_REPLICAS));
+  ctx.report(`${from} refuses writes until the Sentinels have decided: the promotion is late`);
+}
+
+interface WritePosition {
+  offset: number;
+  /** The number of changes to the data set since the last save. */
+  changes: number | null;
+}
+
+function parseWritePosition(replication: unknown, persistence: unknown): WritePosition {
+  const { masterOffset } = getReplicationInfo(parseInfo(String(replication)));
+  const { changesSinceSave } = getPersistenceInfo(parseInfo(String(persistence)));
+  if (masterOffset === null) throw new VedetteError("reading the master's replication offset: it tells none");
+  return { offset: masterOffset, changes: changesSinceSave };
+}
+
+/**
+ * Returns true if no write happened between two positions. The replication stream also carries PINGs, so a
+ * higher offset is not a write if no key has changed.
+ */
+function hasNoWritesBetween(before: WritePosition, after: WritePosition): boolean {
+  return after.offset === before.offset || (before.changes !== null && after.changes === before.changes);
+}
+
+/**
+ * Waits until the candidate reaches the replication offset at which writes were paused. Throws after 40% of
+ * the pause.
+ */
+async function waitForCatchUp(ctx: Context, to: RedisNode, offset: number, pauseMs: number): Promise<void> {
+  const timeoutMs = Math.floor(pauseMs * 0.4);
+  const hasCaughtUp = async (redis: RedisConnection) => {
+    const info = String(await redis.callWithTimeout(timeoutMs, "INFO", "replication"));
+    const { replicaOffset, linkUp } = getReplicationInfo(parseInfo(info));
+    return linkUp === true && replicaOffset !== null && replicaOffset >= offset;
+  };
+  const reached = await withNode(
+    ctx,
+    to,
+    (redis) => pollUntil(() => hasCaughtUp(redis), { timeoutMs, intervalMs: 1, clock: ctx.clock }),
+    timeoutMs,
+  ).catch(() => null); // an unreachable candidate counts as not caught up
+  if (reached !== null) return;
+  throw new VedetteError(
+    `waiting for ${to.id}: it did not reach the master's offset ${offset} within ${timeoutMs} ms`,
+    {
+      next: "vedette status shows how far each replica is behind; try again when it is quieter",
+    },
+  );
+}
+
+/**
+ * Returns the last reachable Sentinel. Clients query the Sentinels in order, so the one that is busy with the
+ * failover should be last.
+ */
+function selectFailoverSentinel({ sentinels }: Snapshot): NodeId {
+  const last = sentinels.findLast((each) => each.up);
+  if (last === undefined) throw new VedetteError("asking for a failover: no Sentinel answers");
+  return last.node;
+}
+
+/**
+ * Makes the old master a replica and returns its final write position. Its clients are disconnected rather
+ * than left on a read-only node; their paused writes are never executed.
+ */
+async function demote(connection: RedisConnection, { host, port }: RedisNode): Promise<WritePosition> {
+  const [replication, persistence, replicaofReply] = await connection.callPipelined([
+    ["INFO", "replication"],
+    ["INFO", "persistence"],
+    ["REPLICAOF", host, String(port)],
+    ["CLIENT", "KILL", "TYPE", "normal"],
+    ["CLIENT", "UNPAUSE"],
+  ]);
+  if (replicaofReply instanceof Error) throw replicaofReply;
+  return parseWritePosition(replication, persistence);
+}
+
+/**
+ * Keeps the old master paused until the proxy routes to the new master.
+ *
+ * The proxy sends clients to the old master until its next health checks. A demoted node would answer even
+ * paused writes with `READONLY`, which makes many clients exit. So the node stays master with its fence
+ * lifted, writes wait, and clients are disconnected repeatedly; those that use Sentinel find the new master
+ * immediately.
+ */
+async function waitForProxySwitch(ctx: Context, connection: RedisConnection): Promise<void> {
+  const { runId } = getServerInfo(await queryInfo(connection, "server"));
+  await connection.call("CLIENT", "PAUSE", String(PROXY_WRITE_PAUSE_MS), "WRITE");
+  // the original value was recorded when the fence was set
+  await connection.call("CONFIG", "SET", "min-replicas-to-write", "0");
+  const hasProxySwitched = async () => {
+    await connection.call("CLIENT", "KILL", "TYPE", "normal");
+    const backend = await identifyProxyBackend(ctx);
+    return backend !== null && backend.runId !== runId;
+  };
+  await pollUntil(hasProxySwitched, { timeoutMs: PROXY_SWITCH_TIMEOUT_MS, intervalMs: 50, clock: ctx.clock });
+}
+
+/**
+ * Waits until a majority of the Sentinels reports a new master. Until then, only the restart hold keeps the
+ * old one from starting as master.
+ */
+async function waitForSentinelAgreement(ctx: Context, from: string): Promise<void> {
+  const hasNewMaster = async () =>
+    ![null, undefined, from].includes((await observeWithoutLogs(ctx, ctx.connections)).master?.node);
+  const timeoutMs = AGREEMENT_TIMEOUT_MS;
+  if ((await pollUntil(hasNewMaster, { timeoutMs, intervalMs: 20, clock: ctx.clock })) !== null) return;
+  throw new VedetteError(
+    `waiting for the Sentinels: no majority names another master than ${from} after ${timeoutMs / 1000} s`,
+  );
+}
+
+// Clients reach the new master within milliseconds of its promotion, and the other replicas a few
+// milliseconds later. With `min-replicas-to-write`, it would reject all writes in between.
+
+/**
+ * Disables `min-replicas-to-write` on the candidate. It is restored with the switchover's other temporary
+ * settings.
+ */
+async function suspendMinReplicas(ctx: Context, { id, minReplicas }: RedisNode): Promise<void> {
+  if (minReplicas.toWrite > 0) await setSwitchoverSetting(ctx, id, "min-replicas-to-write", "0");
+}
+
+/**
+ * Waits until the new master has enough replicas for `min-replicas-to-write` to be restored without rejecting
+ * writes. Waits at most `min-replicas-max-lag`, for which Redis also accepts writes after losing its
+ * replicas, so the setting's guarantee still holds.
+ */
+async function waitForMinReplicas(ctx: Context, { id, minReplicas }: RedisNode): Promise<void> {
+  const { toWrite, maxLag } = minReplicas;
+  if (toWrite === 0) return;
+  const hasEnoughReplicas = async () => {
+    const status = (await observeWithoutLogs(ctx, ctx.connections)).nodes.find(({ node }) => node === id);
+    return (status?.connectedReplicas ?? 0) >= toWrite;
+  };
+  await pollUntil(hasEnoughReplicas, { timeoutMs: maxLag * 1_000, intervalMs: 20, clock: ctx.clock });
+}

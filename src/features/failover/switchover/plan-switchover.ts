@@ -1,0 +1,92 @@
+import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { getMasterName, createClusterView } from "../../../cluster/cluster-view.ts";
+import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
+import { SETTLE_TIMEOUT_MS } from "../../lifecycle/plan-up.ts";
+import type { Step } from "../../../engine/steps.ts";
+
+/** The steps of a planned switchover, and the roles before and after it. */
+export interface SwitchoverPlan {
+  /** The current master: a node ID, or `HOST:PORT` for an external master. */
+  from: string;
+  to: NodeId;
+  epoch: number | null;
+  /** The timeout for `CLIENT PAUSE`, after which Redis resumes writes by itself. */
+  pauseMs: number;
+  replicas: { before: NodeId[]; after: NodeId[] };
+  steps: Step[];
+}
+
+/** Upper limit on the write pause, regardless of the Sentinels' `down-after` setting. */
+const MAX_WRITE_PAUSE_MS = 5_000;
+
+/**
+ * Plans a switchover on a cluster that meets the preconditions (`checkPreconditions`). Returns null if there
+ * is no master or no candidate.
+ *
+ * The write pause is limited to half of `down-after`. Sentinel's hello `PUBLISH` is a write and shares a
+ * connection with its `PING`, so a longer pause makes the master appear down. In measurements, that caused an
+ * automatic failover in 3 of 3 runs.
+ */
+export function planSwitchover(
+  topology: Topology,
+  snapshot: Snapshot,
+  requested: NodeId | null,
+): SwitchoverPlan | null {
+  const from = getMasterName(snapshot);
+  const to = requested ?? selectSwitchoverTarget(createClusterView(topology, snapshot));
+  if (from === null || to === null) return null;
+  const pauseMs = Math.min(MAX_WRITE_PAUSE_MS, Math.floor(topology.sentinel.downAfterMs / 2));
+  const nodes = topology.redis.nodes.map((node) => node.id);
+  return {
+    from,
+    to,
+    epoch: snapshot.epoch,
+    pauseMs,
+    replicas: { before: nodes.filter((id) => id !== from), after: nodes.filter((id) => id !== to) },
+    steps: [
+      { do: "prefer", node: to },
+      { do: "move-master", from, to, pauseMs },
+      { do: "restore-settings" },
+      { do: "hurry-sentinels" },
+      { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+      { do: "set-periods" },
+    ],
+  };
+}
+
+/**
+ * Returns the replica priorities to set so that Sentinel can only select `to`. The lowest priority above 0
+ * wins.
+ */
+export function computeSwitchoverPriorities(
+  topology: Topology,
+  snapshot: Snapshot,
+  to: NodeId,
+): Map<NodeId, number> {
+  const competitors = snapshot.nodes.filter(
+    (node) => node.state === "up" && node.role === "replica" && node.node !== to && node.priority === 1,
+  );
+  const getDemotedPriority = (id: NodeId) =>
+    Math.max(2, topology.redis.nodes.find((node) => node.id === id)?.priority ?? 0);
+  return new Map([
+    [to, 1],
+    ...competitors.map(({ node }): [NodeId, number] => [node, getDemotedPriority(node)]),
+  ]);
+}
+
+/**
+ * Describes a Sentinel that might not select `to` yet, because it has not polled the new priorities. Returns
+ * null if all Sentinels would select it.
+ */
+export function findStalePriorityReason(topology: Topology, snapshot: Snapshot, to: NodeId): string | null {
+  const isTarget = ({ host, port }: { host: string; port: number }) =>
+    findNodeByAddress(topology, host, port)?.id === to;
+  for (const sentinel of snapshot.sentinels.filter((each) => each.up)) {
+    const target = sentinel.replicas.find(isTarget);
+    if (target?.priority !== 1) return `${sentinel.node} has not polled the priority of ${to} yet`;
+    const competitor = sentinel.replicas.find((each) => !isTarget(each) && each.priority === 1);
+    if (competitor) return `${sentinel.node} would still choose ${competitor.host}:${competitor.port}, too`;
+  }
+  return null;
+}

@@ -1,0 +1,50 @@
+import { stripVTControlCharacters } from "node:util";
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../../test/support/cluster-builder.ts";
+import { planSwitchover } from "./plan-switchover.ts";
+import type { SwitchoverResult } from "./switchover.ts";
+import { renderSwitchoverResult, renderSwitchoverPlan } from "./render-switchover.ts";
+import { createColors, NO_COLORS } from "../../../terminal/colors.ts";
+
+const getGoldenPath = (name: string) =>
+  new URL(`../../../../test/golden/${name}.txt`, import.meta.url).pathname;
+
+const result: SwitchoverResult = {
+  cluster: "mymaster",
+  from: "redis-master",
+  to: "redis-slave-2",
+  promoted: "redis-slave-2",
+  epoch: 1,
+  epochBefore: 0,
+  requestedAt: 0,
+  candidates: [],
+  reason: null,
+  pausedMs: 205.3,
+  offset: 2047,
+  demotionOffset: 2047,
+  lost: 0,
+  durationsMs: { caughtUp: 1.2, requested: 2, promoted: 199, propagated: 204 },
+  totalMs: 1049,
+};
+
+it("shows the plan with the roles before and after", async () => {
+  const { topology, snapshot } = buildDefaultCluster();
+  const plan = planSwitchover(topology, snapshot, "redis-slave-2");
+  if (plan === null) throw new Error("no plan");
+  await expect(renderSwitchoverPlan("mymaster", plan, NO_COLORS)).toMatchFileSnapshot(
+    getGoldenPath("switchover-plan"),
+  );
+});
+
+it("shows how long writes were paused and that none was lost", async () => {
+  await expect(renderSwitchoverResult(result, NO_COLORS)).toMatchFileSnapshot(getGoldenPath("switchover"));
+  expect(stripVTControlCharacters(renderSwitchoverResult(result, createColors(true)))).toBe(
+    renderSwitchoverResult(result, NO_COLORS),
+  );
+});
+
+it("does not claim zero lost writes if that could not be verified", () => {
+  const text = renderSwitchoverResult({ ...result, lost: null, demotionOffset: 2061 }, NO_COLORS);
+  expect(text).toContain("from offset 2047 to 2061");
+  expect(text).not.toContain("0 acknowledged writes lost");
+});

@@ -1,0 +1,51 @@
+import type { SwitchoverPlan } from "./plan-switchover.ts";
+import type { SwitchoverResult } from "./switchover.ts";
+import { renderTable, alignRight } from "../../../terminal/table.ts";
+import type { Colors } from "../../../terminal/colors.ts";
+import { renderPlanSteps } from "../../../terminal/render-steps.ts";
+
+/** Renders a switchover plan: its steps, and the roles before and after. */
+export function renderSwitchoverPlan(cluster: string, plan: SwitchoverPlan, colors: Colors): string {
+  const { from, to, replicas, steps } = plan;
+  const rows = [
+    [colors.bold("master"), from, colors.green(to)],
+    ["replicas", replicas.before.join(", "), replicas.after.join(", ")],
+  ];
+  const stepList = renderPlanSteps(`switchover of ${cluster}`, steps, colors);
+  return [stepList, ...renderTable(["", "NOW", "AFTERWARDS"], rows), ""].join("\n");
+}
+
+/**
+ * Renders the result of a switchover: its timeline, the new master, how long writes were paused, and whether
+ * it was verified that no write was lost.
+ */
+export function renderSwitchoverResult(result: SwitchoverResult, colors: Colors): string {
+  const { from, to, promoted, epoch, epochBefore, durationsMs, pausedMs, offset, demotionOffset, lost } =
+    result;
+  const rows = [
+    [`${to} had every byte (offset ${offset})`, formatMs(durationsMs.caughtUp)],
+    ["a Sentinel accepted", formatMs(durationsMs.caughtUp + durationsMs.requested)],
+    [`${promoted} was promoted`, formatMs(durationsMs.caughtUp + durationsMs.promoted)],
+    [`${from} followed it; writes went on`, formatMs(pausedMs)],
+    ["the other Sentinels and replicas knew", formatMs(durationsMs.caughtUp + durationsMs.propagated)],
+  ];
+  const lossSummary =
+    lost === 0
+      ? colors.green("0 acknowledged writes lost: nothing was written while it moved")
+      : colors.yellow(
+          `the old master went from offset ${offset} to ${demotionOffset ?? "unknown"} meanwhile: that no write was lost could not be shown`,
+        );
+  return [
+    "",
+    ...renderTable(["FROM THE PAUSE ON", alignRight("AFTER")], rows),
+    "",
+    `master ${from} → ${colors.bold(promoted)}, config epoch ${epochBefore ?? "-"} → ${epoch}`,
+    `writes paused ${formatMs(pausedMs)}`,
+    lossSummary,
+    "",
+  ].join("\n");
+}
+
+function formatMs(value: number): string {
+  return `${Math.round(value)} ms`;
+}

@@ -1,0 +1,118 @@
+import * as z from "zod";
+import { VedetteError } from "../../../base/errors.ts";
+import type { StateRecord } from "../../../state/cluster-store.ts";
+import { findNode, type ServerEndpoint, type NodeId, type Topology } from "../../../config/topology.ts";
+import type { HistoryCandidate } from "../../../state/history-file.ts";
+import { withNode, type Context } from "../../../engine/context.ts";
+import type { PromotionResult } from "../../../engine/actions/promotion/request-failover.ts";
+
+/** The original value of a setting that a switchover has changed. */
+export interface ChangedSetting {
+  node: NodeId;
+  name: string;
+  previous: string;
+}
+
+/**
+ * The state of a switchover, written to disk before each change. A process that finds it `running` while no
+ * operation holds the lease rolls it back or finishes it.
+ */
+export interface SwitchoverRecord {
+  from: NodeId;
+  to: NodeId;
+  /** The config epoch before the switchover. */
+  epoch: number | null;
+  reason: string | null;
+  /** The start time (Unix time in ms). */
+  startedAt: number;
+  state: "running" | "done" | "undone";
+  /** The Sentinel that receives the failover request. It is recorded just before the request is sent. */
+  requestedSentinel: NodeId | null;
+  changed: ChangedSetting[];
+  moved: MasterMoveResult | null;
+}
+
+/** The measurements taken while the master role moved. */
+export interface MasterMoveResult extends PromotionResult {
+  candidates: HistoryCandidate[];
+  /** How long writes were paused on the old master. */
+  pausedMs: number;
+  /**
+   * The replication offset at which writes were paused. `demotionOffset` is the old master's offset at its
+   * demotion. Both are in bytes.
+   */
+  offset: number;
+  demotionOffset: number | null;
+  /** 0 if no write happened between the pause and the demotion; null if that could not be verified. */
+  lost: 0 | null;
+  /**
+   * The phases in ms: until the candidate caught up, a Sentinel accepted the request, the candidate was
+   * promoted, and the other nodes were notified. `caughtUp` is measured from the pause, the others from the
+   * failover request.
+   */
+  durationsMs: { caughtUp: number } & PromotionResult["durationsMs"];
+}
+
+/**
+ * The fields required to conclude a switchover. Only these are validated, so that an incomplete record can
+ * still be used to restore settings.
+ */
+const requiredFieldsSchema = z.object({
+  from: z.string(),
+  to: z.string(),
+  state: z.string(),
+  changed: z.array(z.unknown()),
+});
+
+export const SWITCHOVER_RECORD: StateRecord<SwitchoverRecord> = {
+  name: "plans/switchover",
+  schema: z.custom<SwitchoverRecord>((value) => requiredFieldsSchema.safeParse(value).success),
+};
+
+/**
+ * Returns the record of the switchover that this process is running, and throws if it is missing or no longer
+ * `running`.
+ */
+export async function requireRunningSwitchover({ topology, runtime }: Context): Promise<SwitchoverRecord> {
+  const record = await runtime.store.read(SWITCHOVER_RECORD);
+  if (record?.state === "running") return record;
+  throw new VedetteError(`switching over ${topology.name}: its record is gone`, {
+    next: "vedette status",
+  });
+}
+
+/**
+ * Returns the connection address for a node name or for `HOST:PORT`. An external master can take part in a
+ * switchover too, and its settings are restored like a node's.
+ */
+export function resolveSwitchoverServer(topology: Topology, name: string): ServerEndpoint {
+  const node = findNode(topology, name);
+  if (node !== null) return node;
+  const colon = name.lastIndexOf(":");
+  const address = { host: name.slice(0, colon), port: Number(name.slice(colon + 1)) };
+  return { ...address, connectAddress: address };
+}
+
+/**
+ * Changes a setting on a node for the duration of a switchover, after recording its original value on disk.
+ * If it is changed repeatedly, the first recorded value is restored.
+ */
+export async function setSwitchoverSetting(
+  ctx: Context,
+  id: string,
+  name: string,
+  value: string,
+): Promise<void> {
+  await withNode(ctx, resolveSwitchoverServer(ctx.topology, id), async (redis) => {
+    const reply = await redis.call("CONFIG", "GET", name);
+    const previous = Array.isArray(reply) ? String(reply[1]) : "";
+    const record = await requireRunningSwitchover(ctx);
+    if (!record.changed.some((each) => each.node === id && each.name === name)) {
+      await ctx.runtime.store.write(SWITCHOVER_RECORD, {
+        ...record,
+        changed: [...record.changed, { node: id, name, previous }],
+      });
+    }
+    await redis.call("CONFIG", "SET", name, value);
+  });
+}

@@ -1,0 +1,290 @@
+import { pollUntil } from "../../../base/clock.ts";
+import {
+  getSwitchoverReadyTimeoutMs,
+  getSwitchoverCooldownMs,
+} from "../../../cluster/switchover-preconditions.ts";
+import { getMasterName } from "../../../cluster/cluster-view.ts";
+import { describeError, VedetteError, createRefusalError } from "../../../base/errors.ts";
+import type { Lease } from "../../../state/cluster-store.ts";
+import { findNode, type NodeId } from "../../../config/topology.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "../../../engine/preconditions.ts";
+import { concludeSwitchover } from "./conclude-switchover.ts";
+import { withLease, withExternalMasterOwner, appendHistory, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
+import { runSteps } from "../../../engine/step-runner.ts";
+import type { Operation } from "../../../engine/operation.ts";
+import { SWITCHOVER_RECORD, type MasterMoveResult, type SwitchoverRecord } from "./switchover-record.ts";
+
+export interface SwitchoverRequest {
+  /** The node to promote, or null for the best replica. */
+  to: NodeId | null;
+  reason: string | null;
+  /** The requester, as recorded in the history. */
+  by?: string;
+  /** The master and config epoch that the user confirmed. The switchover is refused if either has changed. */
+  expect?: { master: NodeId; epoch: number | null };
+}
+
+export interface SwitchoverResult extends MasterMoveResult {
+  cluster: string;
+  from: NodeId;
+  to: NodeId;
+  epochBefore: number | null;
+  reason: string | null;
+  /** The time from the first change until the cluster was healthy again. */
+  totalMs: number;
+}
+
+/** Options for checking whether a switchover is allowed. */
+interface SwitchoverCheckOptions {
+  expect?: SwitchoverRequest["expect"];
+  /** True if the caller holds the lease, so that the running operation is its own. */
+  holdsLease?: boolean;
+  /**
+   * True if the caller only wants to see the plan, so that the cooldown after the last master change is
+   * ignored.
+   */
+  isDryRun?: boolean;
+}
+
+/**
+ * Returns the plan that a switchover would run now. Throws without changing anything if it is not allowed.
+ */
+export async function prepareSwitchover(
+  ctx: Context,
+  to: NodeId | null,
+  { expect, holdsLease = false, isDryRun = false }: SwitchoverCheckOptions = {},
+): Promise<SwitchoverPlan> {
+  const activity = `switching over ${ctx.topology.name}`;
+  const observed = await observeCluster(ctx);
+  const snapshot = holdsLease ? withoutOwnOperation(observed) : observed;
+  const lastMoveAt = isDryRun ? null : await getLastMasterChangeTime(ctx);
+  assertOperationAllowed(ctx, snapshot, { operation: "switchover", to, lastMoveAt }, activity);
+  const master = getMasterName(snapshot);
+  if (expect && (expect.master !== master || expect.epoch !== snapshot.epoch)) {
+    throw createRefusalError(
+      `${activity}: the master was ${expect.master} at config epoch ${expect.epoch ?? "-"} and is ${master ?? "nobody"} at ${snapshot.epoch ?? "-"} by now`,
+      "look again: vedette status",
+    );
+  }
+  const plan = planSwitchover(ctx.topology, snapshot, to);
+  if (plan === null)
+    throw new VedetteError(`${activity}: there is nobody to move it to; nothing was touched`);
+  await assertCandidateHasDiskSpace(ctx, plan, activity);
+  return plan;
+}
+
+export const switchoverOperation: Operation<
+  Pick<SwitchoverRequest, "to" | "reason">,
+  SwitchoverPlan,
+  SwitchoverResult
+> = {
+  propose: async (ctx, { to }, isShown) => {
+    const plan = isShown
+      ? await prepareSwitchover(ctx, to, { isDryRun: true })
+      : await prepareSwitchoverWhenStable(ctx, to);
+    const text = `Move the master of ${ctx.topology.name} from ${plan.from} to ${plan.to}?`;
+    return { plan, question: { text, answer: "yes" } };
+  },
+  run: (ctx, { reason }, { from, to, epoch }, signal) =>
+    switchover(ctx, { to, reason, expect: { master: from, epoch } }, signal),
+};
+
+/**
+ * Moves the master role to another node without losing writes.
+ *
+ * Pauses writes, waits for the candidate to reach the master's replication offset, then requests a Sentinel
+ * failover. Sentinel performs the promotion; Vedette only sequences the steps.
+ *
+ * On failure, or if `signal` aborts before the failover request, the previous state is restored before this
+ * throws. After the request, the switchover runs to completion because it cannot be undone.
+ */
+export async function switchover(
+  ctx: Context,
+  request: SwitchoverRequest,
+  signal: AbortSignal,
+): Promise<SwitchoverResult> {
+  const runWithLease = (lease: Lease) => switchoverWithLease(ctx, request, lease, signal);
+  return withLease(ctx, "switchover", "move-master", runWithLease, signal);
+}
+
+/** Runs `switchover` for a caller that already holds the operation lease. */
+export async function switchoverWithLease(
+  baseCtx: Context,
+  request: SwitchoverRequest,
+  lease: Lease,
+  signal: AbortSignal,
+): Promise<SwitchoverResult> {
+  const ctx = await withExternalMasterOwner(baseCtx);
+  await concludeInterruptedSwitchover(ctx);
+  const plan = await prepareSwitchover(ctx, request.to, { expect: request.expect, holdsLease: true });
+  const startedAt = ctx.clock.monotonic();
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, createSwitchoverRecord(ctx, plan, request.reason));
+  try {
+    await runSteps(ctx, "switchover", lease, plan.steps, ({ do: step }) => {
+      if (step === "prefer" || step === "move-master") signal.throwIfAborted();
+    });
+  } catch (error) {
+    return rollBackSwitchover(ctx, error);
+  }
+  const record = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (!record?.moved) throw new VedetteError(`switching over ${ctx.topology.name}: its record is gone`);
+  await ctx.runtime.store.write(SWITCHOVER_RECORD, { ...record, state: "done" });
+  await ctx.runtime.releaseHold(plan.from);
+  return recordSwitchover(ctx, record, record.moved, ctx.clock.monotonic() - startedAt, request.by);
+}
+
+/**
+ * Finishes or rolls back an interrupted switchover. Otherwise its temporary settings would be mistaken for
+ * the user's.
+ */
+async function concludeInterruptedSwitchover(ctx: Context): Promise<void> {
+  const last = await ctx.runtime.store.read(SWITCHOVER_RECORD);
+  if (last?.state !== "running") return;
+  const outcome = await concludeSwitchover(ctx);
+  ctx.report(`the last switchover, from ${last.from} to ${last.to}, was cut short; it is ${outcome} now`);
+}
+
+/**
+ * The free disk space that a new master needs. Less would soon be used up, and a master that cannot write to
+ * disk rejects writes.
+ */
+const MIN_FREE_DISK_BYTES = 16 * 2 ** 20;
+
+/**
+ * Throws if the candidate's disk is full, which a replica reveals only when it has something to write. Passes
+ * if the master uses the same disk, because the switchover then makes nothing worse.
+ */
+async function assertCandidateHasDiskSpace(
+  { runtime, topology }: Context,
+  { from, to }: SwitchoverPlan,
+  activity: string,
+): Promise<void> {
+  if (!runtime.isLocal) return; // checking would require starting a container
+  const candidateDisk = await runtime.data.getDiskUsage(to);
+  if (candidateDisk.freeBytes >= MIN_FREE_DISK_BYTES) return;
+  const isManaged = findNode(topology, from) !== null; // the master may be an external server that was promoted
+  if (isManaged && (await runtime.data.getDiskUsage(from)).disk === candidateDisk.disk) return;
+  throw createRefusalError(
+    `${activity}: the disk of ${to} is full, and as master it would refuse writes`,
+    `make room there, or choose another one with --to`,
+  );
+}
+
+/**
+ * Plans a switchover, retrying while the Sentinels converge after a recent or interrupted master change. This
+ * saves the user from repeating the command. Without such a change, a refusal is thrown immediately.
+ */
+async function prepareSwitchoverWhenStable(ctx: Context, to: NodeId | null): Promise<SwitchoverPlan> {
+  let refusal: unknown = null;
+  let wasSettling = false;
+  const tryPrepare = async () => {
+    wasSettling ||= await isMasterChangeSettling(ctx); // stays true, because the Sentinels lag briefly after a master change ends
+    try {
+      return await prepareSwitchover(ctx, to);
+    } catch (error) {
+      if (!(error instanceof VedetteError) || !wasSettling) throw error;
+      if (refusal === null) ctx.report("the master was moved just now; waiting until the Sentinels are sure");
+      refusal = error;
+      return null;
+    }
+  };
+  const timeoutMs = getSwitchoverReadyTimeoutMs(ctx.topology);
+  const plan = await pollUntil(tryPrepare, { timeoutMs, intervalMs: 200, clock: ctx.clock });
+  if (plan === null) throw refusal;
+  return plan;
+}
+
+/**
+ * Returns true if the last master change is unfinished or still in its cooldown, and no operation other than
+ * a repair is running.
+ */
+async function isMasterChangeSettling(ctx: Context): Promise<boolean> {
+  const { store } = ctx.runtime;
+  const operation = await store.getOperation();
+  if (operation !== null && operation.kind !== "repair") return false;
+  const record = await store.read(SWITCHOVER_RECORD);
+  if (record?.state === "running") return true;
+  // Also use the record's time: the supervisor adds an interrupted switchover to the history only later.
+  const elapsedMs =
+    ctx.clock.now() - Math.max((await getLastMasterChangeTime(ctx)) ?? 0, record?.startedAt ?? 0);
+  return elapsedMs >= 0 && elapsedMs < getSwitchoverCooldownMs(ctx.topology);
+}
+
+async function getLastMasterChangeTime(ctx: Context): Promise<number | null> {
+  const masterChanges = (await ctx.runtime.store.readHistory()).filter(
+    ({ kind }) => kind === "failover" || kind === "switchover",
+  );
+  return masterChanges.at(-1)?.time ?? null;
+}
+
+function createSwitchoverRecord(ctx: Context, plan: SwitchoverPlan, reason: string | null): SwitchoverRecord {
+  const { from, to, epoch } = plan;
+  const startedAt = ctx.clock.now();
+  return {
+    from,
+    to,
+    epoch,
+    reason,
+    startedAt,
+    state: "running",
+    requestedSentinel: null,
+    changed: [],
+    moved: null,
+  };
+}
+
+/**
+ * Rolls back or concludes a failed switchover, then throws an error that states the cause and the resulting
+ * state.
+ */
+async function rollBackSwitchover(ctx: Context, error: unknown): Promise<never> {
+  const activity = `switching over ${ctx.topology.name}`;
+  let outcome;
+  try {
+    outcome = await concludeSwitchover(ctx);
+  } catch (rollbackError) {
+    throw new VedetteError(`${describeError(error)}; then ${describeError(rollbackError)}`, {
+      cause: error,
+      next: "vedette status",
+    });
+  }
+  if (outcome !== "undone") {
+    const master = getMasterName(await observeCluster(ctx));
+    throw new VedetteError(
+      `${activity}: ${describeError(error)}; the master is ${master ?? "nobody"} now, settings are restored`,
+      { cause: error, next: "vedette status" },
+    );
+  }
+  const next = error instanceof VedetteError ? error.next : null;
+  throw new VedetteError(`${describeError(error)}; everything is as it was before`, {
+    cause: error,
+    next: next ?? "vedette status",
+  });
+}
+
+async function recordSwitchover(
+  ctx: Context,
+  record: SwitchoverRecord,
+  moved: MasterMoveResult,
+  totalMs: number,
+  by = "vedette switchover",
+): Promise<SwitchoverResult> {
+  const { from, to, reason } = record;
+  const lost = moved.lost === 0 ? "0 acknowledged writes lost" : "that no write was lost could not be shown";
+  await appendHistory(ctx, {
+    kind: "switchover",
+    from,
+    to: moved.promoted,
+    epoch: moved.epoch,
+    cause: reason === null ? lost : `${reason}; ${lost}`,
+    requestedAt: moved.requestedAt,
+    candidates: moved.candidates,
+    durationsMs: { paused: moved.pausedMs, ...moved.durationsMs, total: Math.round(totalMs) },
+    by,
+  });
+  const epochBefore = record.epoch;
+  const cluster = ctx.topology.name;
+  return { cluster, from, to, epochBefore, reason, totalMs: Math.round(totalMs), ...moved };
+}

@@ -1,0 +1,38 @@
+import { NO_SECRETS } from "../../runtimes/credentials.ts";
+import { afterEach, beforeEach, expect, it, vi } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { FakeRedis } from "../../../test/support/fake-redis.ts";
+import { createMemoryStore } from "../../../test/support/memory-store.ts";
+import type { Runtime } from "../../runtimes/runtime.ts";
+import type { SentinelNode, Topology } from "../../config/topology.ts";
+import { createContext } from "../../engine/context.ts";
+import { EventStream } from "./event-stream.ts";
+
+let redis: FakeRedis;
+beforeEach(async () => {
+  redis = await FakeRedis.start(() => "OK");
+});
+afterEach(() => redis.stop());
+
+it("closes all subscriptions when one log cannot be read, so that the command can exit", async () => {
+  const { topology } = buildDefaultCluster();
+  const pointAtFakeRedis = (node: SentinelNode): SentinelNode => ({
+    ...node,
+    ...redis.address,
+    connectAddress: redis.address,
+  });
+  const [first, ...others] = topology.sentinel.nodes;
+  const sentinel = {
+    ...topology.sentinel,
+    nodes: [pointAtFakeRedis(first), ...others.map(pointAtFakeRedis)],
+  };
+  const logFiles = async (id: string) => {
+    if (id !== first.id) return [];
+    await vi.waitFor(() => expect(redis.subscriberCount).toBe(sentinel.nodes.length));
+    throw new Error("the engine is away");
+  };
+  const runtime: Partial<Runtime> = { listLogFiles: logFiles, store: createMemoryStore() };
+  const ctx = createContext({ ...topology, sentinel } as Topology, runtime as Runtime, NO_SECRETS);
+  await expect(new EventStream(ctx).follow(new AbortController().signal, () => {})).rejects.toThrow("away");
+  await vi.waitFor(() => expect(redis.subscriberCount).toBe(0));
+});

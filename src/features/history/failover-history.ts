@@ -1,0 +1,179 @@
+import type { NodeId, Topology } from "../../config/topology.ts";
+import {
+  describeFailoverCause,
+  explainPromotion,
+  findFailoverInitiator,
+  type PromotionExplanation,
+} from "./failover-reasons.ts";
+import { groupFailoverRecords } from "./failover-correlation.ts";
+import {
+  findFailoverStart,
+  findPromotionEvent,
+  computeFailoverTimes,
+  type FailoverTimeOrigin,
+  type FailoverEvidence,
+  type FailoverTimes,
+} from "./failover-times.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import type { LogLine } from "../../runtimes/logs/log-lines.ts";
+import { parseNodeLogEvents, parseSentinelFailovers } from "./failover-logs.ts";
+
+/**
+ * A failover or switchover, reconstructed from all sources that recorded it. A field is null if no source
+ * provides it.
+ */
+export interface FailoverRecord {
+  kind: "failover" | "switchover";
+  /** Start of the failover (Unix ms). */
+  time: number;
+  timeOrigin: FailoverTimeOrigin;
+  from: NodeId | null;
+  to: NodeId | null;
+  epoch: number | null;
+  /**
+   * Who initiated the failover: `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover,
+   * or `unknown` for a request from outside Vedette.
+   */
+  initiator: string | null;
+  cause: string;
+  /** The Sentinel that led the failover. */
+  leader: NodeId | null;
+  /** Number of attempts by the leader, including the successful one. */
+  attempts: number | null;
+  /** The milestones of the failover, in ms since `time`. */
+  durationsMs: FailoverTimes;
+  /** How long no write was acknowledged. Only tests, drills and switchovers measure this. */
+  writeGapMs: number | null;
+  promotion: PromotionExplanation;
+  /** The sources that recorded the failover: Sentinels, nodes, the supervisor (`steward`) or commands. */
+  sources: string[];
+}
+
+/**
+ * Reconstructs all failovers and switchovers from the history, the Sentinel logs and the node logs, oldest
+ * first.
+ */
+export function reconstructFailovers(
+  topology: Topology,
+  sources: { events: readonly HistoryEvent[]; sentinels: readonly LogLine[]; nodes: readonly LogLine[] },
+): FailoverRecord[] {
+  const allNodeEvents = parseNodeLogEvents(topology, sources.nodes);
+  const groups = groupFailoverRecords(sources.events, parseSentinelFailovers(topology, sources.sentinels));
+  return groups
+    .map((group, i) => {
+      const [after, before] = [groups[i - 1]?.announcedAt ?? -Infinity, groups[i + 1]?.startedAt ?? Infinity];
+      const isSwitchover = group.events.some((event) => event.kind === "switchover");
+      const nodeEvents = allNodeEvents.filter(({ time }) => time > after && time < before);
+      const kind = isSwitchover ? "switchover" : "failover";
+      return buildFailoverRecord({ topology, kind, group, nodeEvents }, sources.events);
+    })
+    .sort((a, b) => a.time - b.time);
+}
+
+function buildFailoverRecord(evidence: FailoverEvidence, history: readonly HistoryEvent[]): FailoverRecord {
+  const { kind, group } = evidence;
+  const { from, to, epoch, sentinelLogs, events } = group;
+  const leader = sentinelLogs.find((each) => each.isLeader);
+  const times = computeFailoverTimes(evidence);
+  const { time, countedFrom } = findFailoverStart(evidence, times);
+  const initiator = findFailoverInitiator(group, times.requested, history);
+  return {
+    kind,
+    time: Math.round(time),
+    timeOrigin: countedFrom,
+    from,
+    to,
+    epoch,
+    initiator,
+    cause: describeFailoverCause(group, initiator),
+    leader: leader?.sentinel ?? null,
+    attempts: leader?.attempts ?? null,
+    durationsMs: toRelativeTimes(time, times),
+    writeGapMs: findWriteGapMs(events),
+    promotion: explainPromotion(evidence, times.promoted),
+    sources: [
+      ...new Set([
+        ...events.map((each) => each.by),
+        ...sentinelLogs.map((each) => each.sentinel),
+        ...(to !== null && findPromotionEvent(evidence) !== null ? [to] : []),
+      ]),
+    ],
+  };
+}
+
+function toRelativeTimes(startedAt: number, times: FailoverTimes): FailoverTimes {
+  const relative = { ...times };
+  let name: keyof FailoverTimes;
+  for (name in times) {
+    const value = times[name];
+    if (value !== null) relative[name] = Math.round((value - startedAt) * 10) / 10;
+  }
+  return relative;
+}
+
+function findWriteGapMs(events: readonly HistoryEvent[]): number | null {
+  const durations = events.map(({ durationsMs }) => durationsMs?.["writeGap"] ?? durationsMs?.["paused"]);
+  return durations.find((ms) => ms !== undefined) ?? null;
+}
+
+/**
+ * Returns the details of a failover as label and text pairs: cause, replica selection, replication lag and
+ * write gap. Omits unknown details.
+ */
+export function describeFailoverDetails(failover: FailoverRecord): [string, string][] {
+  const { promotion, writeGapMs } = failover;
+  const lagBytes = promotion.behindBytes;
+  const details: [string, string | null][] = [
+    ["why", describeCauseAndInitiator(failover)],
+    ["chosen", promotion.reason],
+    ["behind", lagBytes === null ? null : `about ${lagBytes} bytes, by the last look at the old master`],
+    ["no writes", writeGapMs === null ? null : `for ${writeGapMs} ms`],
+  ];
+  return details.flatMap(([label, text]) => (text === null || text === "" ? [] : [[label, text]]));
+}
+
+function describeCauseAndInitiator({ cause, initiator, attempts, leader }: FailoverRecord): string {
+  const initiatorText =
+    initiator === null || initiator === "sentinel"
+      ? ""
+      : initiator === "unknown"
+        ? "; nobody of ours asked for it"
+        : `; asked by ${initiator}`;
+  const leaderText = leader === null ? "" : `; led by ${leader}`;
+  return `${cause}${initiatorText}${leaderText}${attempts !== null && attempts > 1 ? `, at attempt ${attempts}` : ""}`;
+}
+
+const ORIGIN_LABELS = {
+  fault: (from: string) => `${from} fails`,
+  detected: (from: string) => `a Sentinel holds ${from} for down`,
+  asked: () => "a Sentinel is asked for a failover",
+  noticed: () => "a new master is noticed",
+};
+
+/** Returns the steps of a failover in chronological order, each with its time in ms since the start. */
+export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; text: string }[] {
+  const { timeOrigin, durationsMs } = failover;
+  const [from, to] = [failover.from ?? "the old master", failover.to ?? "the new master"];
+  const labels: Record<keyof FailoverTimes, string> = {
+    detected: "it is detected",
+    agreed: "a quorum of the Sentinels agrees",
+    requested: "a Sentinel is asked for a failover",
+    elected: "a Sentinel is elected to lead",
+    promoted: `${to} is master`,
+    switched: "a majority of the Sentinels names it",
+    firstWrite: "the first write is acknowledged",
+    reconfigured: "all other replicas follow it",
+    rejoined: `${from} is back as a replica`,
+  };
+  const originMilestone = timeOrigin === "asked" ? "requested" : timeOrigin;
+  const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
+    .filter((name) => name !== originMilestone)
+    // For a requested failover, detection and request are the same moment, so show only the request.
+    .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.requested)
+    .flatMap((name) => {
+      const ms = durationsMs[name];
+      return ms === null ? [] : [{ ms, text: labels[name] }];
+    })
+    .sort((a, b) => a.ms - b.ms);
+  return [{ ms: 0, text: ORIGIN_LABELS[timeOrigin](from) }, ...milestones];
+}

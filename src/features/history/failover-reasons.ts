@@ -1,0 +1,123 @@
+import type { NodeId } from "../../config/topology.ts";
+import type { HistoryCandidate, HistoryEvent } from "../../state/history-file.ts";
+import { explainPromotionChoice, type PromotionRule } from "./promotion-choice.ts";
+import type { FailoverGroup } from "./failover-correlation.ts";
+import type { FailoverEvidence } from "./failover-times.ts";
+
+/** Explains why a particular replica was promoted in a failover. */
+export interface PromotionExplanation {
+  /** The deciding rule of `sentinelSelectSlave` (sentinel.c). */
+  rule: PromotionRule | null;
+  reason: string | null;
+  /** Approximate replication lag of the promoted replica behind the old master, in bytes. */
+  behindBytes: number | null;
+  candidates: HistoryCandidate[] | null;
+}
+
+/** The cause that the supervisor records for a failover when it has no further information. */
+export const DEFAULT_FAILOVER_CAUSE = "the Sentinels moved the master";
+
+/**
+ * Determines who initiated a failover.
+ *
+ * @param requestedAt when the failover was requested (Unix ms), or null if it was not requested
+ * @returns `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover, `unknown` for a
+ *   request from outside Vedette, or null if no source records it
+ */
+export function findFailoverInitiator(
+  { events, sentinelLogs }: FailoverGroup,
+  requestedAt: number | null,
+  history: readonly HistoryEvent[],
+): string | null {
+  const request = events.find(isFailoverRequest);
+  if (request !== undefined) return request.by;
+  if (requestedAt === null) return sentinelLogs.some((each) => each.isLeader) ? "sentinel" : null;
+  const operation = history.find(
+    ({ kind, time, durationsMs }) =>
+      kind === "operation" && requestedAt <= time && requestedAt >= time - (durationsMs?.["total"] ?? 0),
+  );
+  return operation?.by ?? "unknown";
+}
+
+function isFailoverRequest({ kind, requestedAt }: HistoryEvent): boolean {
+  return kind === "switchover" || requestedAt !== undefined;
+}
+
+/**
+ * Describes the cause of a failover. Uses the initiator's stated cause if there is one; otherwise combines
+ * what the Sentinels logged with the causes in the history.
+ */
+export function describeFailoverCause(
+  { events, sentinelLogs, from }: FailoverGroup,
+  initiator: string | null,
+): string {
+  const recordedCauses = events.flatMap(({ cause }) =>
+    cause === undefined || cause === DEFAULT_FAILOVER_CAUSE ? [] : [getFirstLine(cause)],
+  );
+  if (events.some(isFailoverRequest)) return [...new Set(recordedCauses)].join("; ");
+  const quorumVotes = sentinelLogs.find((each) => each.isLeader)?.quorumVotes ?? null;
+  const votes = quorumVotes === null ? "" : ` (${quorumVotes.replace("/", " agreed, ")} had to)`;
+  const unreachable = `the Sentinels heard nothing of ${from ?? "the master"}${votes}`;
+  const sentinelCauses =
+    initiator === "sentinel" ? [unreachable] : initiator === null ? [] : ["SENTINEL FAILOVER was sent"];
+  return [...sentinelCauses, ...recordedCauses].join("; ") || DEFAULT_FAILOVER_CAUSE;
+}
+
+function getFirstLine(text: string): string {
+  return text.split("\n")[0] ?? "";
+}
+
+/**
+ * Explains why the new master was selected. Uses the candidates that the supervisor or a test recorded before
+ * the failover, and falls back to the node logs.
+ * @param promotedAt the time of the promotion (Unix ms)
+ */
+export function explainPromotion(
+  evidence: FailoverEvidence,
+  promotedAt: number | null,
+): PromotionExplanation {
+  const { to, events } = evidence.group;
+  const listsNewMaster = (event: HistoryEvent) => event.candidates?.some((each) => each.node === to) === true;
+  const event =
+    events.find((each) => isFailoverRequest(each) && listsNewMaster(each)) ?? events.find(listsNewMaster);
+  const candidates = event?.candidates ?? inferCandidatesFromLogs(evidence, promotedAt);
+  const choice = candidates === null || to === null ? null : explainPromotionChoice(candidates, to);
+  return {
+    rule: choice?.rule ?? null,
+    reason: choice?.reason ?? null,
+    behindBytes: candidates?.find((each) => each.node === to)?.lagBytes ?? null,
+    candidates,
+  };
+}
+
+/**
+ * Reconstructs the candidates from the offsets that the nodes log when they change masters. The logs do not
+ * contain replica priorities.
+ */
+function inferCandidatesFromLogs(
+  { topology, group, nodeEvents }: FailoverEvidence,
+  promotedAt: number | null,
+): HistoryCandidate[] | null {
+  const { from, to } = group;
+  if (to === null || promotedAt === null) return null;
+  const forkEvent = nodeEvents.findLast(
+    ({ node, kind, time }) => node === to && kind === "forks" && time <= promotedAt,
+  );
+  if (forkEvent?.kind !== "forks") return null;
+  const { replId, offset } = forkEvent;
+  const others = topology.redis.nodes
+    .filter(({ id }) => id !== from && id !== to)
+    .flatMap(({ id }) => {
+      const psyncEvent = nodeEvents.find(
+        (event) => event.node === id && event.kind === "asks" && event.time >= promotedAt,
+      );
+      return psyncEvent?.kind === "asks" && psyncEvent.replId === replId
+        ? [createOffsetOnlyCandidate(id, psyncEvent.offset)]
+        : [];
+    });
+  return [createOffsetOnlyCandidate(to, offset), ...others];
+}
+
+function createOffsetOnlyCandidate(node: NodeId, offset: number): HistoryCandidate {
+  return { node, offset, priority: null, runId: null, linked: null, lagBytes: null };
+}

@@ -1,0 +1,160 @@
+import { getSentinelMajority, type NodeId, type Topology } from "../../config/topology.ts";
+import type { FailoverGroup } from "./failover-correlation.ts";
+import type { NodeLogEvent } from "./failover-logs.ts";
+
+/** All available records of one failover. */
+export interface FailoverEvidence {
+  topology: Topology;
+  kind: "failover" | "switchover";
+  group: FailoverGroup;
+  /** The events that the data nodes logged between the previous failover and the next one. */
+  nodeEvents: readonly NodeLogEvent[];
+}
+
+/**
+ * The milestones of a failover, as in the output of `test-failover`. Values are in ms, either since the start
+ * of the failover or as Unix timestamps. A milestone is null if no source recorded it.
+ */
+export interface FailoverTimes {
+  /** The failure was first detected: a Sentinel marked the master as down, or a failover was requested. */
+  detected: number | null;
+  /** A quorum of Sentinels agreed that the master was down. */
+  agreed: number | null;
+  /** A failover was requested from a Sentinel. */
+  requested: number | null;
+  elected: number | null;
+  /** The selected replica became master. */
+  promoted: number | null;
+  /** A majority of the Sentinels reported the new master. */
+  switched: number | null;
+  firstWrite: number | null;
+  /** All replicas except the old master were in sync with the new master. */
+  reconfigured: number | null;
+  /** The old master was in sync again, as a replica of the new master. */
+  rejoined: number | null;
+}
+
+/**
+ * The event from which the durations of a failover are measured. This is the `fault` if its time is known,
+ * otherwise the detection (`detected`) or the request (`asked`). As a last resort, it is the moment the new
+ * master was `noticed`.
+ */
+export type FailoverTimeOrigin = "fault" | "detected" | "asked" | "noticed";
+
+/**
+ * Tolerance for comparing timestamps from different logs. Log times are truncated to ms, and Sentinels do not
+ * necessarily publish an event in the order in which they learn of it.
+ */
+const TIMESTAMP_TOLERANCE_MS = 2_000;
+
+/** Computes the milestones of a failover as Unix timestamps in ms. */
+export function computeFailoverTimes(evidence: FailoverEvidence): FailoverTimes {
+  const { sentinelLogs, events, from } = evidence.group;
+  const leader = sentinelLogs.find((each) => each.isLeader) ?? null;
+  const getRecordedTime = (name: string) => findMilestoneInHistory(evidence, name);
+  const promoted =
+    findPromotionEvent(evidence)?.time ?? getRecordedTime("promoted") ?? leader?.promotedAt ?? null;
+  const requestedAt = findEarliest([...sentinelLogs, ...events].map((each) => each.requestedAt));
+  return {
+    detected: findEarliest([...sentinelLogs.map((each) => each.downAt), requestedAt]),
+    agreed: findEarliest(sentinelLogs.map((each) => each.agreedAt)),
+    requested: requestedAt,
+    elected: leader?.electedAt ?? getRecordedTime("elected"),
+    promoted,
+    switched:
+      findMajoritySwitchTime(evidence) ?? getRecordedTime("switched") ?? getRecordedTime("propagated"),
+    firstWrite: getRecordedTime("firstWrite"),
+    reconfigured: findReconfiguredTime(evidence, promoted) ?? getRecordedTime("reconfigured"),
+    rejoined: findSyncTime(evidence, from, promoted) ?? getRecordedTime("rejoined"),
+  };
+}
+
+/** Returns the start time of a failover (Unix ms) and the kind of event that defines it. */
+export function findFailoverStart(
+  evidence: FailoverEvidence,
+  times: FailoverTimes,
+): { time: number; countedFrom: FailoverTimeOrigin } {
+  const faultAt = evidence.kind === "switchover" ? null : findFaultTime(evidence, times);
+  if (faultAt !== null) return { time: faultAt, countedFrom: "fault" };
+  if (times.requested !== null && times.requested === times.detected)
+    return { time: times.requested, countedFrom: "asked" };
+  if (times.detected !== null) return { time: times.detected, countedFrom: "detected" };
+  return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
+}
+
+/** Returns the promotion event from the new master's own log, or null if there is none. */
+export function findPromotionEvent({
+  group: { to, announcedAt },
+  nodeEvents,
+}: FailoverEvidence): NodeLogEvent | null {
+  const isPromotion = ({ node, kind, time }: NodeLogEvent) =>
+    node === to && kind === "promoted" && time <= announcedAt + TIMESTAMP_TOLERANCE_MS;
+  return nodeEvents.findLast(isPromotion) ?? null;
+}
+
+/**
+ * Returns the time of the fault, or null if it is unknown. A command that injected the fault records the
+ * time. Otherwise the time comes from the replicas, which lose their replication link as soon as the master
+ * process exits.
+ */
+function findFaultTime(
+  { topology, group, nodeEvents }: FailoverEvidence,
+  times: FailoverTimes,
+): number | null {
+  const recordedAt = findEarliest(group.events.map((each) => each.faultAt));
+  const noticedAt = findEarliest([times.detected, times.elected, times.promoted]);
+  if (recordedAt !== null || noticedAt === null) return recordedAt;
+  const cutoff = noticedAt - topology.sentinel.downAfterMs - TIMESTAMP_TOLERANCE_MS;
+  const linkLostTimes = topology.redis.nodes.flatMap(({ id }) => {
+    const last = nodeEvents.findLast(
+      (event) =>
+        event.node === id && event.time <= noticedAt && (event.kind === "lost" || event.kind === "linked"),
+    );
+    return id !== group.from && last?.kind === "lost" && last.time >= cutoff ? [last.time] : [];
+  });
+  return linkLostTimes.length === 0 ? null : Math.max(...linkLostTimes);
+}
+
+/** Returns the time at which a majority of the Sentinels reported the new master. */
+function findMajoritySwitchTime({ topology, group }: FailoverEvidence): number | null {
+  const times = group.sentinelLogs.map((each) => each.announcedAt).sort((a, b) => a - b);
+  return times[getSentinelMajority(topology) - 1] ?? null;
+}
+
+function findSyncTime(
+  { group: { to }, nodeEvents }: FailoverEvidence,
+  node: NodeId | null,
+  promotedAt: number | null,
+): number | null {
+  if (promotedAt === null) return null;
+  const syncEvent = nodeEvents.find(
+    (event) =>
+      event.node === node && event.kind === "linked" && event.time >= promotedAt && (event.to ?? to) === to,
+  );
+  return syncEvent?.time ?? null;
+}
+
+/**
+ * Returns the time at which the last of the other replicas was in sync with the new master, or null if any of
+ * them never was.
+ */
+function findReconfiguredTime(evidence: FailoverEvidence, promotedAt: number | null): number | null {
+  const { from, to } = evidence.group;
+  const others = evidence.topology.redis.nodes.filter(({ id }) => id !== from && id !== to);
+  const times = others.map(({ id }) => findSyncTime(evidence, id, promotedAt));
+  return times.length === 0 || times.includes(null) ? null : Math.max(...times.map(Number));
+}
+
+function findMilestoneInHistory({ group }: FailoverEvidence, name: string): number | null {
+  for (const { faultAt, requestedAt, durationsMs } of group.events) {
+    const base = faultAt ?? requestedAt;
+    const ms = durationsMs?.[name];
+    if (base !== undefined && ms !== undefined) return base + ms;
+  }
+  return null;
+}
+
+function findEarliest(times: readonly (number | null | undefined)[]): number | null {
+  const known = times.filter((time): time is number => time !== null && time !== undefined);
+  return known.length === 0 ? null : Math.min(...known);
+}

@@ -1,0 +1,129 @@
+import type { FailoverRecord } from "./failover-history.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import { listAuxServices } from "../../config/aux-services.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import { omitFailoverOutages } from "./write-gaps.ts";
+
+/**
+ * An entry shown by `vedette history`: either a failover reconstructed from several sources, or an event as
+ * it was recorded.
+ */
+export type HistoryEntry = { time: number } & ({ failover: FailoverRecord } | { event: HistoryEvent });
+
+/** Merges failovers and events into one list that starts at `since` (Unix ms), oldest first. */
+export function mergeHistoryEntries(
+  failovers: readonly FailoverRecord[],
+  events: readonly HistoryEvent[],
+  since: number,
+): HistoryEntry[] {
+  return [
+    ...failovers.map((failover): HistoryEntry => ({ time: failover.time, failover })),
+    ...events.map((event): HistoryEntry => ({ time: event.time, event })),
+  ]
+    .filter(({ time }) => time >= since)
+    .sort((a, b) => a.time - b.time);
+}
+
+/** Returns the failovers and switchovers among the history entries. */
+export function extractFailovers(entries: readonly HistoryEntry[]): FailoverRecord[] {
+  return entries.flatMap((each) => ("failover" in each ? [each.failover] : []));
+}
+
+/** Formats the output of `vedette history --json`, as specified in docs/json-output.md. */
+export function formatHistoryJson(cluster: string, entries: readonly HistoryEntry[]): string {
+  const failovers = extractFailovers(entries).map((each) => ({
+    ...each,
+    time: new Date(each.time).toISOString(),
+  }));
+  const events = entries.flatMap((each) => ("event" in each ? [toHistoryEventJson(each.event)] : []));
+  return JSON.stringify({ schema: 2, cluster, failovers, events }, null, 2);
+}
+
+/** Converts an event from `history.jsonl` to its JSON output form, in which every key is always present. */
+export function toHistoryEventJson(event: HistoryEvent): { by: string } & Record<string, unknown> {
+  const { time, kind, node, from, to, epoch, cause, durationsMs, by } = event;
+  return {
+    time: new Date(time).toISOString(),
+    kind,
+    node: node ?? null,
+    from: from ?? null,
+    to: to ?? null,
+    epoch: epoch ?? null,
+    cause: cause ?? null,
+    durationsMs: durationsMs ?? {},
+    by,
+  };
+}
+
+/**
+ * Filters history events for human-readable output; `--json` shows all of them.
+ *
+ * Omits node starts that an operation's entry already covers, routine starts and stops of auxiliary services
+ * such as exporters, and write outages that a failover explains.
+ */
+export function filterNotableEvents(topology: Topology, events: readonly HistoryEvent[]): HistoryEvent[] {
+  const auxServiceIds = new Set<NodeId>(listAuxServices(topology).map(({ id }) => id));
+  const downNodes = new Set<NodeId>();
+  return omitFailoverOutages(events).filter(({ kind, node }) => {
+    if (node === undefined || (kind !== "node-down" && kind !== "node-up")) return true;
+    if (kind === "node-up") return downNodes.delete(node) && !auxServiceIds.has(node);
+    downNodes.add(node);
+    return !auxServiceIds.has(node);
+  });
+}
+
+/** The display columns of a history entry. A column that does not apply is an empty string. */
+export interface HistoryRow {
+  kind: string;
+  nodes: string;
+  epoch: string;
+  /** The cause, the durations and the initiator. */
+  details: string;
+}
+
+/** Formats a history entry as display columns. */
+export function formatHistoryRow(entry: HistoryEntry): HistoryRow {
+  return "failover" in entry ? formatFailoverRow(entry.failover) : formatEventRow(entry.event);
+}
+
+function formatFailoverRow({
+  kind,
+  from,
+  to,
+  epoch,
+  cause,
+  initiator,
+  durationsMs,
+}: FailoverRecord): HistoryRow {
+  const { promoted, firstWrite, reconfigured } = durationsMs;
+  const times: [string, number | null][] = [
+    firstWrite === null ? ["new master after", promoted] : ["writable after", firstWrite],
+    ["all linked after", reconfigured],
+  ];
+  const timeTexts = times.flatMap(([label, ms]) => (ms === null ? [] : [`${label} ${Math.round(ms)} ms`]));
+  const by = initiator?.startsWith("vedette") === true ? `by ${initiator}` : "";
+  return {
+    kind,
+    nodes: `${from ?? "?"} → ${to ?? "?"}`,
+    epoch: epoch === null ? "" : String(epoch),
+    details: joinNonEmpty([timeTexts.join(", "), cause, by]),
+  };
+}
+
+function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }: HistoryEvent): HistoryRow {
+  const times = Object.entries(durationsMs ?? {}).map(([label, ms]) => `${label} ${Math.round(ms)} ms`);
+  return {
+    kind,
+    nodes: from !== undefined && to !== undefined ? `${from ?? "?"} → ${to ?? "?"}` : (node ?? ""),
+    epoch: epoch === undefined || epoch === null ? "" : String(epoch),
+    details: joinNonEmpty([
+      kind === "node-up" ? "runs again" : (cause?.split("\n")[0] ?? ""),
+      times.join(", "),
+      by === "steward" ? "" : `by ${by}`,
+    ]),
+  };
+}
+
+function joinNonEmpty(parts: readonly string[]): string {
+  return parts.filter((part) => part !== "").join("; ");
+}

@@ -1,0 +1,53 @@
+import { renderMonthlyReport } from "./monthly-report-page.ts";
+import { UsageError } from "../../base/errors.ts";
+import { describeWriteGaps } from "./write-gaps.ts";
+import {
+  buildMonthlyReport,
+  toMonthlyReportJson,
+  formatMonth,
+  parseMonthSpan,
+  formatAvailability,
+  type MonthlyReport,
+} from "./monthly-report.ts";
+import { readFailovers } from "./read-failovers.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { printJson, writeOutputFile } from "../../terminal/io.ts";
+import { openLenientContext } from "../../terminal/open-context.ts";
+import { formatDateAndMinute } from "../../base/time-format.ts";
+
+/**
+ * Implements `vedette report`: summarizes a month's availability, failovers, drills and backups as text, JSON
+ * or HTML.
+ */
+export async function runReportCommand({ io, args, options }: Invocation): Promise<number> {
+  const month = args[0] ?? formatMonth(Date.now());
+  const range = parseMonthSpan(month);
+  if (range === null)
+    throw new UsageError(`reading ${month}: a month is written 2026-12, and none means this one`);
+  const ctx = openLenientContext(io, options);
+  const [snapshot, history] = [await observeCluster(ctx), await ctx.runtime.store.readHistory()];
+  const failovers = await readFailovers(ctx, history, range.fromMs);
+  const summary = buildMonthlyReport(snapshot, history, failovers, range);
+  if (options.output !== undefined) writeOutputFile(io, options.output, await renderMonthlyReport(summary));
+  if (options.json) printJson(io, toMonthlyReportJson(summary));
+  else if (options.output === undefined) io.out(renderMonthSummary(summary));
+  return 0;
+}
+
+/** Renders the monthly report as text. */
+function renderMonthSummary(month: MonthlyReport): string {
+  const { cluster, availability, gaps, failovers, drills, backups, lostWrites, coveredSpan } = month;
+  if (availability === null) return `nothing is known of ${cluster} in ${month.month}`;
+  const unplanned = failovers.filter(({ kind }) => kind === "failover").length;
+  return [
+    `${cluster} in ${month.month}, from ${formatDateAndMinute(coveredSpan.fromMs)} to ${formatDateAndMinute(coveredSpan.toMs)}`,
+    "",
+    `available    ${formatAvailability(availability)}`,
+    `writes       ${describeWriteGaps(gaps)}`,
+    `moves        ${unplanned} failovers, ${failovers.length - unplanned} planned`,
+    `dropped      ${lostWrites === 0 ? "no writes" : `writes, ${lostWrites} times: vedette lost-writes`}`,
+    `drills       ${drills.filter(({ ok }) => ok).length} of ${drills.length} passed`,
+    `backups      ${backups.verified} of ${backups.created} loaded and found whole`,
+  ].join("\n");
+}

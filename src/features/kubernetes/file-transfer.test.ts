@@ -1,0 +1,43 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, it } from "vitest";
+import type { CliOptions } from "../../terminal/options.ts";
+import { rewriteArgsForPod, planFileTransfers } from "./file-transfer.ts";
+
+const dir = mkdtempSync(join(tmpdir(), "vedette-files-"));
+const [dump, key] = [join(dir, "dump.rdb.age"), join(dir, "key")];
+for (const file of [dump, key]) writeFileSync(file, "");
+afterAll(() => rmSync(dir, { recursive: true }));
+
+function rewriteForPod(line: string, options: CliOptions, ...args: string[]): string {
+  const argv = line.split(" ");
+  return rewriteArgsForPod(argv, planFileTransfers(argv, { args, options }, "v")).join(" ");
+}
+
+it("maps local input and output files to pod paths with the same names", () => {
+  expect(rewriteForPod(`restore --identity ${key} ${dump} --look -- GET a`, { identity: key }, dump)).toBe(
+    `restore --identity ${key} /state/visitors/v/0/dump.rdb.age --look --identity /tmp/visitors/v/1/key -- GET a`,
+  );
+  expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --output /state/visitors/v/0/");
+  expect(rewriteForPod("drill kill", { report: join(dir, "a.html"), json: key })).toBe(
+    "drill kill --report /state/visitors/v/0/a.html --json /state/visitors/v/1/key",
+  );
+});
+
+it.each<[string, CliOptions]>([
+  ["restore /state/backups/no-such.rdb", {}],
+  [`restore latest --to ${dir}`, { to: dir }],
+  [`backup --from ${key}`, { from: key }],
+  ["drill kill --json -", { json: "-" }],
+  ["report --json", { json: true }],
+])("does not rewrite a command line without local files: %s", (line, options) => {
+  expect(rewriteForPod(line, options, line.split(" ")[1] ?? "")).toBe(line);
+});
+
+it("rejects a missing input file or an unwritable output file before the command runs", () => {
+  expect(() => rewriteForPod("restore dump.rdb", {}, "dump.rdb")).toThrow("no such file here");
+  expect(() => rewriteForPod("drill kill", { report: join(dir, "no/a.html") })).toThrow("no/a.html");
+  expect(() => rewriteForPod("drill kill", { report: dir })).toThrow("it is there already");
+  expect(() => rewriteForPod("lost-writes", { export: key })).toThrow("it is there already");
+});

@@ -1,0 +1,217 @@
+import { parseImageRelease } from "../../cluster/version-compatibility.ts";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import {
+  assertChangeAllowed,
+  removeSurplusPods,
+  getDeployedImages,
+  recordRollbackImage,
+  type DeployedImages,
+} from "../../runtimes/kubernetes/deployment-checks.ts";
+import { deployToKubernetes } from "../../runtimes/kubernetes/deploy.ts";
+import { runInSupervisorPod, succeedsInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import { resolveUpgradeImage, prepareServerChange } from "../lifecycle/server-version.ts";
+import {
+  assertPreflightPassed,
+  buildPreflightReport,
+  type PreflightReport,
+} from "../upgrade/preflight/preflight-report.ts";
+import { createImpactPrompt, type Operation } from "../../engine/operation.ts";
+
+/** The context of an operation that runs outside Kubernetes and reaches the cluster only through kubectl. */
+export type KubectlContext = Pick<Context, "topology" | "report">;
+
+/** How long to wait for the cluster to become healthy. Allows for a first start, including image pulls. */
+export const STARTUP_TIMEOUT = "10m";
+/** How long to wait for the Sentinels to catch up after a change. They poll replicas every ten seconds. */
+const SETTLE_TIMEOUT = "2m";
+
+/**
+ * Applies the topology to Kubernetes and returns whether the cluster is healthy afterward.
+ *
+ * @param isRollback true when rolling back an upgrade; the rollback target is then left unchanged, so that
+ *   repeating the command does not upgrade again
+ */
+export async function startOnKubernetes(
+  { topology, report }: KubectlContext,
+  isRollback = false,
+): Promise<boolean> {
+  const images = await getDeployedImages(topology);
+  const pods = images?.podCount ?? 0;
+  await assertChangeAllowed(topology, images?.podCount ?? null);
+  await prepareImageUpgrade({ topology, report }, images, isRollback);
+  if (pods > topology.redis.nodes.length) {
+    await moveMasterToRetainedNode(topology, report);
+    // Remove surplus pods before the rolling update that every change causes. Otherwise the master could
+    // switch over to a pod that is about to be removed.
+    report("ends the pods that are too many");
+    await removeSurplusPods(topology, pods);
+  }
+  await deployToKubernetes(topology, report, () => startStoppedNodes(topology, report));
+  report("waits until all nodes take part");
+  await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", STARTUP_TIMEOUT);
+  // makes the Sentinels forget nodes that were removed from the topology
+  await succeedsInSupervisorPod(topology, "reset", "--yes");
+  return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);
+}
+
+/**
+ * Starts the nodes that a user has stopped. Such a node stays stopped when its pod is replaced, and the
+ * rollout would wait for it.
+ */
+async function startStoppedNodes(topology: Topology, report: (line: string) => void): Promise<void> {
+  const output = await runInSupervisorPod(topology, "looking for stopped nodes", "ps", "--json");
+  const { processes } = JSON.parse(output) as { processes: { node: NodeId; shouldRun: boolean }[] };
+  for (const { node } of processes.filter(({ shouldRun }) => !shouldRun)) {
+    report(`starts ${node}`);
+    await runInSupervisorPod(topology, `starting ${node}`, "start", node);
+  }
+}
+
+/**
+ * Prepares an image change: checks compatibility, makes the first node the master, and records the rollback
+ * image.
+ *
+ * Kubernetes replaces pods from last to first. With the first pod as master, no replica runs an older version
+ * than its master during an upgrade. During a rollback, a replica that cannot load the master's data halts
+ * the rollout while the master is still serving.
+ */
+async function prepareImageUpgrade(
+  { topology, report }: KubectlContext,
+  images: DeployedImages | null,
+  isRollback: boolean,
+): Promise<void> {
+  if (images !== null) checkImageChange(topology, images, topology.docker.images.redis);
+  if (images?.isRolledOut !== true || images.current === topology.docker.images.redis) return;
+  const [{ id }] = topology.redis.nodes;
+  const action = `making ${id} master before the upgrade`;
+  const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
+  if (!role.startsWith("master")) {
+    report(`makes ${id} master, whose pod is the last to be replaced`);
+    await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
+  }
+  if (!isRollback) await recordRollbackImage(topology, images.current);
+}
+
+/**
+ * Compares two images by their tags, because the new server cannot be inspected from outside the cluster.
+ *
+ * @returns null if the image stays the same
+ * @throws {PreflightRefusal} if the tags show that the new image cannot load the data
+ */
+function checkImageChange(
+  { name }: Topology,
+  { current, previous, isRolledOut }: DeployedImages,
+  to: string,
+): PreflightReport | null {
+  // After an interrupted upgrade the master, which is replaced last, can still run the previous image.
+  if (to === current || (!isRolledOut && to === previous)) return null;
+  const describeImage = (image: string) => ({
+    ...parseImageRelease(image),
+    settings: null,
+    modules: null,
+    users: null,
+  });
+  const report = buildPreflightReport({
+    kind: "upgrade",
+    source: describeImage(current),
+    clients: [],
+    targets: [describeImage(to)],
+    // Private images and tags such as `latest` do not identify a release. The report shows their
+    // compatibility as unknown.
+    accepted: ["rdb-version"],
+  });
+  assertPreflightPassed(`upgrading ${name}`, report);
+  return report;
+}
+
+/**
+ * Moves the master role to a node that remains after scaling down. Surplus pods stop at the same time, so a
+ * master among them could switch over to another pod that is being removed.
+ */
+async function moveMasterToRetainedNode(topology: Topology, report: (line: string) => void): Promise<void> {
+  const { nodes } = topology.redis;
+  const action = "moving the master to a node that stays";
+  const roles = await Promise.all(
+    nodes.map(({ id }) => runInSupervisorPod(topology, action, "connect", id, "--", "ROLE").catch(() => "")),
+  );
+  if (roles.some((role) => role.startsWith("master"))) return;
+  const { id } = nodes.find((_, index) => /\bconnected\b/.test(roles[index] ?? "")) ?? nodes[0];
+  report(`makes ${id} master, which stays`);
+  await runInSupervisorPod(topology, action, "switchover", "--to", id, "--yes");
+}
+
+interface PodUpgradeRequest {
+  /**
+   * The target image or version. Null means the image in the topology or, for a rollback, the previous image.
+   */
+  to: string | null;
+  rollback: boolean;
+}
+
+interface PodUpgrade {
+  images: { from: string; to: string };
+  preflight: PreflightReport | null;
+}
+
+const PODS_NOT_READY_RISK = "not all pods are ready, so that the master may not be the last";
+
+/**
+ * Upgrades the pods: writes the new image to the configuration file, and then deploys it as `vedette up`
+ * does.
+ */
+export const upgradePodsOperation: Operation<
+  PodUpgradeRequest,
+  PodUpgrade & { costs: string[] },
+  PodUpgrade & { healthy: boolean },
+  KubectlContext
+> = {
+  propose: async ({ topology }, request) => {
+    const images = await requireRunningImages(topology);
+    const [from, to] = [images.current, resolveTargetImage(topology, request, images)];
+    prepareServerChange(topology, to); // throws if the image name is invalid
+    const preflight = checkImageChange(topology, images, to);
+    const changeRisks = [
+      "an older feature version may not read what a newer one has written, so that the way back may be a backup (vedette backup)",
+      ...(images.isRolledOut ? [] : [PODS_NOT_READY_RISK]),
+    ];
+    const costs = from === to ? [] : changeRisks;
+    const question = createImpactPrompt(
+      costs,
+      `Have all pods run ${to} in place of ${from}, one after the other?`,
+    );
+    return { plan: { images: { from, to }, costs, preflight }, question };
+  },
+  run: async (ctx, { rollback }, { images, costs, preflight }) => {
+    const { current, isRolledOut } = await requireRunningImages(ctx.topology);
+    const createRefusal = (reason: string) =>
+      createRefusalError(`upgrading ${ctx.topology.name}: ${reason}`, "vedette status, then type it again");
+    if (current !== images.from)
+      throw createRefusal(`its pods have ${current} by now, and no longer ${images.from}`);
+    if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
+      throw createRefusal(`by now ${PODS_NOT_READY_RISK}`);
+    const { topology, write } = prepareServerChange(ctx.topology, images.to);
+    if (images.to !== ctx.topology.docker.images.redis) write();
+    return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, rollback) };
+  },
+};
+
+async function requireRunningImages(topology: Topology): Promise<DeployedImages> {
+  const images = await getDeployedImages(topology);
+  if (images !== null) return images;
+  throw new VedetteError(`upgrading ${topology.name}: nothing runs`, { next: "vedette up starts it" });
+}
+
+function resolveTargetImage(
+  topology: Topology,
+  { to, rollback }: PodUpgradeRequest,
+  { previous }: DeployedImages,
+): string {
+  if (to !== null) return resolveUpgradeImage(topology, to);
+  if (!rollback) return topology.docker.images.redis;
+  if (previous !== null) return previous;
+  throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
+    next: "name the old image: vedette upgrade --to IMAGE",
+  });
+}

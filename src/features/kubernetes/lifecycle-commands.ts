@@ -1,0 +1,115 @@
+import { deleteObjectsOperation, stopPodsOperation, restartPodsOperation } from "./pod-operations.ts";
+import { startOnKubernetes, upgradePodsOperation, type KubectlContext } from "./kubernetes-up.ts";
+import { previewDeployChanges } from "../../runtimes/kubernetes/deploy.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import { renderRestartResult, renderRestartPlan, parseRestartRequest } from "../lifecycle/restart-command.ts";
+import { assertSingleUpgradeTarget } from "../upgrade/upgrade-command.ts";
+import { printJson } from "../../terminal/io.ts";
+import { formatPreflight, reportPreflightRefusal } from "../upgrade/preflight/render-preflight.ts";
+import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./pod-exec.ts";
+
+/**
+ * Implements `vedette up` on Kubernetes: applies the cluster's objects and prints its status. Returns 1 if
+ * the cluster does not become healthy.
+ */
+
+export async function runKubernetesUpCommand(invocation: RemoteInvocation): Promise<number> {
+  const { io, topology, options } = invocation;
+  if (typeof options.forceMaster === "string")
+    throw createNotOnKubernetesError(
+      "up --force-master",
+      `once its pods are there: vedette start ${options.forceMaster} --force-master`,
+    );
+  if (options.steward === false)
+    throw createNotOnKubernetesError(
+      "up --no-steward",
+      "leave it out: all commands run in the steward's pod",
+    );
+  if (options.dryRun === true) {
+    const changes = await previewDeployChanges(topology);
+    if (options.json === true) printJson(io, { schema: 1, cluster: topology.name, changes });
+    else io.out(changes.join("\n") || "Kubernetes has all as vedette.yaml says");
+    return 0;
+  }
+  const isHealthy = await startOnKubernetes(createRemoteContext(invocation));
+  const statusCode = await runInSupervisorPod(
+    invocation,
+    options.json === true ? ["status", "--json"] : ["status"],
+  );
+  return isHealthy ? statusCode : 1;
+}
+
+/** Implements `vedette upgrade` on Kubernetes: moves the pods to another Redis image. */
+export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promise<number> {
+  const { options } = invocation;
+  assertSingleUpgradeTarget(options);
+  const request = { to: options.to ?? null, rollback: options.back === true };
+  const command = runOperationInCli(
+    invocation,
+    createRemoteContext(invocation),
+    upgradePodsOperation,
+    request,
+    {
+      plan: ({ images, preflight }) =>
+        [
+          ...(preflight === null ? [] : [formatPreflight(preflight)]),
+          ...(images.from === images.to ? [] : [`${images.from} → ${images.to}`]),
+        ].join("\n"),
+      result: ({ images, healthy }) => `all pods run ${images.to}${formatHealthWarning(healthy)}`,
+      hasFailed: ({ healthy }) => !healthy,
+    },
+  );
+  return reportPreflightRefusal(invocation, invocation.topology.name, command);
+}
+
+/** Implements `vedette restart` on Kubernetes: restarts one pod, or all pods in turn. */
+export function runKubernetesRestartCommand(invocation: RemoteInvocation): Promise<number> {
+  if (invocation.options.allAtOnce === true)
+    throw createNotOnKubernetesError("restart --all-at-once", "vedette down, then vedette up");
+  return runOperationInCli(
+    invocation,
+    createRemoteContext(invocation),
+    restartPodsOperation,
+    parseRestartRequest(invocation),
+    {
+      // Show the plan only for a dry run. Kubernetes chooses the actual order, which is reported as the restart
+      // proceeds.
+      ...(invocation.options.dryRun === true && { plan: renderRestartPlan }),
+      result: (result) => renderRestartResult(result) + formatHealthWarning(result.healthy),
+      hasFailed: ({ healthy }) => !healthy,
+    },
+  );
+}
+
+/** Implements `vedette down` on Kubernetes: stops all pods and keeps their volumes. */
+export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<number> {
+  if (invocation.options.force === true)
+    throw createNotOnKubernetesError(
+      "down --force",
+      "leave it out: Kubernetes kills what does not end in time",
+    );
+  return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
+    plan: () => "the pods of the steward, the Sentinels and the data nodes end; their disks stay",
+    result: ({ retainedData }) =>
+      `${invocation.topology.name} is down; ${retainedData}. Start it again: vedette up`,
+  });
+}
+
+/** Implements `vedette clean` on Kubernetes: deletes all of the cluster's objects. */
+export function runKubernetesCleanCommand(invocation: RemoteInvocation): Promise<number> {
+  const { name } = invocation.topology;
+  return runOperationInCli(invocation, createRemoteContext(invocation), deleteObjectsOperation, null, {
+    result: ({ deleted }) =>
+      deleted.length === 0
+        ? `Kubernetes has nothing of ${name} there: nothing to delete`
+        : `${name} is gone. A new one: vedette up`,
+  });
+}
+
+function createRemoteContext({ io, topology }: RemoteInvocation): KubectlContext {
+  return { topology, report: (line) => io.log(`  ${line} ...`) };
+}
+
+function formatHealthWarning(healthy: boolean): string {
+  return healthy ? "" : ", and the cluster is not well: vedette status";
+}

@@ -1,0 +1,72 @@
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { ROLE_LABELER_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { Kubectl, HOST_UNREACHABLE_HINT } from "../../runtimes/kubernetes/kubectl.ts";
+import { buildPodExecArgs } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { Invocation } from "../../terminal/command.ts";
+
+/** A command for a Kubernetes cluster that was started outside the cluster, with the cluster's topology. */
+export interface RemoteInvocation extends Invocation {
+  topology: Topology;
+}
+
+/**
+ * Creates the error for an option that is not supported on Kubernetes and would otherwise be silently
+ * ignored.
+ */
+export function createNotOnKubernetesError(commandText: string, next: string): UsageError {
+  return new UsageError(`there is no \`vedette ${commandText}\` on Kubernetes; nothing was touched`, {
+    next,
+  });
+}
+
+/**
+ * Runs a command in the supervisor's pod, attached to this process's input and output, and returns its exit
+ * code. If the supervisor's Kubernetes node is unreachable, one-shot read-only commands run in the role
+ * labeler's pod instead.
+ *
+ * @param wrapper a wrapper command to run it with
+ * @param rewriteLine rewrites each output line, so the output must be text. Not applied to stdout on a
+ *   terminal, where the command prompts and draws.
+ */
+export async function runInSupervisorPod(
+  { io, topology }: RemoteInvocation,
+  argv: readonly string[],
+  wrapper: readonly string[] = [],
+  rewriteLine?: (line: string) => string,
+): Promise<number> {
+  const terminal = io.terminal && io.interactive ? ["--tty"] : [];
+  const execInPod = (pod?: { name: string; container: string }) => {
+    const args = buildPodExecArgs(topology, terminal, argv, wrapper, pod);
+    const onStderr = (line: string) => io.log(rewriteLine?.(line) ?? line);
+    const onStdout =
+      rewriteLine && terminal.length === 0 ? (line: string) => io.out(rewriteLine(line)) : undefined;
+    return new Kubectl(topology.kubernetes).runAttached("asking Vedette's pod", args, onStderr, onStdout);
+  };
+  const code = await execInPod();
+  if (code !== null) return code;
+  const unreachableMessage = "the machine with the steward does not answer";
+  // these would not notice that the supervisor is back
+  const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word));
+  if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))
+    throw new VedetteError(unreachableMessage, { next: HOST_UNREACHABLE_HINT });
+  io.log(`${unreachableMessage}; seen from another one:`);
+  const roleLabelerPod = {
+    name: `deployment/${getKubernetesObjectName(topology.name, ROLE_LABELER_COMPONENT)}`,
+    container: ROLE_LABELER_COMPONENT,
+  };
+  return (await execInPod(roleLabelerPod)) ?? 1;
+}
+
+/** The read-only commands that do not need the supervisor's state. */
+const STATELESS_COMMANDS = new Set([
+  "status",
+  "health",
+  "sentinel-status",
+  "info",
+  "ps",
+  "logs",
+  "addresses",
+  "connect-info",
+]);

@@ -1,0 +1,105 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { deleteClusterObjects, replacePods, scaleClusterToZero } from "../../runtimes/kubernetes/deploy.ts";
+import { tryRunInSupervisorPod } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import { requireNode } from "../../engine/context.ts";
+import type { RestartPlan } from "../lifecycle/plan-restart.ts";
+import {
+  assertImpactsConfirmed,
+  type Proposal,
+  type ConfirmationPrompt,
+  type Operation,
+} from "../../engine/operation.ts";
+import { STARTUP_TIMEOUT, type KubectlContext } from "./kubernetes-up.ts";
+
+interface PodRestartRequest {
+  /** The node to restart, or null for all nodes. */
+  node: NodeId | null;
+  /** How long to wait for the cluster to become healthy again, in ms. */
+  waitMs: number | null;
+}
+
+/**
+ * Restarts nodes by replacing their pods. A dry run in the supervisor's pod checks the preconditions and
+ * provides the confirmation prompt; Kubernetes then recreates the pods.
+ */
+export const restartPodsOperation: Operation<
+  PodRestartRequest,
+  RestartPlan,
+  { restarted: NodeId[]; master: NodeId | null; seconds: number; healthy: boolean },
+  KubectlContext
+> = {
+  propose: ({ topology }, { node }) => proposeRestart(topology, node),
+  run: async ({ topology, report }, { node, waitMs }, { costs }) => {
+    const startedAt = performance.now();
+    const { plan } = await proposeRestart(topology, node);
+    assertImpactsConfirmed(`restarting ${node ?? topology.name}`, plan.costs, costs);
+    const restarted = await replacePods(topology, node, report);
+    const action = "asking how the cluster is after the restart";
+    const { code } = await tryRunInSupervisorPod(
+      topology,
+      action,
+      "health",
+      "--wait",
+      waitMs === null ? STARTUP_TIMEOUT : `${waitMs}ms`,
+    );
+    // Ignore the exit code: `sentinel-status` also fails if a master is known but the quorum is lost.
+    const { stdout, stderr } = await tryRunInSupervisorPod(topology, action, "sentinel-status", "--json");
+    if (stdout === "") throw new VedetteError(`${action}: ${stderr}`, { next: "vedette status" });
+    const master = (JSON.parse(stdout) as Pick<Snapshot, "master">).master?.node ?? null;
+    return { restarted, master, seconds: secondsSince(startedAt), healthy: code === 0 };
+  },
+};
+
+async function proposeRestart(topology: Topology, node: NodeId | null): Promise<Proposal<RestartPlan>> {
+  const argv = ["restart", ...(node === null ? [] : [requireNode(topology, node).id]), "--dry-run", "--json"];
+  const { code, stdout, stderr } = await tryRunInSupervisorPod(
+    topology,
+    `restarting ${topology.name}`,
+    ...argv,
+  );
+  // Pass the error on unchanged: it already includes the suggested command.
+  if (code !== 0) throw new (code === 2 ? UsageError : VedetteError)(stderr.replace(/^vedette: /m, ""));
+  const { strategy, order, switchoverFrom, asMaster, costs, question } = JSON.parse(stdout) as RestartPlan & {
+    question: ConfirmationPrompt | null;
+  };
+  return { plan: { strategy, order, switchoverFrom, costs, ...(asMaster && { asMaster }) }, question };
+}
+
+/** Stops all pods and keeps their volumes. */
+export const stopPodsOperation: Operation<
+  null,
+  object,
+  { state: "down"; seconds: number; retainedData: string },
+  KubectlContext
+> = {
+  propose: async () => ({ plan: {}, question: null }),
+  run: async ({ topology }) => {
+    const startedAt = performance.now();
+    await scaleClusterToZero(topology);
+    return { state: "down", seconds: secondsSince(startedAt), retainedData: "its data is on its disks" };
+  },
+};
+
+/**
+ * Deletes all Kubernetes objects of the cluster, including its secrets and the volumes with its data and
+ * backups.
+ */
+export const deleteObjectsOperation: Operation<
+  null,
+  object,
+  { deleted: { kind: string; name: string }[] },
+  KubectlContext
+> = {
+  propose: async ({ topology: { kubernetes } }) => {
+    const namespaceText = kubernetes.namespace === null ? "" : ` in namespace ${kubernetes.namespace}`;
+    const text = `This deletes all that Kubernetes has of the cluster${namespaceText}: pods, passwords, and the disks with its data and backups.`;
+    return { plan: {}, question: { text, answer: "name" } };
+  },
+  run: async ({ topology }) => ({ deleted: await deleteClusterObjects(topology) }),
+};
+
+function secondsSince(startedAt: number): number {
+  return Math.round((performance.now() - startedAt) / 100) / 10;
+}

@@ -1,0 +1,171 @@
+import { POD_STATE_DIR } from "../../render/kubernetes/pod-paths.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { Kubectl } from "../../runtimes/kubernetes/kubectl.ts";
+import { buildPodExecArgs, getSupervisorPodName } from "../../runtimes/kubernetes/supervisor-pod.ts";
+import { createStopSignal } from "../../terminal/io.ts";
+import { openInBrowser } from "../../terminal/open-in-browser.ts";
+import { runInSupervisorPod, createNotOnKubernetesError, type RemoteInvocation } from "./pod-exec.ts";
+import { runInPodWithFiles } from "./file-transfer.ts";
+import {
+  runKubernetesCleanCommand,
+  runKubernetesDownCommand,
+  runKubernetesRestartCommand,
+  runKubernetesUpCommand,
+  runKubernetesUpgradeCommand,
+} from "./lifecycle-commands.ts";
+
+/**
+ * Runs a command for a Kubernetes cluster whose nodes are not reachable from this host. Commands that create
+ * or delete Kubernetes objects run locally through kubectl. All others are forwarded to the supervisor's pod,
+ * which can reach the nodes and has their passwords.
+ *
+ * @param argv the complete command line
+ */
+export async function runKubernetesCommand(
+  invocation: RemoteInvocation,
+  argv: readonly string[],
+): Promise<number> {
+  const podArgs = stripClusterOptions(argv);
+  switch (podArgs.find((word) => !word.startsWith("-"))) {
+    case "up":
+      return runKubernetesUpCommand(invocation);
+    case "down":
+      return runKubernetesDownCommand(invocation);
+    case "clean":
+      return runKubernetesCleanCommand(invocation);
+    case "restart":
+      return runKubernetesRestartCommand(invocation);
+    case "console":
+      return serveConsoleViaPortForward(invocation);
+    case "adopt":
+      return adoptInPod(invocation, podArgs);
+    case "upgrade":
+      return runKubernetesUpgradeCommand(invocation);
+    default:
+      if (invocation.options.into !== undefined)
+        throw createNotOnKubernetesError(
+          "restore --into",
+          "fetch the backup, and name its file to the other cluster's restore",
+        );
+      return runInPodWithFiles(invocation, podArgs);
+  }
+}
+
+/**
+ * Runs the console in the supervisor's pod until this command exits, and exposes it locally with
+ * `kubectl port-forward`. The console is not reachable in any other way.
+ */
+async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvocation): Promise<number> {
+  const port = options.port ?? String(CONSOLE_PORT);
+  if (port === "0")
+    throw createNotOnKubernetesError(
+      "console --port 0",
+      "name a port: it is the same here and in the steward's pod",
+    );
+  const kubectl = new Kubectl(topology.kubernetes);
+  const activity = `serving the console of ${topology.name}`;
+  const controller = new AbortController();
+  const interrupted = createStopSignal();
+  interrupted.addEventListener("abort", () => controller.abort());
+  const extraArgs = options.newPassword === true ? ["--new-password"] : [];
+  const command = buildPodExecArgs(
+    topology,
+    [],
+    ["console", "--port", port, ...extraArgs],
+    EXIT_ON_STDIN_CLOSE,
+  );
+  let onListening = (_url: string) => {};
+  const listening = new Promise<string>((resolve) => (onListening = resolve));
+  const serving = kubectl.runUntilAborted(activity, command, controller.signal, {
+    onStdout: onListening,
+    onStderr: (text) => io.log(text),
+  });
+  // Start the port forward only once the console listens. Since 1.23, kubectl exits on the first connection
+  // that the pod refuses, such as one from a browser tab that is still open.
+  const forwarding = Promise.race([listening, serving]).then(async (url) => {
+    if (url === undefined || controller.signal.aborted) return;
+    const onLine = (output: string) => {
+      if (!output.startsWith("Forwarding from 127.0.0.1")) return;
+      io.out(url);
+      if (io.terminal) openInBrowser(url);
+    };
+    await kubectl.runUntilAborted(
+      activity,
+      ["port-forward", `pod/${getSupervisorPodName(topology)}`, `${port}:${port}`],
+      controller.signal,
+      {
+        onStdout: onLine,
+      },
+    );
+  });
+  try {
+    await Promise.race([serving, forwarding]);
+  } finally {
+    controller.abort();
+    await Promise.allSettled([serving, forwarding]);
+  }
+  return 0;
+}
+
+const CONSOLE_PORT = 6500;
+
+/**
+ * A shell wrapper that kills the command when its stdin closes. Kubernetes otherwise leaves a command running
+ * after `kubectl exec` disconnects.
+ */
+const EXIT_ON_STDIN_CLOSE = [
+  "sh",
+  "-c",
+  'exec 3<&0; "$@" & page=$!; { cat <&3 >/dev/null; kill "$page"; } & wait "$page"',
+  "vedette",
+];
+
+/**
+ * Runs `adopt` in the supervisor's pod. Passes the external master's password through a file that the command
+ * deletes, because other users can read arguments and `kubectl exec` does not forward environment variables.
+ */
+async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[]): Promise<number> {
+  const password = process.env["REDISCLI_AUTH"] ?? "";
+  if (password === "") return runInSupervisorPod(invocation, argv);
+  const { topology } = invocation;
+  const writePasswordArgs = [
+    "exec",
+    "--stdin",
+    getSupervisorPodName(topology),
+    "--container",
+    SUPERVISOR_COMPONENT,
+    "--",
+    "sh",
+    "-c",
+    SAVE_PASSWORD_SCRIPT,
+  ];
+  await new Kubectl(topology.kubernetes).run(
+    "telling the steward's pod the old server's password",
+    writePasswordArgs,
+    password,
+  );
+  return runInSupervisorPod(invocation, argv, LOAD_PASSWORD_WRAPPER);
+}
+
+const PASSWORD_FILE = `${POD_STATE_DIR}/adopt-login`;
+const SAVE_PASSWORD_SCRIPT = `umask 077 && cat >${PASSWORD_FILE}`;
+const LOAD_PASSWORD_WRAPPER = [
+  "sh",
+  "-c",
+  `REDISCLI_AUTH=$(cat ${PASSWORD_FILE}) && export REDISCLI_AUTH && rm ${PASSWORD_FILE} && exec "$@"`,
+  "vedette",
+];
+
+/**
+ * Removes `--file` and `--runtime` from a command line. They are not needed in the pod, which has only one
+ * cluster.
+ */
+function stripClusterOptions(argv: readonly string[]): string[] {
+  const clusterFlags = new Set(["-f", "--file", "--runtime"]);
+  return argv.filter(
+    (word, index) =>
+      !clusterFlags.has(word) &&
+      !clusterFlags.has(argv[index - 1] ?? "") &&
+      !/^--(?:file|runtime)=/.test(word),
+  );
+}

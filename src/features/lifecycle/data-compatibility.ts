@@ -1,0 +1,107 @@
+import { createHash } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describeError } from "../../base/errors.ts";
+import type { NodeRecords } from "../../runtimes/node-records.ts";
+import { getDirectiveValue, type NodeId } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import {
+  isUnsupportedDataFormat,
+  assertDataFormatSupported,
+  assertDataWillBeLoaded,
+  type ServerFormatSupport,
+} from "./start-preconditions.ts";
+import { runBinary } from "../../engine/run-binary.ts";
+import { detectInstalledServer } from "../../engine/installed-server.ts";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+
+/**
+ * Refuses to start nodes that could not load their data, because a setting has changed or a newer server
+ * wrote it.
+ *
+ * Runs the server's own `redis-check-rdb` once per format and server, because only the server knows what a
+ * fork or a future version can read.
+ * @throws {VedetteError} with a remediation; nothing was changed
+ */
+export async function assertDataReadable(
+  ctx: Context,
+  state: { records: NodeRecords; processes: readonly NodeProcess[] },
+  starting: readonly NodeId[],
+): Promise<void> {
+  assertDataWillBeLoaded(ctx.topology, state, starting);
+  const withData = state.records.redis.filter(
+    ({ node, format }) => starting.includes(node) && format !== null,
+  );
+  if (withData.length === 0) return;
+  const sandbox = await ctx.runtime.getValidationSandbox();
+  const formats = [...new Set(withData.flatMap(({ format }) => format?.rdbHeader ?? []))].toSorted();
+  const inParts = withData.some(({ format }) => format?.isMultiPartAof === true);
+  const cacheKey = createHash("sha256")
+    .update(JSON.stringify(["loads", sandbox.serverBuildId, formats, inParts, hasRelaxedRdbCheck(ctx)]))
+    .digest("hex");
+  if (sandbox.readCache(cacheKey) !== null) return;
+  const { reader, isConclusive } = await probeRdbSupport(ctx, formats);
+  assertDataFormatSupported(ctx.topology, reader, withData);
+  if (isConclusive) sandbox.writeCache(cacheKey, formats.join(" "));
+}
+
+/** Returns those of the given nodes whose data format is too new for the installed server. */
+export async function findNodesWithUnreadableData(ctx: Context, nodes: readonly NodeId[]): Promise<NodeId[]> {
+  const { redis } = await ctx.runtime.readRecords();
+  const withData = redis.flatMap(({ node, format }) =>
+    format && nodes.includes(node) ? [{ node, format }] : [],
+  );
+  if (withData.length === 0) return [];
+  const { reader } = await probeRdbSupport(ctx, [
+    ...new Set(withData.flatMap(({ format }) => format.rdbHeader ?? [])),
+  ]);
+  return withData.filter(({ format }) => isUnsupportedDataFormat(reader, format)).map(({ node }) => node);
+}
+
+/**
+ * Tests which RDB formats the installed server rejects. `isConclusive` is false if `redis-check-rdb` could
+ * not be run; the server then reports any problem when it starts.
+ */
+async function probeRdbSupport(
+  ctx: Context,
+  formats: readonly string[],
+): Promise<{ reader: ServerFormatSupport; isConclusive: boolean }> {
+  const dir = await mkdtemp(join(tmpdir(), "vedette-read-"));
+  try {
+    const results = new Map<string, boolean | null>();
+    for (const format of formats) results.set(format, await canReadRdbFormat(ctx, dir, format));
+    const refuses = new Set(formats.filter((format) => results.get(format) === false));
+    const { version } = await detectInstalledServer(ctx, "looking at the data");
+    return {
+      reader: { version, unsupportedFormats: refuses },
+      isConclusive: ![...results.values()].includes(null),
+    };
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
+
+/**
+ * Tests whether the server can read an RDB format, using an empty RDB file: the header, the EOF opcode and a
+ * zero checksum. Returns null if the result is inconclusive.
+ */
+async function canReadRdbFormat(ctx: Context, dir: string, format: string): Promise<boolean | null> {
+  const file = join(dir, `${format}.rdb`);
+  await writeFile(file, Buffer.concat([Buffer.from(format), Buffer.from([0xff]), Buffer.alloc(8)]));
+  try {
+    const output = await runBinary(
+      `reading ${format}`,
+      await ctx.runtime.resolveBinary("redis-check-rdb", { dir }),
+      [file],
+    );
+    // valkey-check-rdb exits with 0 for a Redis format that the server only loads with this setting.
+    return hasRelaxedRdbCheck(ctx) || !output.includes("rdb-version-check relaxed");
+  } catch (error) {
+    return /\[info\] \d+ keys read/.test(describeError(error)) ? false : null;
+  }
+}
+
+function hasRelaxedRdbCheck({ topology }: Context): boolean {
+  return topology.redis.nodes.every((node) => getDirectiveValue(node, "rdb-version-check") === "relaxed");
+}

@@ -1,0 +1,35 @@
+import { existsSync } from "node:fs";
+import { downOperation, cleanOperation } from "./down.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { openLenientContext } from "../../terminal/open-context.ts";
+import { renderPlanSteps } from "../../terminal/render-steps.ts";
+
+/** Implements `vedette down`: stops the cluster and keeps its data. */
+export async function runDownCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const ctx = openLenientContext(io, options);
+  const request = { force: options.force === true };
+  return runOperationInCli(invocation, ctx, downOperation, request, {
+    plan: ({ steps }, colors) => renderPlanSteps("down", steps, colors),
+    result: ({ seconds, retainedData }) =>
+      `${ctx.topology.name} is down after ${seconds.toFixed(1)} s; ${retainedData}. Start it again: vedette up`,
+  });
+}
+
+/** Implements `vedette clean`: stops the cluster and deletes its data and state. Backups are kept. */
+export async function runCleanCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const ctx = openLenientContext(io, options);
+  const { name, backupDir } = ctx.topology;
+  const backupNotice = existsSync(backupDir) ? `Backups in ${backupDir} are kept.\n` : "";
+  const request = { wasStarted: ctx.runtime.wasStarted() };
+  return runOperationInCli(invocation, ctx, cleanOperation, request, {
+    plan: ({ steps }, colors) =>
+      steps.length === 0 ? "" : renderPlanSteps("clean", steps, colors) + backupNotice,
+    result: ({ deleted }) =>
+      deleted.length === 0
+        ? `${name} has no state and no data here: nothing to delete`
+        : `${name} is gone. A new one: vedette up`,
+  });
+}

@@ -1,0 +1,95 @@
+import type { OwnedResource } from "../../runtimes/runtime.ts";
+import { assertStopKeepsData, assertManagedForStop, observeBeforeStop } from "../../engine/preconditions.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { describeRetainedData, planDown, assertDataFilesExist } from "./plan-down.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Operation } from "../../engine/operation.ts";
+import type { Lease } from "../../state/cluster-store.ts";
+
+/** Stops the cluster. With `force`, it kills the processes instead of stopping them cleanly. */
+export const downOperation: Operation<
+  { force: boolean },
+  { steps: Step[] },
+  { state: "down"; seconds: number; retainedData: string }
+> = {
+  // Plan the steps here only for display. There is no confirmation prompt, `run` plans them itself, and an
+  // observation costs 0.5 s.
+  propose: async (ctx, { force }, isShown) => ({
+    plan: { steps: isShown ? await getDownSteps(ctx, force) : [] },
+    question: null,
+  }),
+  run: async (ctx, { force }) => {
+    const startedAt = ctx.clock.monotonic();
+    const steps = await bringClusterDown(ctx, force);
+    const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
+    return { state: "down", seconds, retainedData: describeRetainedData(ctx.topology, steps) };
+  },
+};
+
+export interface CleanPlan {
+  resources: OwnedResource[];
+  steps: Step[];
+}
+
+/**
+ * Kills the cluster's processes and deletes all its resources, including data. `wasStarted` is true if a
+ * cluster was ever started from this state directory.
+ */
+export const cleanOperation: Operation<{ wasStarted: boolean }, CleanPlan, { deleted: OwnedResource[] }> = {
+  propose: async (ctx, { wasStarted }) => {
+    // If nothing was started from here, the user presumably means the cluster that is listening on these
+    // ports, which is not managed from here.
+    if (!wasStarted) assertManagedForStop(ctx, await observeCluster(ctx));
+    const resources = await ctx.runtime.listOwnedResources();
+    if (resources.length === 0) return { plan: { resources, steps: [] }, question: null };
+    return {
+      plan: { resources, steps: await getCleanSteps(ctx, resources) },
+      question: { text: "This deletes all data of the cluster, on every node.", answer: "name" },
+    };
+  },
+  run: async (ctx, _, { resources }) => {
+    const clean = async (lease: Lease) => runSteps(ctx, "clean", lease, await getCleanSteps(ctx, resources));
+    if (resources.length > 0) await withLease(ctx, "clean", "stop", clean);
+    return { deleted: resources };
+  },
+};
+
+/**
+ * Returns the steps that `down` would run now. Throws if no managed process is running and another cluster
+ * listens on the configured addresses.
+ */
+export async function getDownSteps(ctx: Context, force: boolean): Promise<Step[]> {
+  const snapshot = await observeBeforeStop(ctx);
+  assertManagedForStop(ctx, snapshot);
+  if (!force) {
+    if (ctx.runtime.isLocal) assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
+    const stopping = ctx.topology.redis.nodes.map(({ id }) => id);
+    await assertStopKeepsData(ctx, snapshot, stopping);
+  }
+  return planDown(ctx.topology, snapshot, await ctx.runtime.listOrphanedNodes(), force);
+}
+
+/** Stops all processes in an order that preserves all data, and returns the executed steps. */
+export async function bringClusterDown(ctx: Context, force: boolean): Promise<Step[]> {
+  return withLease(ctx, "down", "stop", async (lease) => {
+    const steps = await getDownSteps(ctx, force);
+    await runSteps(ctx, "down", lease, steps);
+    return steps;
+  });
+}
+
+/**
+ * Returns the steps that `clean` would run now. The deleted resources belong to this cluster even if a
+ * foreign process listens on its addresses.
+ */
+async function getCleanSteps(ctx: Context, resources: readonly OwnedResource[]): Promise<Step[]> {
+  const stops = planDown(
+    ctx.topology,
+    await observeCluster(ctx),
+    await ctx.runtime.listOrphanedNodes(),
+    true,
+  );
+  return [...stops, ...resources.map((resource): Step => ({ do: "delete", resource }))];
+}

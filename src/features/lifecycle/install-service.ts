@@ -1,0 +1,75 @@
+import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { formatUnitOwnerComment } from "./systemd-unit.ts";
+import type { Topology } from "../../config/topology.ts";
+import { readTextIfExists, writePublicFileAtomic } from "../../engine/write-files.ts";
+
+const SYSTEMCTL_TIMEOUT_MS = 30_000;
+
+/** The directory of a systemd unit, and the systemd instance that loads it. */
+export interface UnitLocation {
+  directory: string;
+  /** True for the user's systemd instance (`systemctl --user`), false for the system's. */
+  user: boolean;
+}
+
+/**
+ * Returns the `systemctl` commands that reload systemd and enable the unit. `enableService` runs exactly
+ * these.
+ */
+export function getEnableServiceCommands({ user }: UnitLocation, unit: string): string[][] {
+  const systemctl = user ? ["systemctl", "--user"] : ["systemctl"];
+  return [
+    [...systemctl, "daemon-reload"],
+    [...systemctl, "enable", unit],
+  ];
+}
+
+/** Returns true if this host was booted with systemd, using the same check as `sd_booted()`. */
+export function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
+
+/**
+ * Writes a systemd unit file and returns its path.
+ * @throws {UsageError} if a unit of the same name belongs to another configuration file
+ */
+export function writeServiceUnit(
+  topology: Topology,
+  { directory }: UnitLocation,
+  unit: string,
+  text: string,
+): string {
+  const file = join(directory, unit);
+  const existing = readTextIfExists(file);
+  if (existing !== null && existing.split("\n", 1)[0] !== formatUnitOwnerComment(topology)) {
+    throw new UsageError(`writing ${file}: it is there, and belongs to another cluster's file`, {
+      next: "give this cluster another `name`, or remove that unit first",
+    });
+  }
+  writePublicFileAtomic(file, text);
+  return file;
+}
+
+/** Reloads systemd and enables the unit, without starting it. */
+export async function enableService(location: UnitLocation, unit: string): Promise<void> {
+  for (const [binary = "", ...args] of getEnableServiceCommands(location, unit)) {
+    try {
+      await promisify(execFile)(binary, args, { timeout: SYSTEMCTL_TIMEOUT_MS });
+    } catch (cause) {
+      throw new VedetteError(`running ${[binary, ...args].join(" ")}: ${describeExecError(cause)}`, {
+        cause,
+        next: `the unit is written to ${join(location.directory, unit)}; run the command again once it can work`,
+      });
+    }
+  }
+}
+
+function describeExecError(cause: unknown): string {
+  const stderr =
+    typeof cause === "object" && cause !== null && "stderr" in cause ? String(cause.stderr).trim() : "";
+  return stderr === "" ? describeError(cause) : stderr;
+}

@@ -1,0 +1,182 @@
+import { describeMasterStopImpact } from "../../cluster/failover-readiness.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { createRefusalError, VedetteError } from "../../base/errors.ts";
+import { isInitialMasterRefusal, chooseInitialMaster } from "./initial-master.ts";
+import {
+  assertStopKeepsData,
+  assertLegacyAccessUnchanged,
+  assertManagedCluster,
+  assertManagedForStop,
+  assertNoResourceConflicts,
+  assertAccessSettingsUnchanged,
+  assertNoInterruptedRestore,
+  observeBeforeStop,
+  assertForceMasterAllowed,
+} from "../../engine/preconditions.ts";
+import { loadEffectiveContext, requireNode, withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { planPreserveOtherNodes, planNodeStart } from "./plan-up.ts";
+import { assertDataFilesExist, planBeforeStop, createStopStep } from "./plan-down.ts";
+import { assertDataReadable } from "./data-compatibility.ts";
+import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Operation } from "../../engine/operation.ts";
+import type { DesiredNodeState } from "../../runtimes/runtime.ts";
+import type { NodeId } from "../../config/topology.ts";
+
+/**
+ * Starts a node and sets its desired state to running. With `force`, it starts as master regardless of the
+ * Sentinels.
+ */
+export async function startNode(ctx: Context, id: NodeId, force: boolean): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  await assertConfigDryRunPasses(ctx);
+  await withLease(ctx, `start ${id}`, "change", async (lease) => {
+    // checked under the lease, because the supervisor may have just restarted the master
+    if (force) await assertForceMasterAllowed(ctx, id);
+    await assertNodeCanStart(ctx, id);
+    const [records, forced] = [await ctx.runtime.readRecords(), force ? id : null];
+    const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
+    await runSteps(ctx, `start ${id}`, lease, [
+      { do: "claim-state" },
+      ...planPreserveOtherNodes({ force: forced, records, now: ctx.clock.now() }),
+      ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
+    ]);
+  });
+}
+
+/** A request to start or stop one node. The meaning of `force` depends on the operation. */
+type NodeRequest = { node: NodeId; force: boolean };
+
+/** Starts one node. With `force`, it starts as master regardless of the Sentinels. */
+export const startOperation: Operation<NodeRequest, object, { node: NodeId; state: "started" }> = {
+  propose: async (_, { node, force }) => {
+    const text = `Start ${node} as master, whatever the Sentinels say? The others will copy it; what they hold now is kept aside. Two masters may take writes until the Sentinels settle it.`;
+    return { plan: {}, question: force ? { text, answer: "yes" } : null };
+  },
+  run: async (ctx, { node, force }) => {
+    await startNode(ctx, node, force);
+    return { node, state: "started" };
+  },
+};
+
+/** Stops one node. With `force`, it kills the process. */
+export const stopOperation: Operation<
+  NodeRequest,
+  { isMaster: boolean },
+  { node: NodeId; state: "stopped" }
+> = {
+  propose: async (ctx, { node }) => {
+    const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+    const isMaster = isActingMaster(snapshot, node);
+    const text =
+      snapshot.master?.node === node
+        ? `${node} is the master: ${describeMasterStopImpact(ctx.topology, snapshot, node)}. Stop it?`
+        : `${node} answers as master, though no majority of the Sentinels names it: clients may write there. Stop it?`;
+    return { plan: { isMaster }, question: isMaster ? { text, answer: "yes" } : null };
+  },
+  run: async (ctx, { node, force }, { isMaster }) => {
+    await stopNode(ctx, node, force, isMaster);
+    return { node, state: "stopped" };
+  },
+};
+
+/**
+ * Stops a node and sets its desired state to stopped, so the supervisor does not restart it.
+ * @param mayBeMaster if false, refuses when the node has become the master, for example through a failover
+ *   while waiting for the lease
+ */
+export async function stopNode(ctx: Context, id: NodeId, force: boolean, mayBeMaster = true): Promise<void> {
+  await withLease(ctx, `stop ${id}`, "stop", async (lease) => {
+    const snapshot = await observeBeforeStop(ctx);
+    assertManagedForStop(ctx, snapshot, id);
+    if (!mayBeMaster && isActingMaster(snapshot, id))
+      throw createRefusalError(
+        `stopping ${id}: it has become the master meanwhile`,
+        `vedette stop ${id} again tells what that costs`,
+      );
+    const steps = await planNodeStop(ctx, snapshot, id, force);
+    await runSteps(ctx, `stop ${id}`, lease, steps);
+  });
+}
+
+/**
+ * Returns true if the Sentinels or the node itself report it as master. Right after a promotion, or while
+ * Sentinels restart, no majority reports it.
+ */
+function isActingMaster({ master, nodes }: Snapshot, id: NodeId): boolean {
+  return master?.node === id || nodes.some(({ node, role }) => node === id && role === "master");
+}
+
+/** Thrown when a node that was a replica when its restart was planned has since become the master. */
+export class NodeBecameMasterError extends VedetteError {}
+
+/**
+ * Stops and starts a node under a single lease, so that no other operation can run in between.
+ * @param mayBeMaster if false, refuses when the Sentinels report the node as master. A stale master is still
+ *   restarted, because the restart corrects its role.
+ */
+export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  await assertConfigDryRunPasses(ctx);
+  await withLease(ctx, `restart ${id}`, "change", async (lease) => {
+    await assertNodeCanStart(ctx, id);
+    const initialMaster = chooseInitialMaster(ctx.topology, await ctx.runtime.readRecords(), null);
+    const snapshot = await observeBeforeStop(ctx);
+    if (!mayBeMaster && snapshot.master?.node === id)
+      throw new NodeBecameMasterError(
+        `restarting ${id}: it has become the master meanwhile; nothing was touched`,
+        {
+          next: "type it again: another node takes over first",
+        },
+      );
+    await runSteps(ctx, `restart ${id}`, lease, [
+      ...(await planNodeStop(ctx, snapshot, id, false, "down-for-now")),
+      ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster),
+    ]);
+  });
+}
+
+/** Throws if the node could not rejoin the cluster with its data after a restart. */
+export async function assertNodeCanRestart(ctx: Context, id: NodeId): Promise<void> {
+  await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
+  await assertNodeCanStart(ctx, id);
+}
+
+/**
+ * Throws if the node cannot start safely, for example because it would join a foreign cluster on the other
+ * nodes' addresses. Its port is checked only if it is stopped, since a running node occupies the port itself.
+ */
+async function assertNodeCanStart(ctx: Context, id: NodeId): Promise<void> {
+  await assertNoInterruptedRestore(ctx);
+  await assertLegacyAccessUnchanged(ctx);
+  await assertManagedCluster(ctx, `starting ${id}`);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const others = processes.filter(({ node, pid }) => node !== id && pid !== null).map(({ node }) => node);
+  // With different access settings than the other nodes, it could neither replicate from them nor serve them
+  // as master.
+  await assertAccessSettingsUnchanged(ctx, `starting ${id}`, others);
+  const process = processes.find(({ node }) => node === id);
+  if (process?.state === "stopped") await assertNoResourceConflicts(ctx, [id]);
+  await assertDataReadable(ctx, { records, processes }, [id]);
+}
+
+async function planNodeStop(
+  ctx: Context,
+  snapshot: Snapshot,
+  id: NodeId,
+  force: boolean,
+  desiredState: DesiredNodeState = false,
+): Promise<Step[]> {
+  requireNode(ctx.topology, id);
+  if (!force) await assertStopKeepsData(ctx, snapshot, [id]);
+  const isLast = snapshot.nodes.every(({ node, state }) => node === id || state !== "up");
+  if (!force && isLast && ctx.runtime.isLocal)
+    assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
+  return [
+    { do: "want", nodes: [id], up: desiredState },
+    ...(force ? [] : planBeforeStop(snapshot, id)),
+    createStopStep(id, force ? "kill" : "graceful"),
+  ];
+}

@@ -1,0 +1,112 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
+import type { AuxServiceChange } from "../../runtimes/aux-service-host.ts";
+import { listAuxServices } from "../../config/aux-services.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { StopMode } from "../../runtimes/node-host.ts";
+import { createRefusalError } from "../../base/errors.ts";
+
+/** How long a node may take to save and exit before it is killed. */
+export const NODE_STOP_TIMEOUT_MS = 60_000;
+
+/** Creates the step that stops a process, with the default timeout. */
+export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step {
+  return { do: "stop", node, mode, timeoutMs: NODE_STOP_TIMEOUT_MS };
+}
+
+/**
+ * Plans the steps that stop a running cluster and keep its data.
+ *
+ * The Sentinels stop first; otherwise they would treat the master's shutdown as a failure and fail over
+ * during its save. The master stops next, while its replicas still run: on `SHUTDOWN`, Redis waits for them
+ * to catch up (`shutdown-timeout`), so all nodes end with the same data.
+ *
+ * @param droppedNodes nodes that are still running but have been removed from the topology
+ */
+export function planDown(
+  topology: Topology,
+  snapshot: Snapshot,
+  droppedNodes: NodeId[],
+  force: boolean,
+): Step[] {
+  const stop = (node: NodeId) => createStopStep(node, force ? "kill" : "graceful");
+  const running = new Set(
+    [...snapshot.nodes, ...snapshot.sentinels].filter((each) => each.pid !== null).map((each) => each.node),
+  );
+  const masters = snapshot.nodes.filter((each) => each.role === "master").map((each) => each.node);
+  const redis = [...topology.redis.nodes]
+    .sort((a, b) => Number(masters.includes(b.id)) - Number(masters.includes(a.id)))
+    .filter((node) => running.has(node.id));
+  const sentinels = topology.sentinel.nodes.filter((node) => running.has(node.id));
+  const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
+  return [
+    { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
+    { do: "stop-steward", timeoutMs: 10_000 },
+    // Stop the auxiliary services first, so that monitoring raises no alerts.
+    ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
+    ...sentinels.map((node) => stop(node.id)),
+    ...droppedNodes.map(stop),
+    ...redis.flatMap(({ id }) => [...(force ? [] : planBeforeStop(snapshot, id)), stop(id)]),
+  ];
+}
+
+/**
+ * Plans the step that persists a node's data before it is stopped, so that it loses nothing and its downtime
+ * is short. Returns no step for an unreachable node: the caller has already verified that it does not hold
+ * the only copy of any data.
+ */
+export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
+  const isUp = nodes.some(({ node, state }) => node === id && state === "up");
+  return isUp ? [{ do: "keep-data", node: id }] : [];
+}
+
+/** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
+export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
+  return action === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
+}
+
+/**
+ * Plans the restart of an auxiliary service. The proxy is drained first, so that its clients stay connected
+ * until the new proxy is ready.
+ */
+export function planAuxServiceRestart(node: NodeId): Step[] {
+  return [
+    ...(node === PROXY_ID ? [{ do: "retire-proxy" } as const] : []),
+    createStopStep(node),
+    { do: "start-companion", node },
+  ];
+}
+
+/** Describes which data remains on disk after the stop steps, as a clause for a message. */
+export function describeRetainedData(topology: Topology, steps: readonly Step[]): string {
+  const killed = topology.redis.nodes.filter(({ id }) =>
+    steps.some((step) => step.do === "stop" && step.node === id && step.mode === "kill"),
+  );
+  // Data written to the append-only file survives a killed process, in the kernel's page cache.
+  if (killed.length === 0 || killed.some(({ appendOnly }) => appendOnly)) return "all data is kept";
+  return killed.every(isPersistenceDisabled)
+    ? "nothing was on disk, and all keys are gone"
+    : "kept is what the last save has, and later writes are gone";
+}
+
+/**
+ * Refuses to stop a cluster whose data exists only in memory, because the files of every node were deleted
+ * while it ran. Redis keeps writing to an unlinked append-only file without reporting an error.
+ *
+ * @throws {VedetteError} with instructions for recreating the files
+ */
+export function assertDataFilesExist(
+  { name, redis }: Topology,
+  { nodes }: Snapshot,
+  records: NodeRecords,
+): void {
+  const hasKeys = nodes.some(({ keys }) => Object.values(keys ?? {}).some((count) => count > 0));
+  const hasFiles = records.redis.some(({ hasData }) => hasData);
+  if (!hasKeys || hasFiles || !redis.nodes.every(({ appendOnly }) => appendOnly)) return;
+  throw createRefusalError(
+    `stopping cluster ${name}: the files of every node are gone, and its data is in memory alone`,
+    "vedette doctor says how each node gets its files again; vedette down --force stops it without its data",
+  );
+}

@@ -1,0 +1,62 @@
+import { describe, expect, it } from "vitest";
+import { createClusterBuilder, buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import { listReplicaDowntimeRisks, planReinit, checkReinitDiskSpace } from "./plan-reinit.ts";
+
+const REQUEST = { node: "redis-slave-1", keepOldData: true };
+const listStepKinds = (keepOldData: boolean) =>
+  planReinit({ ...REQUEST, keepOldData }, 7, false).map((step) => step.do);
+
+describe("replica reinit", () => {
+  it("keeps the old data until the resync has finished, unless asked to delete it first", () => {
+    expect(listStepKinds(true)).toEqual([
+      "want",
+      "stop",
+      "set-aside",
+      "start",
+      "await-synced",
+      "delete-aside",
+    ]);
+    expect(listStepKinds(false)).toEqual([
+      "want",
+      "stop",
+      "set-aside",
+      "delete-aside",
+      "start",
+      "await-synced",
+    ]);
+  });
+
+  it("lists the risks while the replica is out of service", () => {
+    const singleReplica = createClusterBuilder()
+      .master("m", {}, { minReplicas: 1 })
+      .replica("redis-slave-1")
+      .sentinels(3);
+    expect(listReplicaDowntimeRisks(singleReplica.topology, singleReplica.snapshot, "redis-slave-1")).toEqual(
+      [expect.stringContaining("nobody takes over"), expect.stringContaining("refuses writes")],
+    );
+    const disconnected = createClusterBuilder()
+      .master("m", {}, { minReplicas: 1 })
+      .replica("redis-slave-1", { link: "down" })
+      .sentinels(3);
+    expect(listReplicaDowntimeRisks(disconnected.topology, disconnected.snapshot, "redis-slave-1")).toEqual(
+      [],
+    );
+    const { topology, snapshot } = buildDefaultCluster();
+    expect(listReplicaDowntimeRisks(topology, snapshot, "redis-slave-1")).toEqual([]);
+  });
+
+  it("requires disk space for both the old and the new data", () => {
+    const { snapshot } = createClusterBuilder().master("m", { memoryBytes: 100 }).replica("r").sentinels(3);
+    const createDiskSpace = (freeBytes: number, bytes: number) => ({
+      freeBytes,
+      bytes,
+      asideLocations: [],
+      disk: "a",
+    });
+    expect(checkReinitDiskSpace(snapshot, createDiskSpace(200, 0), true)).toBeNull();
+    expect(checkReinitDiskSpace(snapshot, createDiskSpace(199, 100), true)).toBe(
+      "a fresh copy may need 200 B and 199 B are free",
+    );
+    expect(checkReinitDiskSpace(snapshot, createDiskSpace(100, 100), false)).toBeNull();
+  });
+});

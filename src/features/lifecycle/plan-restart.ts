@@ -1,0 +1,49 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
+
+export interface RestartPlan {
+  /**
+   * `one-by-one` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
+   * starts it. `start` applies when nothing is running.
+   */
+  strategy: "one-by-one" | "all-at-once" | "start";
+  /** The order in which the nodes are restarted. */
+  order: NodeId[];
+  /** The master, if it is switched over before its restart; otherwise null. */
+  switchoverFrom: NodeId | null;
+  /** Set if the single node to restart is the master and it restarts without a switchover. */
+  asMaster?: true;
+  /** The risks to the cluster during the restart, one clause each. */
+  costs: string[];
+}
+
+/** Plans a rolling restart of the given nodes on a healthy cluster. */
+export function planRollingRestart(
+  topology: Topology,
+  snapshot: Snapshot,
+  nodeIds: readonly NodeId[],
+): RestartPlan {
+  const order = computeRestartOrder(snapshot).filter((id) => nodeIds.includes(id));
+  const master = snapshot.master?.node ?? null;
+  const costs = new Set(order.flatMap((id) => listReplicaDowntimeRisks(topology, snapshot, id)));
+  return {
+    strategy: "one-by-one",
+    order,
+    switchoverFrom: master !== null && nodeIds.includes(master) ? master : null,
+    costs: [...costs],
+  };
+}
+
+/**
+ * Returns the restart order: the Sentinels, then the replicas, then the master.
+ *
+ * Restarting data nodes requires healthy Sentinels. Replicas are ordered by descending lag, so that the best
+ * failover candidate stays available the longest.
+ */
+export function computeRestartOrder({ sentinels, nodes, master }: Snapshot): NodeId[] {
+  const replicas = nodes.filter(({ node }) => node !== master?.node);
+  const behindFirst = replicas.toSorted((a, b) => (a.offset ?? 0) - (b.offset ?? 0));
+  const masterNodes = nodes.filter(({ node }) => node === master?.node);
+  return [...sentinels, ...behindFirst, ...masterNodes].map(({ node }) => node);
+}

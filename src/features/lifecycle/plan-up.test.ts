@@ -1,0 +1,294 @@
+import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
+import { describe, expect, it } from "vitest";
+import {
+  createClusterBuilder,
+  createAuxServiceStatus,
+  buildDefaultCluster,
+} from "../../../test/support/cluster-builder.ts";
+import { VedetteError } from "../../base/errors.ts";
+import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { Topology } from "../../config/topology.ts";
+import { planUp, type UpPlanInputs } from "./plan-up.ts";
+import type { Step } from "../../engine/steps.ts";
+
+const MASTER = { host: "127.0.0.1", port: 6379 };
+
+function createRecords(topology: Topology, known: boolean): NodeRecords {
+  return {
+    redis: topology.redis.nodes.map(({ id }, index) => ({
+      node: id,
+      hasConfig: known,
+      replicaOf: index === 0 || !known ? null : MASTER,
+      hasData: known,
+      orphanedData: null,
+      format: null,
+      dataId: null,
+      epoch: 0,
+    })),
+    sentinels: topology.sentinel.nodes.map(({ id }) => ({
+      node: id,
+      hasConfig: known,
+      master: known ? MASTER : null,
+      epoch: 0,
+    })),
+    positions: null,
+  };
+}
+
+function plan(topology: Topology, overrides: Partial<UpPlanInputs> = {}): Step[] {
+  const all = [...topology.sentinel.nodes, ...topology.redis.nodes];
+  const stopped = all.map(({ id }) => createProcess(id, "stopped"));
+  const defaults: UpPlanInputs = {
+    processes: stopped,
+    records: createRecords(topology, false),
+    changed: [],
+    steward: true,
+    force: null,
+    now: 77,
+    droppedNodes: [],
+    paused: false,
+    externalMaster: null,
+    auxServices: [],
+    auxServiceChanges: [],
+  };
+  return planUp(topology, { ...defaults, ...overrides });
+}
+
+function createProcess(node: string, state: "running" | "waiting" | "stopped") {
+  const pid = state === "stopped" ? null : 7;
+  return { node, state, pid, startedAt: null, reason: null, shouldRun: true, isInBackoff: false };
+}
+
+/** Formats a step briefly, such as `start redis-master`, `start redis-master by force` or `await settled`. */
+function summarizeStep(step: Step): string {
+  if (step.do === "start") return `start ${step.node}${step.force ? " by force" : ""}`;
+  if (step.do === "await") return `await ${step.condition}`;
+  return "node" in step ? `${step.do} ${step.node}` : step.do;
+}
+
+const { topology } = buildDefaultCluster();
+
+describe("first start", () => {
+  it("prepares all configurations, then starts the Sentinels, the master and the replicas", () => {
+    const steps = plan(topology);
+    const nodes = ["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"];
+    const sentinels = ["redis-sentinel-1", "redis-sentinel-2", "redis-sentinel-3"];
+    expect(steps.map(summarizeStep)).toEqual([
+      "claim-state",
+      ...[...sentinels, ...nodes].map((id) => `prepare ${id}`),
+      "want",
+      ...sentinels.map((id) => `start ${id}`),
+      "start-steward",
+      "await sentinels-answer",
+      "hurry-sentinels",
+      ...nodes.map((id) => `start ${id}`),
+      "await settled",
+      "set-periods",
+      "set-down-after",
+    ]);
+    expect(steps.find((step) => step.do === "want")).toMatchObject({
+      nodes: [...sentinels, ...nodes],
+      up: true,
+    });
+    expect(steps.find((step) => step.do === "prepare")).toMatchObject({
+      initialMaster: { master: MASTER, epoch: 0 },
+    });
+  });
+
+  it("works with one node and one Sentinel", () => {
+    const small = createClusterBuilder().master("redis-master").sentinels(1).topology;
+    const starts = plan(small)
+      .filter((step) => step.do === "start")
+      .map(summarizeStep);
+    expect(starts).toEqual(["start redis-sentinel-1", "start redis-master"]);
+  });
+
+  it("does not start the supervisor if it is disabled", () => {
+    expect(plan(topology, { steward: false }).map(summarizeStep)).not.toContain("start-steward");
+  });
+});
+
+describe("up on a running cluster", () => {
+  const all = [...topology.sentinel.nodes, ...topology.redis.nodes].map(({ id }) => id);
+  const createProcesses = (except: Record<string, "waiting" | "stopped"> = {}) =>
+    all.map((id) => createProcess(id, except[id] ?? "running"));
+  const existingRecords = createRecords(topology, true);
+
+  it("starts only the stopped nodes", () => {
+    const steps = plan(topology, {
+      records: existingRecords,
+      processes: createProcesses({ "redis-slave-2": "stopped" }),
+    });
+    expect(steps.map(summarizeStep).filter((each) => /^(start|prepare) /.test(each))).toEqual([
+      "prepare redis-slave-2",
+      "start redis-slave-2",
+    ]);
+  });
+
+  it("starts the master that the Sentinels recorded before the other nodes", () => {
+    const recordedMaster = { host: "127.0.0.1", port: 6381 };
+    const after: NodeRecords = {
+      ...existingRecords,
+      sentinels: existingRecords.sentinels.map((each) => ({ ...each, master: recordedMaster, epoch: 1 })),
+    };
+    const steps = plan(topology, { records: after });
+    expect(steps.filter((step) => step.do === "start").map(summarizeStep)[3]).toBe("start redis-slave-2");
+  });
+
+  it("reconfigures running servers, but not nodes that are waiting or stopped", () => {
+    const steps = plan(topology, {
+      records: existingRecords,
+      processes: createProcesses({ "redis-slave-1": "waiting", "redis-slave-2": "stopped" }),
+      changed: ["redis-master", "redis-slave-1", "redis-slave-2", "redis-sentinel-1"],
+    });
+    expect(steps.filter((step) => step.do === "reconfigure")).toEqual([
+      { do: "reconfigure", nodes: ["redis-master", "redis-sentinel-1"] },
+    ]);
+  });
+
+  it("stops nodes removed from the topology after the others have started", () => {
+    const steps = plan(topology, { records: existingRecords, droppedNodes: ["redis-slave-9"] }).map(
+      summarizeStep,
+    );
+    expect(steps.indexOf("stop redis-slave-9")).toBeGreaterThan(steps.indexOf("start redis-slave-3"));
+    expect(steps.indexOf("stop redis-slave-9")).toBeLessThan(steps.indexOf("await settled"));
+  });
+
+  it("resets the Sentinels after nodes are removed, unless failover is paused", () => {
+    const resets = (overrides: Partial<UpPlanInputs>) =>
+      plan(topology, { records: existingRecords, ...overrides })
+        .map(summarizeStep)
+        .filter((each) => each.startsWith("reset-sentinel"));
+    expect(resets({ droppedNodes: ["redis-slave-9"] })).toHaveLength(topology.sentinel.nodes.length);
+    expect(resets({ droppedNodes: ["redis-slave-9"], paused: true })).toEqual([]);
+    expect(resets({})).toEqual([]);
+  });
+});
+
+describe("up when the master is ambiguous", () => {
+  const sentinelStateLost: NodeRecords = {
+    ...createRecords(topology, true),
+    sentinels: topology.sentinel.nodes.map(({ id }) => ({
+      node: id,
+      hasConfig: false,
+      master: null,
+      epoch: 0,
+    })),
+  };
+  const conflicting: NodeRecords = {
+    ...sentinelStateLost,
+    redis: sentinelStateLost.redis.map((each, index) =>
+      index < 2 ? { ...each, replicaOf: null } : { ...each, hasConfig: false },
+    ),
+  };
+
+  it("throws with the records as evidence and suggests --force-master", () => {
+    expect(() => plan(topology, { records: conflicting })).toThrow(VedetteError);
+    expect(() => plan(topology, { records: conflicting })).toThrow(
+      /mymaster: the Sentinels have lost .*\n(.*\n)*.*redis-slave-1: was master/,
+    );
+    let next: string | null = null;
+    try {
+      plan(topology, { records: conflicting });
+    } catch (error) {
+      next = error instanceof VedetteError ? error.next : null;
+    }
+    expect(next).toContain("vedette up --force-master NODE");
+  });
+
+  it("starts the forced node as master if no Sentinel has state", () => {
+    const steps = plan(topology, { records: conflicting, force: "redis-slave-1" });
+    const starts = steps.filter((step) => step.do === "start").map(summarizeStep);
+    expect(starts.filter((each) => each.includes("force"))).toEqual(["start redis-slave-1 by force"]);
+    expect(starts[3]).toBe("start redis-slave-1 by force");
+    expect(steps.map(summarizeStep)).not.toContain("promote-only redis-slave-1");
+    expect(steps.find((step) => step.do === "prepare")).toMatchObject({
+      initialMaster: { master: { port: 6380 } },
+    });
+  });
+
+  it("resets a damaged start record only when a master is forced", () => {
+    const damaged = createRecords(topology, true);
+    damaged.redis = damaged.redis.map((each) =>
+      each.node === "redis-slave-1" ? { ...each, epoch: null } : each,
+    );
+    const resets = (force: string | null) =>
+      plan(topology, { records: damaged, force }).filter((step) => step.do === "forget");
+    expect(resets("redis-master")).toEqual([{ do: "forget", node: "redis-slave-1" }]);
+    expect(resets(null)).toEqual([]);
+  });
+
+  it("preserves the data of the other nodes only when a master is forced", () => {
+    const listPreserveSteps = (force: string | null) =>
+      plan(topology, { records: createRecords(topology, true), force }).filter(
+        (step) => step.do === "keep-aside",
+      );
+    const others = topology.redis.nodes.map(({ id }) => id).filter((id) => id !== "redis-slave-1");
+    expect(listPreserveSteps("redis-slave-1")).toEqual(
+      others.map((node) => ({ do: "keep-aside", node, stamp: 77 })),
+    );
+    expect(listPreserveSteps(null)).toEqual([]);
+  });
+
+  it("asks the Sentinels to promote the forced node if they recorded a different master", () => {
+    const steps = plan(topology, { records: createRecords(topology, true), force: "redis-slave-1" }).map(
+      summarizeStep,
+    );
+    expect(steps.filter((each) => each.includes("by force"))).toEqual([]);
+    expect(steps.indexOf("promote-only redis-slave-1")).toBeGreaterThan(steps.indexOf("start redis-slave-3"));
+    expect(steps.indexOf("promote-only redis-slave-1")).toBeLessThan(steps.indexOf("await settled"));
+  });
+
+  it("starts a forced node again if it is already waiting, so that the force takes effect", () => {
+    const processes = [...topology.sentinel.nodes, ...topology.redis.nodes].map(({ id }) =>
+      createProcess(id, "waiting"),
+    );
+    const steps = plan(topology, {
+      records: createRecords(topology, true),
+      processes,
+      force: "redis-master",
+    }).map(summarizeStep);
+    expect(steps).toContain("start redis-master by force");
+  });
+});
+
+describe("auxiliary services", () => {
+  const createAuxService = (node: string, overrides: Partial<AuxServiceStatus>) =>
+    createAuxServiceStatus({ ...createProcess(node, "stopped"), ...overrides });
+  const auxServices = [
+    createAuxService("redis-exporter-master", { state: "running", pid: 5 }),
+    createAuxService("redis-prometheus", {}),
+    createAuxService("redis-grafana", { unavailableReason: "there is none" }),
+    createAuxService("redis-alertmanager", { portConflict: "somebody has its port" }),
+  ];
+
+  it("starts available services, applies changes, and waits for them only after the cluster settles", () => {
+    const steps = plan(topology, {
+      auxServices,
+      auxServiceChanges: [{ id: "redis-exporter-master", action: "restart" }],
+    });
+    const summaries = steps.map((step) => ("node" in step ? `${step.do} ${step.node}` : step.do));
+    const serviceSteps = summaries.filter((each) => /companion|exporter|prometheus|grafana/.test(each));
+    expect(serviceSteps).toEqual([
+      "prepare-companions",
+      "stop redis-exporter-master",
+      "start-companion redis-exporter-master",
+      "start-companion redis-prometheus",
+      "await-companions",
+    ]);
+    expect(steps.at(-1)?.do).toBe("await-companions");
+    expect(steps.find((step) => step.do === "want")).toMatchObject({
+      nodes: expect.arrayContaining(["redis-prometheus", "redis-exporter-master"]),
+    });
+    expect(JSON.stringify(steps.find((step) => step.do === "want"))).not.toContain("grafana");
+  });
+
+  it("reloads a service instead of restarting it if that is sufficient", () => {
+    const steps = plan(topology, {
+      auxServices,
+      auxServiceChanges: [{ id: "redis-exporter-master", action: "reload" }],
+    });
+    expect(steps).toContainEqual({ do: "reload-companion", node: "redis-exporter-master" });
+    expect(steps.some((step) => step.do === "stop")).toBe(false);
+  });
+});

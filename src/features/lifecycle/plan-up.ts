@@ -1,0 +1,215 @@
+import { isExternalMaster } from "../../cluster/external-master.ts";
+import type { Address, AuxServiceStatus, NodeProcess } from "../../cluster/snapshot.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { AuxServiceChange } from "../../runtimes/aux-service-host.ts";
+import type { NodeRecords } from "../../runtimes/node-records.ts";
+import type { InitialMaster } from "../../runtimes/node-host.ts";
+import { findNodeByAddress, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
+import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
+import { planAuxServiceUpdate, createStopStep } from "./plan-down.ts";
+import { planSentinelReset } from "../failover/plan-sentinel-reset.ts";
+import type { Step } from "../../engine/steps.ts";
+
+/** The observed state from which `up` computes its plan. */
+export interface UpPlanInputs {
+  processes: NodeProcess[];
+  records: NodeRecords;
+  /** Nodes whose running configuration differs from the topology's. */
+  changed: NodeId[];
+  /** Whether the topology enables the supervisor. If false, the plan does not start it. */
+  steward: boolean;
+  force: NodeId | null;
+  /** The current time (Unix ms), used to name preserved data. */
+  now: number;
+  /** Nodes that are still running but have been removed from the topology. */
+  droppedNodes: NodeId[];
+  /** The external server that is being adopted, which may be the current master. */
+  externalMaster: Address | null;
+  /** Whether automatic failover is paused. Sentinels must not be reset during a pause. */
+  paused: boolean;
+  /** Whether to disable the legacy access left by an access migration, because clients no longer need it. */
+  closesLegacyAccess?: boolean;
+  auxServices: AuxServiceStatus[];
+  auxServiceChanges: AuxServiceChange[];
+}
+
+/** How long `up` waits for the cluster to settle before it reports what is missing. */
+export const SETTLE_TIMEOUT_MS = 60_000;
+
+/**
+ * Plans the steps from the current state to a running cluster. On a running cluster, it plans only what is
+ * missing or has changed.
+ *
+ * The Sentinels start first, because a node queries them at startup.
+ * @throws {VedetteError} if the master cannot be chosen without an operator
+ */
+export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
+  const initialMaster = requireInitialMaster(topology, inputs);
+  const running = new Set(
+    inputs.processes.filter((each) => each.state !== "stopped").map((each) => each.node),
+  );
+  // A node that is waiting to start has no server to query yet.
+  const serving = new Set(
+    inputs.processes.filter((each) => each.state === "running").map((each) => each.node),
+  );
+  const filterStopped = (nodes: readonly ClusterNode[]) => nodes.filter((node) => !running.has(node.id));
+  const sentinels = filterStopped(topology.sentinel.nodes);
+  // Start the master first, so that the replicas connect on their first attempt. A failed attempt costs them
+  // a second.
+  const redis = sortMasterFirst(topology, initialMaster).filter(
+    (node) => !running.has(node.id) || node.id === inputs.force,
+  );
+  const sentinelIds = topology.sentinel.nodes.map(({ id }) => id);
+  const nodeIds = [...sentinelIds, ...topology.redis.nodes.map(({ id }) => id)];
+  const availableServices = inputs.auxServices
+    .filter((each) => each.unavailableReason === null)
+    .map((each) => each.node);
+  const changed = inputs.changed.filter((id) => serving.has(id));
+  // A forced master that the Sentinels do not report starts as a normal replica, and Sentinel is then asked
+  // to fail over to it. Sentinel thus remains in control of the decision and the epoch.
+  const nodeToPromote =
+    inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
+  return [
+    { do: "claim-state" },
+    // Record this first, so that no node starts with legacy users and the supervisor can finish if this
+    // command is killed.
+    ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
+    ...planPreserveOtherNodes(inputs),
+    ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
+    ...findNodesToReset(inputs).map((node): Step => ({ do: "forget", node })),
+    { do: "want", nodes: [...nodeIds, ...availableServices], up: true },
+    ...createStartSteps(sentinels, null),
+    ...(inputs.steward ? [{ do: "start-steward" } as const] : []),
+    { do: "await", condition: "sentinels-answer", stallTimeoutMs: 15_000 },
+    { do: "hurry-sentinels" },
+    ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),
+    ...inputs.droppedNodes.map((node) => createStopStep(node)),
+    ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
+    ...(nodeToPromote === null ? [] : [{ do: "promote-only", node: nodeToPromote } as const]),
+    // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
+    // healthy.
+    ...planAuxServices(inputs),
+    { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+    { do: "set-periods" },
+    { do: "set-down-after" },
+    ...(inputs.closesLegacyAccess === true ? [{ do: "end-old-way" } as const] : []),
+    // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
+    // forever.
+    ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
+    ...(availableServices.length > 0 ? [{ do: "await-companions", timeoutMs: 10_000 } as const] : []),
+  ];
+}
+
+/**
+ * Plans starting one node and marking it as desired. A Sentinel starts with its default polling periods,
+ * which are then set.
+ */
+export function planNodeStart(
+  { id, kind }: ClusterNode,
+  initialMaster: InitialMaster | null,
+  force = false,
+): Step[] {
+  return [
+    { do: "prepare", node: id, initialMaster },
+    { do: "want", nodes: [id], up: true },
+    { do: "start", node: id, force },
+    { do: "await-started", node: id },
+    ...(kind === "sentinel" ? [{ do: "set-periods" } as const] : []),
+  ];
+}
+
+/**
+ * Plans preserving the data of all nodes except a forced master. They will resync from it, so a wrong choice
+ * would otherwise destroy the only good data.
+ */
+export function planPreserveOtherNodes({
+  force,
+  records,
+  now,
+}: Pick<UpPlanInputs, "force" | "records" | "now">): Step[] {
+  if (force === null) return [];
+  return records.redis
+    .filter(({ node, hasData }) => node !== force && hasData)
+    .map(({ node }) => ({ do: "keep-aside", node, stamp: now }));
+}
+
+/** Plans applying configuration changes to running auxiliary services and starting the stopped ones. */
+function planAuxServices({ auxServices, auxServiceChanges }: UpPlanInputs): Step[] {
+  if (auxServices.length === 0) return [];
+  const stopped = auxServices.filter((each) => each.state === "stopped" && each.unavailableReason === null);
+  return [
+    { do: "prepare-companions" },
+    ...auxServiceChanges.flatMap(planAuxServiceUpdate),
+    // The supervisor starts a blocked service once its port is free.
+    ...stopped
+      .filter(({ portConflict }) => portConflict === null)
+      .map(({ node }): Step => ({ do: "start-companion", node })),
+  ];
+}
+
+function createStartSteps(nodes: readonly ClusterNode[], force: NodeId | null): Step[] {
+  return nodes.map((node) => ({ do: "start", node: node.id, force: node.id === force }));
+}
+
+function requireInitialMaster(topology: Topology, inputs: UpPlanInputs): InitialMaster {
+  const chosen = chooseInitialMaster(topology, inputs.records, inputs.force);
+  if (!isInitialMasterRefusal(chosen)) return requireMasterInTopology(topology, chosen, inputs);
+  throw new VedetteError(
+    `choosing the master of ${topology.name}: ${chosen.reason}\n${chosen.evidence.map((line) => `  ${line}`).join("\n")}`,
+    {
+      next: "decide which node has the data that you want to keep, and type `vedette up --force-master NODE`; the other nodes will copy it, and what they hold now is kept beside their data",
+    },
+  );
+}
+
+/**
+ * Throws if the master has been removed from the topology. Applying such a topology would stop the master
+ * before another one could be chosen.
+ */
+function requireMasterInTopology(
+  topology: Topology,
+  initialMaster: InitialMaster,
+  { processes, externalMaster }: UpPlanInputs,
+): InitialMaster {
+  const { host, port } = initialMaster.master;
+  if (
+    findNodeByAddress(topology, host, port) !== null ||
+    isExternalMaster({ externalMaster }, initialMaster.master)
+  )
+    return initialMaster;
+  const isAnyRunning = processes.some(({ pid }) => pid !== null);
+  throw new UsageError(
+    `starting cluster ${topology.name}: its master is ${host}:${port}, which is not in vedette.yaml`,
+    {
+      next: isAnyRunning
+        ? "`vedette switchover --to NODE` has one of its nodes take over"
+        : "if that node was taken out of vedette.yaml, put it back; or choose another master with `vedette up --force-master NODE`",
+    },
+  );
+}
+
+/**
+ * Lists the nodes whose start record must be reset when a master is forced. A node with a later epoch than
+ * the Sentinels, or with a damaged start record, would otherwise wait forever.
+ */
+function findNodesToReset(inputs: UpPlanInputs): NodeId[] {
+  if (inputs.force === null) return [];
+  const known = inputs.records.sentinels.filter((each) => each.hasConfig);
+  const epoch = known.length === 0 ? Infinity : Math.max(0, ...known.map((each) => each.epoch));
+  return inputs.records.redis
+    .filter((each) => each.epoch === null || each.epoch > epoch)
+    .map((each) => each.node);
+}
+
+function isForcedMasterUncontested(topology: Topology, inputs: UpPlanInputs): boolean {
+  const recordedMasters = inputs.records.sentinels.flatMap(({ master }) =>
+    master === null ? [] : (findNodeByAddress(topology, master.host, master.port)?.id ?? []),
+  );
+  return recordedMasters.every((id) => id === inputs.force);
+}
+
+function sortMasterFirst(topology: Topology, initialMaster: InitialMaster): ClusterNode[] {
+  const isMaster = (node: ClusterNode) =>
+    node.host === initialMaster.master.host && node.port === initialMaster.master.port;
+  return [...topology.redis.nodes].sort((a, b) => Number(isMaster(b)) - Number(isMaster(a)));
+}

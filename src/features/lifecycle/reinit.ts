@@ -1,0 +1,107 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError, VedetteError, createRefusalError } from "../../base/errors.ts";
+import type { DataDiskUsage } from "../../runtimes/node-data.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { assertOperationAllowed, withoutOwnOperation } from "../../engine/preconditions.ts";
+import { requireNode, withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { assertDataWillBeLoaded } from "./start-preconditions.ts";
+import {
+  listReplicaDowntimeRisks,
+  planReinit,
+  checkReinitDiskSpace,
+  type ReinitRequest,
+} from "./plan-reinit.ts";
+import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import { assertImpactsConfirmed, type Operation } from "../../engine/operation.ts";
+
+export interface ReinitPlan {
+  steps: Step[];
+  diskSpace: DataDiskUsage;
+  /** The impact on the cluster while the replica is rebuilt, one sentence each. */
+  costs: string[];
+}
+
+export const reinitOperation: Operation<
+  ReinitRequest,
+  ReinitPlan,
+  { node: NodeId; state: "in-sync"; seconds: number }
+> = {
+  propose: async (ctx, request) => ({
+    plan: await prepareReinit(ctx, request, await observeCluster(ctx)),
+    question: { text: `Rebuild ${request.node}?`, answer: "yes" },
+  }),
+  run: async (ctx, request, { costs }) => {
+    const startedAt = ctx.clock.monotonic();
+    await reinitReplica(ctx, request, costs);
+    return { node: request.node, state: "in-sync", seconds: (ctx.clock.monotonic() - startedAt) / 1000 };
+  },
+};
+
+/**
+ * Rebuilds a replica from its master's data.
+ * @param confirmedCosts the impacts that the user confirmed; the operation is refused if a new one has
+ *   appeared since
+ */
+export async function reinitReplica(
+  ctx: Context,
+  request: ReinitRequest,
+  confirmedCosts?: readonly string[],
+): Promise<void> {
+  await assertConfigDryRunPasses(ctx); // it restarts with the current configuration
+  await withLease(ctx, `reinit ${request.node}`, "change", async (lease) => {
+    const { steps, costs } = await prepareReinit(
+      ctx,
+      request,
+      withoutOwnOperation(await observeCluster(ctx)),
+    );
+    assertImpactsConfirmed(`rebuilding ${request.node}`, costs, confirmedCosts ?? costs);
+    try {
+      await runSteps(ctx, `reinit ${request.node}`, lease, steps);
+    } catch (error) {
+      throw await addOldDataLocation(ctx, request.node, error);
+    }
+  });
+}
+
+/**
+ * Returns the plan that `reinitReplica` would run now. Throws without changing anything if the operation is
+ * not allowed.
+ */
+async function prepareReinit(ctx: Context, request: ReinitRequest, snapshot: Snapshot): Promise<ReinitPlan> {
+  const activity = `rebuilding ${request.node}`;
+  const node = requireNode(ctx.topology, request.node);
+  assertOperationAllowed(ctx, snapshot, { operation: "reinit", node: request.node }, activity);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  assertDataWillBeLoaded(ctx.topology, { records, processes }, [request.node]);
+  const diskSpace = await ctx.runtime.data.getDiskUsage(request.node);
+  const shortage = checkReinitDiskSpace(snapshot, diskSpace, request.keepOldData);
+  if (shortage !== null) {
+    const next = request.keepOldData
+      ? "make room; or copy its old data elsewhere, and have it deleted first: --no-keep"
+      : "make room on the disk of its data directory";
+    throw createRefusalError(`${activity}: ${shortage}`, next);
+  }
+  const costs = listReplicaDowntimeRisks(ctx.topology, snapshot, request.node);
+  return {
+    steps: planReinit(request, ctx.clock.now(), node.kind === "redis" && node.appendOnly),
+    diskSpace,
+    costs,
+  };
+}
+
+/** Adds the location of the node's old data to an error, because it may be the only copy left to inspect. */
+async function addOldDataLocation(ctx: Context, node: NodeId, error: unknown): Promise<unknown> {
+  const { asideLocations } = await ctx.runtime.data.getDiskUsage(node);
+  if (asideLocations.length === 0) return error;
+  const next = error instanceof VedetteError && error.next !== null ? `${error.next}; then ` : "";
+  return new VedetteError(
+    `${describeError(error)}; its old data is kept in ${asideLocations.join(" and ")}`,
+    {
+      cause: error,
+      next: `${next}vedette reinit ${node} again, which deletes it once the node is in sync`,
+    },
+  );
+}

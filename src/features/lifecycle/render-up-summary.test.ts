@@ -1,0 +1,26 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import type { Step } from "../../engine/steps.ts";
+import { renderUpSummary } from "./render-up-summary.ts";
+import { NO_COLORS } from "../../terminal/colors.ts";
+
+const { topology, snapshot } = buildDefaultCluster();
+const renderSummary = (steps: readonly Step[]) =>
+  renderUpSummary(topology, snapshot, { steps, ms: 1_500, colors: NO_COLORS, via: "make" });
+const startSteps = topology.redis.nodes.map(({ id }): Step => ({ do: "start", node: id, force: false }));
+
+it("shows addresses and suggested commands after starting the cluster", () => {
+  expect(renderSummary(startSteps)).toMatch(
+    /mymaster is up after 1\.5 s\n[^]*master +redis-master +127[^]*make status/,
+  );
+});
+
+it("shows one line if the cluster was already running", () => {
+  expect(renderSummary(startSteps.slice(1, 2))).toBe("mymaster is up after 1.5 s\n");
+  expect(renderSummary([{ do: "reconfigure", nodes: ["redis-master"] }])).toBe(
+    "mymaster is up after 1.5 s\n",
+  );
+  expect(renderSummary([{ do: "start-steward" }])).toBe(
+    "mymaster is up after 1.5 s: no node had to be started or changed\n",
+  );
+});

@@ -1,0 +1,84 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Topology } from "../../config/topology.ts";
+import { describeSecretSource, getTlsFiles } from "../../config/settings/security-settings.ts";
+import { renderAuxServiceUrls, type PasswordFiles } from "../../terminal/render-aux-services.ts";
+import type { Colors } from "../../terminal/colors.ts";
+
+/**
+ * Renders the summary of `vedette up`: each node's role and address, and suggested next commands. If the
+ * cluster was already running, renders only one line, because the progress output has shown what changed.
+ */
+export function renderUpSummary(
+  topology: Topology,
+  snapshot: Snapshot,
+  options: {
+    steps: readonly Step[];
+    ms: number;
+    colors: Colors;
+    via: "make" | "vedette";
+    passwords?: PasswordFiles;
+  },
+): string {
+  const { steps, ms, colors, via } = options;
+  const headline = `${colors.bold(topology.name)} is up after ${(ms / 1000).toFixed(1)} s`;
+  if (!needsFullSummary(topology, steps))
+    return `${headline}${steps.some(isChangeStep) ? "" : ": no node had to be started or changed"}\n`;
+  const formatSuggestion = (command: string, description: string) =>
+    `  ${`${via} ${command}`.padEnd(24)}  ${description}`;
+  const master = snapshot.nodes.find((server) => server.node === snapshot.master?.node);
+  const replicas = snapshot.nodes.filter((server) => server.node !== master?.node);
+  const formatAddress = (server: { node: string; host: string; port: number }) =>
+    `${server.node.padEnd(17)} ${server.host}:${server.port}`;
+  const serviceUrls = renderAuxServiceUrls(snapshot, options.passwords ?? {});
+  const getTreeBranch = (i: number, count: number) => (i === count - 1 ? "└─" : "├─");
+  return [
+    "",
+    headline,
+    "",
+    ...(master ? [`  ${colors.green("master")}      ${formatAddress(master)}`] : []),
+    ...replicas.map(
+      (server, i) => `  ${getTreeBranch(i, replicas.length)} replica  ${formatAddress(server)}`,
+    ),
+    "",
+    ...snapshot.sentinels.map((server) => `  ${colors.cyan("sentinel")}    ${formatAddress(server)}`),
+    "",
+    ...(serviceUrls.length > 0 ? [...serviceUrls, ""] : []),
+    `  state in ${topology.stateDir}`,
+    ...renderAccessSettings(topology),
+    "",
+    formatSuggestion("status", "how it is doing, now"),
+    formatSuggestion("console", "the same in the browser, live"),
+    formatSuggestion("connect-master", "redis-cli on whoever is master"),
+    formatSuggestion("test-failover", "kill the master and watch"),
+    "",
+  ].join("\n");
+}
+
+/**
+ * Returns true if the user may not know the addresses yet: all Redis nodes or an auxiliary service were
+ * started, or the access settings were migrated.
+ */
+function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean {
+  const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
+  return (
+    redis.nodes.every(({ id }) => started.has(id)) ||
+    steps.some((step) => step.do === "start-companion" || step.do === "go-over")
+  );
+}
+
+function isChangeStep({ do: kind }: Step): boolean {
+  return ["start", "stop", "reconfigure", "reload-companion"].includes(kind);
+}
+
+/** Describes the credentials and TLS files that clients need in order to connect. */
+function renderAccessSettings({ security: { auth, password, application, tls } }: Topology): string[] {
+  const credentials =
+    auth === "acl" ? `clients are ${application.name}, with the password` : "clients need the password";
+  const sourcePrefix = password?.from === "command" ? "that this prints:" : "in";
+  return [
+    ...(auth === "off" ? [] : [`  ${credentials} ${sourcePrefix} ${describeSecretSource(password)}`]),
+    ...(tls === null ? [] : [`  clients speak TLS, and trust ${getTlsFiles(tls, "client").ca}`]),
+    ...(tls?.clients === "required" ? [`  and show ${getTlsFiles(tls, "client").cert} with its .key`] : []),
+  ];
+}

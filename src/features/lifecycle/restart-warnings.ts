@@ -1,0 +1,92 @@
+import prettyBytes from "pretty-bytes";
+import prettyMs from "pretty-ms";
+import { estimateEvictedBytes } from "../../cluster/eviction.ts";
+import { loadEffectiveContext, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { formatBytes } from "../../base/units.ts";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { getDirectiveValue, type NodeId, type RedisNode } from "../../config/topology.ts";
+import { LogReader } from "../../runtimes/logs/log-reader.ts";
+
+/**
+ * Returns a warning if a changed `maxmemory` setting would make Redis evict keys, or null if all keys would
+ * be kept.
+ */
+export async function getEvictionWarning(ctx: Context): Promise<string | null> {
+  if (!(await hasPendingMemoryChange(ctx))) return null;
+  const { nodes, master: reportedMaster } = await observeCluster(await loadEffectiveContext(ctx));
+  // the master is no longer in the topology, which another check refuses
+  if (reportedMaster !== null && reportedMaster.node === null) return null;
+  const master = nodes.find(({ role }) => role === "master");
+  if (master === undefined) {
+    const isAnyRunning = nodes.some(({ pid }) => pid !== null);
+    return isAnyRunning
+      ? "no node answers as master: whether its keys fit the new maxmemory is not known, and Redis deletes those that do not"
+      : null;
+  }
+  const node = ctx.topology.redis.nodes.find(({ id }) => id === master.node);
+  const bytes = node === undefined ? 0 : estimateEvictedBytes(node, master);
+  if (bytes === 0) return null;
+  const evictedSize = formatBytes(bytes);
+  return `with the new maxmemory ${master.node} deletes ${evictedSize} of keys at once, and its replicas do, too`;
+}
+
+async function hasPendingMemoryChange({ runtime, topology }: Context): Promise<boolean> {
+  const pending = await Promise.all(topology.redis.nodes.map(({ id }) => runtime.getPendingChanges(id)));
+  return pending.flat().some(({ name }) => name.startsWith("maxmemory"));
+}
+
+/**
+ * A start that takes at least this long, which is longer than a failover, triggers a warning before a
+ * restart.
+ */
+const SLOW_START_THRESHOLD_MS = 5_000;
+/** An upper bound on how fast any server loads its data, in bytes of memory per second. */
+const MAX_LOAD_BYTES_PER_SECOND = 500e6;
+/**
+ * The number of log lines to search for the last load time. A healthy node logs only a few lines per save.
+ */
+const LOG_TAIL_LINES = 20_000;
+/** The log line that Redis 6.2 to 8 and Valkey write when they have finished loading (`loadDataFromDisk`). */
+const DB_LOADED_PATTERN = /DB loaded from (?:disk|append only file): ([\d.]+) seconds/;
+
+/**
+ * Returns a warning if the node will be slow to start, such as `redis-master took 1m 42s to read its data at
+ * its last start`. Returns null otherwise.
+ */
+export async function getSlowStartWarning(
+  ctx: Context,
+  { nodes }: Snapshot,
+  id: NodeId,
+): Promise<string | null> {
+  const node = ctx.topology.redis.nodes.find((each) => each.id === id);
+  const status = nodes.find((each) => each.node === id);
+  if (node === undefined || status === undefined) return null;
+  const lines = await new LogReader(id, () => ctx.runtime.listLogFiles(id)).tail(LOG_TAIL_LINES);
+  const lastLoadSeconds = lines
+    .map(({ message }) => DB_LOADED_PATTERN.exec(message)?.[1])
+    .findLast((each) => each !== undefined);
+  return describeSlowStart(node, status, Number(lastLoadSeconds ?? 0) * 1000);
+}
+
+/**
+ * Describes a node's expected load time if it is long, and returns null otherwise.
+ * @param lastLoadMs the duration of the last load. The data may have grown since, so a lower bound from the
+ *   current size is also considered.
+ */
+export function describeSlowStart(
+  node: RedisNode,
+  { memoryBytes, keys }: RedisStatus,
+  lastLoadMs: number,
+): string | null {
+  const bytes = memoryBytes ?? 0;
+  const count = Object.values(keys ?? {}).reduce((sum, each) => sum + each, 0);
+  // `key-load-delay` simulates a slow disk, in µs per key.
+  const delay = Number(getDirectiveValue(node, "key-load-delay") ?? 0);
+  const minLoadMs = Math.max((bytes / MAX_LOAD_BYTES_PER_SECOND) * 1000, (count * delay) / 1000);
+  if (Math.max(lastLoadMs, minLoadMs) < SLOW_START_THRESHOLD_MS) return null;
+  const format = (ms: number) => prettyMs(ms, { unitCount: 2, secondsDecimalDigits: 0 });
+  if (lastLoadMs >= minLoadMs)
+    return `${node.id} took ${format(lastLoadMs)} to read its data at its last start`;
+  return `${node.id} needs ${format(minLoadMs)} or more to read its data (${count} keys, ${prettyBytes(bytes)})`;
+}

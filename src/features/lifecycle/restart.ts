@@ -1,0 +1,242 @@
+import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
+import { checkPreconditions } from "../../cluster/check-preconditions.ts";
+import { listConvergenceIssues, listNodeConvergenceIssues } from "../../cluster/convergence.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { getMasterName, findReachableMaster } from "../../cluster/cluster-view.ts";
+import { VedetteError, createRefusalError } from "../../base/errors.ts";
+import { listAllNodes, type NodeId } from "../../config/topology.ts";
+import { awaitCluster } from "../../engine/actions/await-cluster.ts";
+import { loadEffectiveContext, requireNode, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { bringClusterDown } from "./down.ts";
+import { getEvictionWarning, getSlowStartWarning } from "./restart-warnings.ts";
+import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
+import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
+import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
+import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
+import { assertManagedForStop, assertAccessSettingsUnchanged } from "../../engine/preconditions.ts";
+import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
+import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+
+export interface RestartRequest {
+  /** The node to restart, or null for the entire cluster. */
+  node: NodeId | null;
+  /** Stops all nodes before starting any. Required for changes that cannot be rolled out node by node. */
+  allAtOnce: boolean;
+  /**
+   * The time a single restarted node has to get in sync, in ms. If null, waits as long as the sync makes
+   * progress.
+   */
+  waitMs: number | null;
+}
+
+export interface RestartResult {
+  /** The nodes in the order in which they were restarted. */
+  restarted: NodeId[];
+  /**
+   * The current master. Null if there is none, for example after restarting one node of an unhealthy cluster.
+   */
+  master: NodeId | null;
+  seconds: number;
+}
+
+const ALL_AT_ONCE_HINT = "vedette restart --all-at-once, for which nobody reads or writes for some seconds";
+
+/**
+ * Restarts the cluster or one node without interrupting clients. Each node is restarted once the previous one
+ * is healthy again, and the master only after a switchover.
+ */
+export const restartOperation: Operation<RestartRequest, RestartPlan, RestartResult> = {
+  propose: (ctx, request) =>
+    request.node === null ? proposeClusterRestart(ctx, request) : proposeNodeRestart(ctx, request.node),
+  run: async (ctx, { node, waitMs }, plan, signal) => {
+    const startedAt = ctx.clock.monotonic();
+    const restarted =
+      node === null ? await restartAll(ctx, plan, signal) : await restartOne(ctx, node, plan, waitMs, signal);
+    const master = getMasterName(await observeCluster(ctx));
+    const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
+    return { restarted, master, seconds };
+  },
+};
+
+async function proposeClusterRestart(ctx: Context, request: RestartRequest): Promise<Proposal<RestartPlan>> {
+  const { topology } = ctx;
+  const activity = `restarting ${topology.name}`;
+  const running = await observeCluster(await loadEffectiveContext(ctx));
+  const everyNode = listAllNodes(topology).map(({ id }) => id);
+  const planDefaults = { order: everyNode, switchoverFrom: null };
+  if ([...running.nodes, ...running.sentinels].every(({ pid }) => pid === null)) {
+    assertManagedForStop(ctx, running);
+    return { plan: { strategy: "start", ...planDefaults, costs: [] }, question: null };
+  }
+  if (request.allAtOnce) {
+    await assertClusterCanRestart(ctx);
+    const evictionWarning = await getEvictionWarning(ctx);
+    const { master } = running;
+    if (master !== null && master.node === null)
+      throw createRefusalError(
+        `${activity}: its master is ${master.host}:${master.port}, which is not in vedette.yaml`,
+        "put that node back, or have another one take over first: vedette switchover --to NODE",
+      );
+    const slowStartWarning =
+      master?.node == null ? null : await getSlowStartWarning(ctx, running, master.node);
+    const costs = ["nobody reads or writes for some seconds", slowStartWarning, evictionWarning].filter(
+      (cost) => cost !== null,
+    );
+    const question = createImpactPrompt(costs, `Restart all nodes of ${topology.name} at once?`);
+    return { plan: { strategy: "all-at-once", ...planDefaults, costs }, question };
+  }
+  const plan = await prepareRollingRestart(ctx, await assertReadyForRollingRestart(ctx, activity), everyNode);
+  return { plan, question: createImpactPrompt(plan.costs, "Restart one node after the other?") };
+}
+
+/**
+ * Plans a rolling restart of the given nodes, from a snapshot that `assertReadyForRollingRestart` returned.
+ */
+export async function prepareRollingRestart(
+  ctx: Context,
+  snapshot: Snapshot,
+  nodes: readonly NodeId[],
+): Promise<RestartPlan> {
+  const plan = planRollingRestart(ctx.topology, snapshot, nodes);
+  const evictionWarning = await getEvictionWarning(ctx);
+  return evictionWarning === null ? plan : { ...plan, costs: [...plan.costs, evictionWarning] };
+}
+
+/**
+ * Checks that the cluster could survive the loss of any node, as a rolling restart requires, and returns the
+ * snapshot.
+ *
+ * Waits a few seconds for a cluster that is still recovering from a restart or a failover, but not for
+ * problems that need manual intervention. Throws without changing anything.
+ */
+export async function assertReadyForRollingRestart(ctx: Context, activity: string): Promise<Snapshot> {
+  await assertClusterCanRestart(ctx);
+  const { topology } = ctx;
+  const getRefusal = (observed: Snapshot) =>
+    checkPreconditions(topology, observed, { operation: "switchover", to: null, lastMoveAt: null });
+  const listUnmetConditions = (observed: Snapshot) => {
+    const refused = getRefusal(observed);
+    return refused === null ? listConvergenceIssues(topology, observed) : [refused.reason];
+  };
+  await observeCluster(ctx); // This observation tolerates slow Sentinels on a busy host; those in the wait below do not.
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: listUnmetConditions,
+    shouldGiveUp: needsIntervention,
+    stallTimeoutMs: getSwitchoverReadyTimeoutMs(topology),
+  });
+  if (missing.length > 0) {
+    const remediation =
+      topology.redis.nodes.length === 1 ? ALL_AT_ONCE_HINT : (getRefusal(snapshot)?.next ?? "vedette up");
+    const next = remediation.includes("--all-at-once")
+      ? remediation
+      : `${remediation}; or ${ALL_AT_ONCE_HINT}`;
+    throw createRefusalError(`${activity} node by node: ${missing[0]}`, next);
+  }
+  await assertAccessSettingsUnchanged(
+    ctx,
+    activity,
+    listAllNodes(topology).map(({ id }) => id),
+  );
+  return snapshot;
+}
+
+/**
+ * Returns true if the cluster will stay degraded until a user intervenes. Nodes that the supervisor will
+ * restart do not count.
+ */
+export function needsIntervention({
+  nodes,
+  sentinels,
+  supervisor,
+  pause,
+  addressMismatch,
+  operation,
+}: Snapshot): boolean {
+  if (operation?.kind === "repair") return false;
+  // A Sentinel that runs but does not reply is usually just on a busy host. The supervisor starts any node
+  // whose desired state is running, such as one left stopped by a killed restart command.
+  const isDown = [...nodes, ...sentinels].some(
+    ({ pid, shouldRun }) => pid === null && !(shouldRun && supervisor.running),
+  );
+  return isDown || pause !== null || addressMismatch != null || nodes.length === 1;
+}
+
+async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<RestartPlan>> {
+  requireNode(ctx.topology, id);
+  await assertNodeCanRestart(ctx, id); // check before the switchover
+  const snapshot = await observeCluster(await loadEffectiveContext(ctx));
+  const evictionWarning = await getEvictionWarning(ctx);
+  const plan: RestartPlan = {
+    strategy: "one-by-one",
+    order: [id],
+    switchoverFrom: null,
+    costs: evictionWarning === null ? [] : [evictionWarning],
+  };
+  const question = createImpactPrompt(plan.costs, `Restart ${id}?`);
+  if (snapshot.master?.node !== id) return { plan, question };
+  if (findReachableMaster(snapshot)?.node !== id) return { plan: { ...plan, asMaster: true }, question };
+  const refusal = checkPreconditions(ctx.topology, await observeCluster(ctx), {
+    operation: "switchover",
+    to: null,
+    lastMoveAt: null,
+  });
+  if (refusal === null) return { plan: { ...plan, switchoverFrom: id }, question };
+  const slowStartWarning = await getSlowStartWarning(ctx, snapshot, id);
+  const costs = [
+    `the master is ${id}, and nobody can take over from it now: ${refusal.reason}`,
+    `nobody can write until it is back${slowStartWarning === null ? "" : `, and ${slowStartWarning}`}`,
+    ...plan.costs,
+  ];
+  return {
+    plan: { ...plan, asMaster: true, costs },
+    question: createImpactPrompt(costs, `Restart ${id} all the same?`),
+  };
+}
+
+async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
+  const all = listAllNodes(ctx.topology).map(({ id }) => id);
+  const advice = "vedette status; once the cluster is whole, type it again";
+  if (strategy === "one-by-one")
+    return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
+      switchoverTiming: "last",
+      advice,
+    });
+  if (strategy === "all-at-once") await bringClusterDown(ctx, false);
+  await bringClusterUp(ctx, { force: null, steward: true });
+  return all;
+}
+
+/**
+ * Restarts one node. Returns once it is healthy again, or once it is running and has no master to replicate
+ * from.
+ */
+async function restartOne(
+  ctx: Context,
+  id: NodeId,
+  plan: RestartPlan,
+  waitMs: number | null,
+  signal: AbortSignal,
+): Promise<NodeId[]> {
+  // If a failover happened during the confirmation prompt, a switchover might move the master back to this
+  // node.
+  if (plan.switchoverFrom !== null && (getMasterName(await observeCluster(ctx)) ?? id) === id)
+    await switchOverBeforeRestart(ctx, id, signal);
+  await restartNode(ctx, id, plan.asMaster === true);
+  const expiresAt = ctx.clock.monotonic() + (waitMs ?? Infinity);
+  const hasNoMaster = (observed: Snapshot) =>
+    observed.master?.node !== id && findReachableMaster(observed) === undefined;
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (observed) => listNodeConvergenceIssues(ctx.topology, observed, id),
+    shouldGiveUp: (observed) => hasNoMaster(observed) || ctx.clock.monotonic() >= expiresAt,
+    stallTimeoutMs: waitMs ?? SETTLE_TIMEOUT_MS,
+    signal,
+    reportProgress: true,
+  });
+  signal.throwIfAborted();
+  if (missing.length === 0) return [id];
+  if (!hasNoMaster(snapshot))
+    throw new VedetteError(`restarting ${id}: it runs again, but ${missing[0]}`, { next: "vedette status" });
+  ctx.report(`${id} runs; there is no master that it could follow`);
+  return [id];
+}

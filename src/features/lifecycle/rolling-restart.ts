@@ -1,0 +1,188 @@
+import { pollUntil } from "../../base/clock.ts";
+import { getSwitchoverReadyTimeoutMs } from "../../cluster/switchover-preconditions.ts";
+import { listConvergenceIssues } from "../../cluster/convergence.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError, VedetteError } from "../../base/errors.ts";
+import { getPersistenceInfo } from "../../redis/info.ts";
+import type { NodeId, RedisNode, Topology } from "../../config/topology.ts";
+import { awaitCluster } from "../../engine/actions/await-cluster.ts";
+import { withNode, type Context } from "../../engine/context.ts";
+import { NodeBecameMasterError, restartNode } from "./node-operations.ts";
+import { computeRestartOrder } from "./plan-restart.ts";
+import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
+import { PreconditionError } from "../../engine/preconditions.ts";
+import { prepareSwitchover, switchover } from "../failover/switchover/switchover.ts";
+import { queryInfo } from "../../redis/connection.ts";
+
+interface RollingRestartOptions {
+  /**
+   * When to switch the master over. `last`: just before its own restart. `first`: as soon as a data node has
+   * been restarted, to that node. Use `first` for a downgrade, because the older server may be unable to read
+   * what the newer master sends.
+   */
+  switchoverTiming: "first" | "last";
+  /** The remediation to suggest if the rolling restart fails partway. */
+  advice: string;
+}
+
+/**
+ * Restarts the given nodes one at a time and returns them in restart order.
+ *
+ * Each restart is a separate operation that checks the cluster first. If one fails, the other nodes keep
+ * serving and a new call starts over. `signal` aborts between two nodes.
+ */
+export async function performRollingRestart(
+  ctx: Context,
+  activity: string,
+  nodes: readonly NodeId[],
+  signal: AbortSignal,
+  { switchoverTiming, advice }: RollingRestartOptions,
+): Promise<NodeId[]> {
+  const pending = new Set(nodes);
+  const restarted: NodeId[] = [];
+  try {
+    for (;;) {
+      let snapshot = await waitUntilRedundant(ctx, activity, signal);
+      if (pending.size > 0 && (await waitForAofRewrites(ctx, signal)))
+        snapshot = await waitUntilRedundant(ctx, activity, signal);
+      const next = computeRestartOrder(snapshot).find((id) => pending.has(id));
+      if (next === undefined) return restarted;
+      const master = snapshot.master?.node ?? "";
+      const earlySuccessor =
+        switchoverTiming === "first" ? findRestartedSuccessor(ctx.topology, snapshot, pending) : undefined;
+      if (next === master || (earlySuccessor !== undefined && pending.has(master))) {
+        await switchOverBeforeRestart(ctx, master, signal, earlySuccessor ?? null);
+        continue;
+      }
+      if (!(await restartUnlessMaster(ctx, next))) continue;
+      pending.delete(next);
+      restarted.push(next);
+      ctx.report(`${next} restarted (${restarted.length} of ${restarted.length + pending.size})`);
+    }
+  } catch (error) {
+    throw new VedetteError(`${describeError(error)}; not restarted: ${[...pending].join(", ")}`, {
+      cause: error,
+      next: advice,
+    });
+  }
+}
+
+/**
+ * Restarts a node and returns true. Returns false if the node has been promoted since the last observation;
+ * it is then restarted last.
+ */
+async function restartUnlessMaster(ctx: Context, id: NodeId): Promise<boolean> {
+  try {
+    await restartNode(ctx, id, false);
+    return true;
+  } catch (error) {
+    if (error instanceof NodeBecameMasterError) return false;
+    throw error;
+  }
+}
+
+/**
+ * Returns the first already restarted node that may be promoted (priority above 0), or undefined if there is
+ * none yet.
+ */
+export function findRestartedSuccessor(
+  topology: Topology,
+  { nodes }: Snapshot,
+  pending: ReadonlySet<NodeId>,
+): NodeId | undefined {
+  const isPromotable = (node: NodeId) =>
+    topology.redis.nodes.some(({ id, priority }) => id === node && priority > 0);
+  return nodes.find(({ node }) => !pending.has(node) && isPromotable(node))?.node;
+}
+
+/**
+ * Switches the master over before it is restarted. Retries while the switchover is refused, because the
+ * Sentinels need a moment after a previous one.
+ */
+export async function switchOverBeforeRestart(
+  ctx: Context,
+  from: NodeId,
+  signal: AbortSignal,
+  to: NodeId | null = null,
+): Promise<void> {
+  await waitForAofRewrites(ctx, signal);
+  const request = { to, reason: `${from} is to be restarted`, by: "vedette restart" };
+  const runSwitchover = () => switchover(ctx, request, signal);
+  // The switchover can still be refused after the precheck passed, because a Sentinel distrusts a replica
+  // while it is reconnecting to it.
+  const attempt = async () => {
+    const isAllowed = await prepareSwitchover(ctx, to).then(
+      () => true,
+      () => false,
+    );
+    return (
+      isAllowed &&
+      runSwitchover().catch((error: unknown) => {
+        if (error instanceof PreconditionError) return null;
+        throw error;
+      })
+    );
+  };
+  const pollOptions = {
+    timeoutMs: getSwitchoverReadyTimeoutMs(ctx.topology),
+    intervalMs: 500,
+    clock: ctx.clock,
+    signal,
+  };
+  const { promoted } = (await pollUntil(attempt, pollOptions)) ?? (await runSwitchover());
+  ctx.report(`${promoted} is master now, in the place of ${from}`);
+}
+
+/**
+ * The maximum wait for AOF rewrites. It is enough for several gigabytes, and keeps a node that rewrites
+ * constantly from blocking the other restarts.
+ */
+const AOF_REWRITE_TIMEOUT_MS = 120_000;
+
+/**
+ * Waits until no node is rewriting its append-only file, and returns true if it had to wait.
+ *
+ * A restarted node performs a full resync and then rewrites its AOF (`restartAOFAfterSYNC`). Until that
+ * finishes, its copy is not on disk. Sentinels on the same disk also stall at each failover step
+ * (`sentinelFlushConfig`), which blocks all clients.
+ */
+async function waitForAofRewrites(ctx: Context, signal: AbortSignal): Promise<boolean> {
+  const isRewriting = (node: RedisNode) =>
+    withNode(ctx, node, async (redis) => {
+      const info = getPersistenceInfo(await queryInfo(redis, "persistence"));
+      return info.aofRewriteInProgress === true || info.aofRewriteScheduled === true;
+    }).catch(() => false); // the next step decides whether an unreachable node is a problem
+  const expiresAt = ctx.clock.monotonic() + AOF_REWRITE_TIMEOUT_MS;
+  let waited = false;
+  for (const node of ctx.topology.redis.nodes) {
+    if (!(await isRewriting(node))) continue;
+    waited = true;
+    ctx.report(`waiting: ${node.id} writes its append-only file anew`);
+    const timeoutMs = Math.max(0, expiresAt - ctx.clock.monotonic());
+    const pollOptions = { timeoutMs, intervalMs: 100, clock: ctx.clock, signal };
+    if ((await pollUntil(async () => !(await isRewriting(node)), pollOptions)) === null && !signal.aborted)
+      ctx.report(`${node.id} is still at it; going on, though a hand-over may take longer for that`);
+  }
+  signal.throwIfAborted();
+  return waited;
+}
+
+/**
+ * Waits until the cluster could survive the loss of any node, and returns the snapshot. Throws if it does not
+ * get there in time.
+ */
+export async function waitUntilRedundant(
+  ctx: Context,
+  activity: string,
+  signal: AbortSignal,
+): Promise<Snapshot> {
+  const { snapshot, missing } = await awaitCluster(ctx, {
+    missing: (observed) => listConvergenceIssues(ctx.topology, observed),
+    stallTimeoutMs: SETTLE_TIMEOUT_MS,
+    signal,
+    reportProgress: true,
+  });
+  signal.throwIfAborted();
+  if (missing.length > 0) throw new VedetteError(`${activity}: ${missing[0]}`);
+  return snapshot;
+}

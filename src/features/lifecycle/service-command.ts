@@ -1,0 +1,142 @@
+import { execFileSync } from "node:child_process";
+import { statSync } from "node:fs";
+import { userInfo } from "node:os";
+import { delimiter, dirname, join, resolve } from "node:path";
+import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
+import { UsageError } from "../../base/errors.ts";
+import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../diagnostics/doctor/collect/collect-systemd-unit.ts";
+import {
+  enableService,
+  hasSystemd,
+  getEnableServiceCommands,
+  writeServiceUnit,
+  type UnitLocation,
+} from "./install-service.ts";
+import { renderSystemdUnit, getSystemdUnitName } from "./systemd-unit.ts";
+import { requireRedisBinaries, requireBinary, getEnvWithBinariesPath } from "../../runtimes/host/binaries.ts";
+import { resolvePackageFile } from "../../runtimes/host/package-files.ts";
+import { loadUntrustedTopology } from "../../config/load-topology.ts";
+import { OwnerSwitchRequiredError } from "../../config/file-ownership.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import type { Io } from "../../terminal/io.ts";
+import { parseRuntimeKind } from "../../terminal/open-runtime.ts";
+import { loadTopologyFromOptions } from "../../terminal/open-context.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+
+/**
+ * Implements `vedette service install`: writes and enables a systemd unit that starts the cluster at boot.
+ * Prints the unit instead with `--print`, or if it cannot be installed.
+ */
+export async function runServiceInstallCommand({ io, options }: Invocation): Promise<number> {
+  const { topology, owner } = openForService(options);
+  const user = options.user === true;
+  const unit = getSystemdUnitName(topology);
+  const text = renderSystemdUnit(topology, {
+    node: process.execPath,
+    vedette: resolvePackageFile("dist/vedette.js"),
+    path: [...new Set(listRequiredBinaries(topology, owner).map((binary) => dirname(binary)))],
+    user: user ? null : getServiceUser(topology, owner),
+  });
+  if (options.out !== undefined) {
+    io.out(
+      `wrote ${writeServiceUnit(topology, { directory: resolve(options.out), user }, unit, text)}; systemd was not told`,
+    );
+    return 0;
+  }
+  const location: UnitLocation = { directory: user ? getUserUnitDir() : SYSTEM_UNIT_DIR, user };
+  const blocker = options.print ? null : findInstallBlocker(user);
+  if (options.print || blocker !== null) {
+    printUnit(io, location, unit, text, blocker);
+    return 0;
+  }
+  const file = writeServiceUnit(topology, location, unit, text);
+  await enableService(location, unit);
+  io.out(`wrote ${file} and enabled it: the cluster comes back after a reboot`);
+  io.out(`Nothing was started. ${formatStartHint(location, unit)}`);
+  return 0;
+}
+
+/**
+ * Opens the topology, and returns its owner if root opened another user's cluster. Installing a system unit needs root and executes
+ * nothing that the topology names, so this command keeps its privileges. The unit then runs as that owner.
+ */
+function openForService(options: CliOptions): { topology: Topology; owner?: number } {
+  try {
+    return { topology: loadTopologyFromOptions(options).topology };
+  } catch (error) {
+    if (!(error instanceof OwnerSwitchRequiredError) || options.user === true) throw error;
+    const runtime = options.runtime === undefined ? undefined : parseRuntimeKind(options.runtime);
+    const { topology } = loadUntrustedTopology(options.file ?? null, process.cwd(), runtime);
+    return { topology, owner: error.uid };
+  }
+}
+
+/**
+ * Returns the paths of the binaries that `up` runs. The unit needs their directories, because systemd's
+ * default PATH is minimal.
+ */
+function listRequiredBinaries(topology: Topology, clusterOwner: number | undefined): string[] {
+  if (topology.runtime === "docker") return [requireBinary("docker", process.env)];
+  // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them when it runs as the owner.
+  const { server, cli } = requireRedisBinaries(
+    clusterOwner !== undefined && topology.programs !== null
+      ? { PATH: [topology.programs, process.env["PATH"]].join(delimiter) }
+      : getEnvWithBinariesPath(topology),
+  );
+  return [server, cli];
+}
+
+/** Returns why a systemd unit cannot be installed on this host, or null if it can. */
+function findInstallBlocker(user: boolean): string | null {
+  if (!hasSystemd()) return "this machine does not run systemd";
+  return user || isRoot() ? null : "that needs root";
+}
+
+/** Prints the unit to stdout, so that it can be redirected, and the installation instructions to stderr. */
+function printUnit(io: Io, location: UnitLocation, unit: string, text: string, blocker: string | null): void {
+  io.out(text);
+  const sudo = location.user || isRoot() ? "" : "sudo ";
+  const ownCommand = [process.execPath, resolvePackageFile("dist/vedette.js"), ...process.argv.slice(2)].map(
+    shellQuoteIfNeeded,
+  );
+  const printCommand = [...ownCommand.filter((word) => word !== "--print"), "--print"].join(" ");
+  io.log(
+    blocker === null
+      ? "Nothing was installed. To install it:"
+      : `Nothing was installed: ${blocker}. To do it:`,
+  );
+  if (location.user) io.log(`  mkdir -p ${shellQuoteIfNeeded(location.directory)}`);
+  io.log(
+    `  ${printCommand} 2>/dev/null | ${sudo}tee ${shellQuoteIfNeeded(join(location.directory, unit))} >/dev/null`,
+  );
+  for (const command of getEnableServiceCommands(location, unit)) io.log(`  ${sudo}${command.join(" ")}`);
+  io.log(formatStartHint(location, unit));
+}
+
+function formatStartHint({ user }: UnitLocation, unit: string): string {
+  const start = user ? `systemctl --user start ${unit}` : `${isRoot() ? "" : "sudo "}systemctl start ${unit}`;
+  const linger = user ? " To have it at boot and not at your first login: loginctl enable-linger" : "";
+  return `\`${start}\` starts the cluster. Processes that already run stay outside the unit, and a shutdown does not stop them in order: \`vedette doctor\` reports them and shows how to move them.${linger}`;
+}
+
+function isRoot(): boolean {
+  return process.getuid?.() === 0;
+}
+
+/**
+ * Returns the user that the unit runs as: the owner of the cluster's state, even when installing with sudo.
+ * Running as root would create files that the owner can no longer use.
+ */
+function getServiceUser({ stateDir }: Topology, clusterOwner: number | undefined): string {
+  const owner = clusterOwner ?? statSync(stateDir, { throwIfNoEntry: false })?.uid;
+  if (owner === undefined) return process.env["SUDO_USER"] || userInfo().username;
+  if (owner === process.getuid?.()) return userInfo().username;
+  try {
+    return execFileSync("id", ["-un", String(owner)], { encoding: "utf8" }).trim();
+  } catch (cause) {
+    throw new UsageError(`writing the systemd unit: nobody has the uid ${owner}, which owns this cluster`, {
+      cause,
+    });
+  }
+}

@@ -1,0 +1,54 @@
+import { expect, it } from "vitest";
+import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
+import type { DataFormat } from "../../runtimes/data-format.ts";
+import { assertDataFormatSupported, type ServerFormatSupport } from "./start-preconditions.ts";
+
+const { topology } = buildDefaultCluster();
+const INSTALLED: ServerFormatSupport = {
+  version: "7.0.15",
+  unsupportedFormats: new Set(["REDIS0012", "VALKEY080"]),
+};
+
+function getRefusal(
+  format: Partial<DataFormat>,
+  server: ServerFormatSupport = INSTALLED,
+  testTopology = topology,
+): string | null {
+  const fullFormat = { rdbHeader: "REDIS0010", serverVersion: "7.0.15", isMultiPartAof: true, ...format };
+  try {
+    assertDataFormatSupported(testTopology, server, [{ node: "redis-master", format: fullFormat }]);
+    return null;
+  } catch (error) {
+    if (!(error instanceof Error && "next" in error)) throw error;
+    return `${error.message}\n${String(error.next)}`;
+  }
+}
+
+it("names the server that wrote unloadable data and suggests reinstalling it", () => {
+  const message = getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" });
+  expect(message).toContain("a format that the server (7.0.15) cannot load; nothing was touched");
+  expect(message).toContain("redis-master: it has the format REDIS0012, by Redis 7.4.1");
+  expect(message).toContain("install Redis 7.4.1 again, then vedette up: the data is well");
+  expect(getRefusal({ rdbHeader: "VALKEY080", serverVersion: "9.0.0" })).toContain(
+    "install Valkey 9.0.0 again",
+  );
+  expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("install the newer one again");
+  const inDocker = { ...topology, runtime: "docker" as const };
+  expect(getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" }, INSTALLED, inDocker)).toContain(
+    "set docker.images.redis to",
+  );
+});
+
+it("refuses a multi-part AOF for a Redis older than 7, which would start empty", () => {
+  const old = { version: "6.2.14", unsupportedFormats: new Set<string>() };
+  expect(getRefusal({}, old)).toContain(
+    "its append-only file is in parts, as Redis 7 writes it, by Redis 7.0.15",
+  );
+  expect(getRefusal({ isMultiPartAof: false }, old)).toBeNull();
+});
+
+it("allows all other formats", () => {
+  expect(getRefusal({})).toBeNull();
+  expect(getRefusal({ rdbHeader: null, serverVersion: null })).toBeNull();
+  expect(getRefusal({ serverVersion: "7.2.4" })).toBeNull();
+});

@@ -1,0 +1,134 @@
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { NodeRecords, RedisRecord } from "../../runtimes/node-records.ts";
+import type { OrphanedData } from "../../runtimes/orphaned-data.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { DataFormat } from "../../runtimes/data-format.ts";
+
+/**
+ * Refuses to start nodes that would not load their existing data because a setting has changed. This applies
+ * even if other nodes hold the data: in a rolling restart, the last node would lose it too.
+ *
+ * @param starting the nodes that are about to start, including running nodes that will be restarted
+ * @throws {UsageError} listing each node and the fix; the cluster is unchanged
+ */
+export function assertDataWillBeLoaded(
+  topology: Topology,
+  { records, processes }: { records: NodeRecords; processes: readonly NodeProcess[] },
+  starting: readonly NodeId[],
+): void {
+  // A running node counts even without files, because it saves its data when it shuts down.
+  const running = new Set(processes.filter(({ state }) => state === "running").map(({ node }) => node));
+  const affected = records.redis.filter(
+    ({ node, orphanedData }) =>
+      starting.includes(node) && orphanedData !== null && (orphanedData.hasData || running.has(node)),
+  );
+  const [first] = affected;
+  if (first?.orphanedData == null) return;
+  throw new UsageError(
+    `starting cluster ${topology.name}: it would not read the data that it has written\n${affected.map(formatNodeLine).join("\n")}`,
+    { next: suggestFix(first.orphanedData) },
+  );
+}
+
+function formatNodeLine({ node, orphanedData }: RedisRecord): string {
+  return orphanedData === null ? `  ${node}` : `  ${node}: ${describeUnreadData(orphanedData)}`;
+}
+
+function describeUnreadData({ setting, oldValue, newValue, move }: OrphanedData): string {
+  if (setting === "rename-command")
+    return `its append-only file has ${oldValue}, which it would not know any more`;
+  if (move === null) return `${setting} was ${oldValue} and is now ${newValue}`;
+  const conflictText = move.targetHasData ? ", where older data is" : "";
+  return `its data is in ${move.from}, and it would look in ${move.to}${conflictText}`;
+}
+
+function suggestFix({ setting, oldValue, newValue, move }: OrphanedData): string {
+  switch (setting) {
+    case "dir":
+    case "appenddirname":
+    case "dbfilename":
+      return `${move?.targetHasData === true ? "set the older data aside, " : ""}stop the cluster if it runs, and move each of these to its new place (mkdir -p, then mv); or put the setting back`;
+    case "appendonly":
+      return `put appendonly: ${oldValue} back and start; on the running cluster \`vedette up\` switches to ${newValue} without a loss`;
+    case "appendfilename":
+      return `put appendfilename: ${oldValue} back: Redis keeps a list of its files under that name`;
+    case "rename-command":
+      return `leave ${oldValue} its name until the append-only files are written anew: on the running cluster, \`vedette connect NODE -- BGREWRITEAOF\` for every node`;
+    case "databases":
+      return `put databases: ${oldValue} back: keys of a database that is no more would go into another one`;
+  }
+}
+
+/** The data formats that the server about to be started can load. */
+export interface ServerFormatSupport {
+  /** The server version, such as `7.0.15`, or null if it is unknown. */
+  version: string | null;
+  /** The RDB formats that would make the server exit. */
+  unsupportedFormats: ReadonlySet<string>;
+}
+
+/**
+ * Refuses to start nodes whose data was written by a newer Redis or by a different product.
+ *
+ * A server exits on an unknown format. A server older than Redis 7 ignores a multi-part AOF and starts empty;
+ * as master, it would then wipe the other nodes.
+ *
+ * @throws {VedetteError} listing each node and the version to install; the cluster is unchanged
+ */
+export function assertDataFormatSupported(
+  { name, runtime }: Topology,
+  server: ServerFormatSupport,
+  records: readonly Pick<RedisRecord, "node" | "format">[],
+): void {
+  const unsupported = records.flatMap(({ node, format }) =>
+    format !== null && isUnsupportedDataFormat(server, format) ? [{ node, format }] : [],
+  );
+  if (unsupported.length === 0) return;
+  const installedVersion = server.version ?? "the one that is installed";
+  const lines = unsupported.map(({ node, format }) => `  ${node}: ${describeDataFormat(server, format)}`);
+  const requiredServer = unsupported
+    .map(({ format }) => describeWritingServer(server, format))
+    .find((each) => each !== null);
+  const reinstallHint =
+    runtime === "docker"
+      ? `set docker.images.redis to ${requiredServer ?? "the newer one"} again`
+      : `install ${requiredServer ?? "the newer one"} again`;
+  throw new VedetteError(
+    `starting cluster ${name}: its data has a format that the server (${installedVersion}) cannot load; nothing was touched\n${lines.join("\n")}`,
+    { next: `${reinstallHint}, then vedette up: the data is well` },
+  );
+}
+
+/** Returns true if the server cannot load data in this format. */
+export function isUnsupportedDataFormat(
+  { version, unsupportedFormats }: ServerFormatSupport,
+  { rdbHeader, isMultiPartAof }: DataFormat,
+): boolean {
+  return (rdbHeader !== null && unsupportedFormats.has(rdbHeader)) || (isMultiPartAof && isBefore7(version));
+}
+
+function isBefore7(version: string | null): boolean {
+  return version !== null && Number.parseInt(version, 10) < 7;
+}
+
+function describeDataFormat(server: ServerFormatSupport, format: DataFormat): string {
+  const writtenBy = describeWritingServer(server, format);
+  const description =
+    format.rdbHeader !== null && server.unsupportedFormats.has(format.rdbHeader)
+      ? `it has the format ${format.rdbHeader}`
+      : "its append-only file is in parts, as Redis 7 writes it";
+  return writtenBy === null ? description : `${description}, by ${writtenBy}`;
+}
+
+/**
+ * Returns the product and version that wrote the data. Returns null if that is unknown or equals the
+ * installed version, which cannot be the cause.
+ */
+function describeWritingServer(
+  { version }: ServerFormatSupport,
+  { rdbHeader, serverVersion }: DataFormat,
+): string | null {
+  if (serverVersion === null || serverVersion === version) return null;
+  return `${rdbHeader?.startsWith("VALKEY") === true ? "Valkey" : "Redis"} ${serverVersion}`;
+}

@@ -1,0 +1,223 @@
+import { evaluateFindings } from "../../cluster/evaluate-findings.ts";
+import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import { toStatusJson } from "../../cluster/status-json.ts";
+import type { ConfChange } from "../../render/redis/conf-merge.ts";
+import type { NodeId } from "../../config/topology.ts";
+import {
+  assertLegacyAccessUnchanged,
+  assertNoResourceConflicts,
+  assertNewPortsFree,
+  assertAccessSettingsMatch,
+  assertNoInterruptedRestore,
+  assertForceMasterAllowed,
+} from "../../engine/preconditions.ts";
+import { EXTERNAL_MASTER_RECORD, PAUSE_RECORD } from "../../state/state-records.ts";
+import { ACCESS_MIGRATION_RECORD, LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
+import { ROTATION_RECORD } from "../../state/rotation-record.ts";
+import type { RecoveryProcess } from "../../runtimes/runtime.ts";
+import { concludeSwitchover } from "../failover/switchover/conclude-switchover.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { PortForwarders } from "../security/access-migration/port-forwarders.ts";
+import { getEvictionWarning } from "./restart-warnings.ts";
+import {
+  shouldEndLegacyAccess,
+  getAccessMigrationSteps,
+  type AccessMigrationOptions,
+} from "../security/access-migration/access-migration.ts";
+import { planUp } from "./plan-up.ts";
+import { assertDataReadable } from "./data-compatibility.ts";
+import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import { createImpactPrompt, type ConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+
+export interface UpOptions extends AccessMigrationOptions {
+  force: NodeId | null;
+  /**
+   * True if this is the recovery process that resumes an interrupted `up`. It does not start a cluster that a
+   * user has stopped in the meantime.
+   */
+  isRecovery?: boolean;
+}
+
+/** Returns the steps that `up` would run now. Throws without changing anything if a precondition fails. */
+export async function getUpSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
+  await assertNoInterruptedRestore(ctx);
+  await assertConfigDryRunPasses(ctx);
+  const migrationSteps = await getAccessMigrationSteps(ctx, options);
+  // The steps that follow an access migration can be planned only after it has run.
+  return migrationSteps.length > 0 ? migrationSteps : getStartupSteps(ctx, options);
+}
+
+/**
+ * Plans `up` from the current state, without an access migration. The caller must have run the restore and
+ * configuration checks of `getUpSteps`.
+ */
+export async function getStartupSteps(ctx: Context, options: UpOptions): Promise<Step[]> {
+  const { topology, runtime } = ctx;
+  if (options.force !== null) await assertForceMasterAllowed(ctx, options.force);
+  const [processes, auxServices, auxServiceChanges, records, droppedNodes] = await Promise.all([
+    runtime.inspect(),
+    runtime.auxServices.inspect(),
+    runtime.auxServices.getPendingChanges(),
+    runtime.readRecords(),
+    runtime.listOrphanedNodes(),
+  ]);
+  const pending = await listPendingChanges(ctx, processes);
+  const running = processes.filter(({ state }) => state === "running").map(({ node }) => node);
+  const pendingOnRunning = new Map(running.map((node) => [node, pending.get(node) ?? []]));
+  // During a password rotation, every node accepts both passwords.
+  if (running.length > 0 && (await runtime.store.read(ROTATION_RECORD)) === null)
+    await assertAccessSettingsMatch(ctx, `bringing cluster ${topology.name} up`, pendingOnRunning);
+  const stopped = processes.filter((each) => each.state === "stopped").map((each) => each.node);
+  // check first, because another cluster's records say nothing about this cluster's master
+  await assertNoResourceConflicts(ctx, stopped);
+  await assertDataReadable(ctx, { records, processes }, stopped);
+  const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.finish === true);
+  if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
+  return planUp(topology, {
+    processes,
+    auxServices,
+    auxServiceChanges: auxServiceChanges.filter(({ id, blockedReason }) => {
+      if (blockedReason !== undefined) ctx.report(`${id} goes on as it was: ${blockedReason}`);
+      return blockedReason === undefined;
+    }),
+    records,
+    changed: [...pending.keys()],
+    droppedNodes,
+    externalMaster: await runtime.store.read(EXTERNAL_MASTER_RECORD),
+    paused: (await runtime.store.read(PAUSE_RECORD)) !== null,
+    closesLegacyAccess: endsLegacyAccess,
+    now: ctx.clock.now(),
+    ...options,
+  });
+}
+
+/**
+ * Returns the configuration changes that each node has not applied yet. Nodes without changes are omitted.
+ */
+async function listPendingChanges(
+  { runtime }: Context,
+  processes: readonly NodeProcess[],
+): Promise<Map<NodeId, ConfChange[]>> {
+  const pending = new Map<NodeId, ConfChange[]>();
+  for (const { node } of processes) {
+    const changes = await runtime.getPendingChanges(node);
+    if (changes.length > 0) pending.set(node, changes);
+  }
+  return pending;
+}
+
+/**
+ * Throws if a cluster that is about to be stopped could not start again with its data.
+ * @param rebuilt replicas to exclude from the data check, because they will be rebuilt
+ */
+export async function assertClusterCanRestart(ctx: Context, rebuilt: readonly NodeId[] = []): Promise<void> {
+  await assertNoInterruptedRestore(ctx);
+  await assertConfigDryRunPasses(ctx);
+  await assertLegacyAccessUnchanged(ctx);
+  await assertNewPortsFree(ctx);
+  const [processes, records] = await Promise.all([ctx.runtime.inspect(), ctx.runtime.readRecords()]);
+  const nodesToCheck = ctx.topology.redis.nodes.map(({ id }) => id).filter((id) => !rebuilt.includes(id));
+  await assertDataReadable(ctx, { records, processes }, nodesToCheck);
+}
+
+/** Starts the cluster or its missing parts, applies configuration changes, and returns the executed steps. */
+export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<Step[]> {
+  await assertConfigDryRunPasses(ctx); // before taking the lease, so that the supervisor can still run repairs
+  // This process forwards the legacy addresses while the supervisor is stopped.
+  let forwarders: PortForwarders | undefined;
+  let recovery: RecoveryProcess | undefined;
+  try {
+    const needsMigration = await needsAccessMigration(ctx, options);
+    return await runUpSteps(ctx, options, needsMigration, async (step) => {
+      // The supervisor and the Sentinels are stopped until the `await` step. A crash here would leave no
+      // discovery and no failover, so start the recovery process first.
+      if (step.do === "stop-steward" && !options.isRecovery)
+        recovery = ctx.runtime.accessMigration?.startRecoveryProcess(options);
+      if (step.do === "await") recovery?.dismiss();
+      if (step.do === "start-steward" || step.do === "start-again") forwarders?.close();
+      if (step.do !== "start-again") return;
+      forwarders = new PortForwarders(ctx);
+      await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? []);
+    });
+  } catch (error) {
+    const log = recovery?.trigger() ?? null;
+    if (log !== null)
+      ctx.report(`another \`vedette up\` goes on from here by itself, and writes into ${log}`);
+    throw error;
+  } finally {
+    recovery?.trigger();
+    forwarders?.close();
+  }
+}
+
+/**
+ * Returns true if the running nodes may need an access migration.
+ *
+ * This waits for a stable cluster before the lease is taken, while the supervisor can still repair it. The
+ * steps are planned again under the lease, because a user's `up` and the recovery process may run at the same
+ * time, and the second has nothing left to do.
+ */
+async function needsAccessMigration(ctx: Context, options: UpOptions): Promise<boolean> {
+  if (options.isRecovery === true || (await ctx.runtime.store.read(ACCESS_MIGRATION_RECORD)) !== null)
+    return true;
+  return (await getAccessMigrationSteps(ctx, options)).length > 0;
+}
+
+/**
+ * Runs the access migration, if any, and the startup steps while holding the lease.
+ * @param beforeStep called before each step
+ */
+async function runUpSteps(
+  ctx: Context,
+  options: UpOptions,
+  needsMigration: boolean,
+  beforeStep: (step: Step) => Promise<void>,
+): Promise<Step[]> {
+  return withLease(ctx, "up", needsMigration ? "new-way" : "change", async (lease) => {
+    if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ shouldRun }) => shouldRun))
+      return [];
+    await assertNoInterruptedRestore(ctx);
+    const migrationSteps = needsMigration ? await getAccessMigrationSteps(ctx, options) : [];
+    if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, beforeStep);
+    const steps = await getStartupSteps(ctx, options);
+    await runSteps(ctx, "up", lease, steps, beforeStep);
+    // Clear an interrupted migration's record if all nodes have been restarted since, for example by a
+    // reboot.
+    if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);
+    await concludeSwitchover(ctx); // an interrupted switchover can be concluded now that the cluster is healthy
+    return [...migrationSteps, ...steps];
+  });
+}
+
+/** The steps that `up` executed and the resulting cluster status. */
+interface UpResult {
+  steps: Step[];
+  snapshot: Snapshot;
+  ms: number;
+  status: ReturnType<typeof toStatusJson>;
+}
+
+export const upOperation: Operation<UpOptions, { steps: Step[] }, UpResult> = {
+  propose: async (ctx, request, isShown) => ({
+    plan: { steps: isShown ? await getUpSteps(ctx, request) : [] },
+    question: createUpPrompt(request.force, await getEvictionWarning(ctx)),
+  }),
+  run: async (ctx, request) => {
+    const startedAt = ctx.clock.monotonic();
+    const steps = await bringClusterUp(ctx, request);
+    const snapshot = await observeCluster(ctx);
+    const status = toStatusJson(ctx.topology, snapshot, evaluateFindings(ctx.topology, snapshot));
+    return { steps, snapshot, ms: ctx.clock.monotonic() - startedAt, status };
+  },
+  toJson: ({ status }) => status,
+};
+
+function createUpPrompt(force: NodeId | null, evictionWarning: string | null): ConfirmationPrompt | null {
+  const costs = evictionWarning === null ? [] : [evictionWarning];
+  if (force === null) return createImpactPrompt(costs, "Go on?");
+  const text = `Start with ${force} as master? The other nodes will copy its data; what they hold now is kept aside, and nobody reads it any more.`;
+  return createImpactPrompt(costs, text) ?? { text, answer: "yes" };
+}

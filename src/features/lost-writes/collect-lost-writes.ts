@@ -1,0 +1,286 @@
+import { dirname } from "node:path/posix";
+import { buffer } from "node:stream/consumers";
+import { describeError } from "../../base/errors.ts";
+import { describeLostWrites } from "../../cluster/checks/lost-writes-checks.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { readCommandTable, type CommandTable } from "../../redis/command-table.ts";
+import {
+  getLostCommandsBlob,
+  deleteLostWritesEntry,
+  saveKeyDigests,
+  saveLostWrites,
+  markDivergenceHandled,
+  readLostWrites,
+  getSavedStreamBlob,
+  type KeyDigests,
+  type lostWritesSchema,
+  type DivergencePoint,
+} from "../../state/lost-writes-store.ts";
+import { getPinnedFilesDir } from "../../runtimes/node-data.ts";
+import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { parseAofManifest, AofScanner, getCommandName } from "../../redis/aof-format.ts";
+import { withNode, withTaskLock, appendHistory, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { getStartupDataPath } from "../backup/restore/data-files.ts";
+import {
+  locateDivergence,
+  type AofIncrement,
+  type DivergencePosition,
+  type AofLayout,
+} from "./locate-divergence.ts";
+import { fetchKeyStates, findKeysWrittenSince } from "./key-states.ts";
+import { filterCompleteCommands } from "./stored-commands.ts";
+import { isDataCommand, selectBacklogSource } from "./record-divergence.ts";
+import { findUnreplicatedTails, type UnreplicatedTail } from "./unreplicated-tail.ts";
+import { LOST_WRITES_QUERY_TIMEOUT_MS, diagnoseMasterReplacement } from "./failover-cause.ts";
+import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
+
+const LOST_WRITES_TASK = "lost-writes";
+/** Maximum number of keys whose state on the new master is recorded. Any further keys count as modified. */
+const MAX_TRACKED_KEYS = 100_000;
+/** Longer keys are identified by a prefix of this length. */
+const MAX_KEY_BYTES = 4 * 1024;
+
+/** Returns the directory of a node's append-only files, relative to its data directory. */
+export function getAofDir({ directives }: RedisNode): string {
+  return dirname(getStartupDataPath(directives));
+}
+
+/**
+ * Stores the writes that former masters accepted and their successors never received.
+ *
+ * The writes come from the append-only files that were preserved before the node became a replica, or from
+ * its saved replication backlog. Only nodes that have since rejoined as replicas are processed; their
+ * preserved files are then released.
+ *
+ * @param by the actor to record in the history
+ */
+export async function collectLostWrites(ctx: Context, by: string): Promise<void> {
+  const snapshot = await observeCluster(ctx);
+  if ((await findUnreplicatedTails(ctx, snapshot)).length === 0) return;
+  await withTaskLock(ctx, LOST_WRITES_TASK, async () => {
+    for (const tail of await findUnreplicatedTails(ctx, snapshot)) {
+      const entry = tail.didFullResync ? await storeLostWrites(ctx, snapshot, tail) : null;
+      if (tail.preservedNames.length > 0)
+        await ctx.runtime.data.unpinFiles(tail.node.id, LOST_WRITES_TASK, tail.preservedNames);
+      await markDivergenceHandled(ctx.runtime.store, tail.divergence);
+      if (entry !== null) await recordInHistory(ctx, entry, by);
+    }
+  });
+  await pruneLostWrites(ctx);
+}
+
+/** Returns true if a node has preserved files that `collectLostWrites` has not processed yet. */
+export async function hasUncollectedWrites({ runtime }: Context, node: NodeId): Promise<boolean> {
+  return (await runtime.data.list(node, getPinnedFilesDir(LOST_WRITES_TASK))).length > 0;
+}
+
+async function recordInHistory(ctx: Context, lost: lostWritesSchema, by: string): Promise<void> {
+  const { node, epoch } = lost;
+  const cause = `${describeLostWrites(lost)}: ${lost.cause}`;
+  await appendHistory(ctx, { kind: "lost-writes", node, epoch, cause, by });
+}
+
+async function storeLostWrites(
+  ctx: Context,
+  snapshot: Snapshot,
+  tail: UnreplicatedTail,
+): Promise<lostWritesSchema | null> {
+  const { node, divergence } = tail;
+  const { increments, position } = await locateUnreplicatedWrites(ctx, tail);
+  const unrecoverable = tail.files.length === 0 && position === null ? divergence.minLostChanges : 0;
+  const entry: lostWritesSchema = {
+    schema: 1,
+    // The ID derives from the failover, so a retry after an interruption overwrites the same entry.
+    id: `${new Date(divergence.at).toISOString().slice(0, 19).replaceAll(/[-:]/g, "").replace("T", "-")}-${node.id}`,
+    at: ctx.clock.now(),
+    epoch: divergence.epoch,
+    node: node.id,
+    to: divergence.to,
+    from: divergence.aofPosition?.observedAt ?? divergence.at,
+    until: divergence.at,
+    commands: null,
+    uncertainCount: 0,
+    unrecoverable,
+    bytes: 0,
+    incompleteReason:
+      unrecoverable === 0
+        ? "nobody can tell any more where they begin"
+        : `${node.id} had them in memory alone: it has no append-only file`,
+    ...(await diagnoseMasterReplacement(ctx, node, divergence)),
+  };
+  if (position !== null) {
+    let saved: Partial<lostWritesSchema> | null = null;
+    try {
+      saved = await copyLostCommands(ctx, snapshot, entry, divergence, position, increments);
+    } finally {
+      // Delete a partial copy: it is useless, and on a full disk it would block the nodes' writes.
+      if (saved === null) await deleteLostWritesEntry(ctx.runtime.store, entry);
+    }
+    if (saved === null) return null;
+    Object.assign(entry, saved);
+  }
+  await saveLostWrites(ctx.runtime.store, entry);
+  return entry;
+}
+
+/**
+ * Returns the files with a node's last writes as master, and the position of the first write that its
+ * successor did not receive.
+ */
+async function locateUnreplicatedWrites(
+  ctx: Context,
+  tail: UnreplicatedTail,
+): Promise<{ increments: AofIncrement[]; position: DivergencePosition | null }> {
+  const stream = getSavedStreamBlob(ctx.runtime.store, tail.divergence);
+  if (await stream.exists()) {
+    const read = async () => stream.read();
+    return { increments: [{ bytes: 0, read }], position: { fileIndex: 0, byteOffset: 0, db: 0 } };
+  }
+  const layout = await readAofLayout(ctx, tail);
+  return { increments: layout.increments, position: await locateDivergence(tail.divergence, layout) };
+}
+
+/**
+ * Returns the preserved append-only files in the order in which Redis loads them. The list of incremental
+ * files is empty if any of them is missing.
+ */
+async function readAofLayout(
+  { runtime }: Context,
+  { node, files: preservedFiles, prefix }: UnreplicatedTail,
+): Promise<AofLayout> {
+  const read = (name: string) =>
+    runtime.data.read(node.id, `${getPinnedFilesDir(LOST_WRITES_TASK)}/${prefix}${name}`, 0);
+  const manifest = preservedFiles.find(({ name }) => name.endsWith(".manifest"));
+  const text = manifest === undefined ? "" : (await buffer(await read(manifest.name))).toString("utf8");
+  const files = parseAofManifest(text);
+  const getFileSize = (name: string | null) =>
+    preservedFiles.find((each) => each.name === name)?.bytes ?? null;
+  const increments = (files?.increments ?? []).flatMap((name) => {
+    const bytes = getFileSize(name);
+    return bytes === null ? [] : [{ bytes, read: async () => read(name) }];
+  });
+  const isComplete = increments.length === files?.increments.length;
+  return { baseBytes: getFileSize(files?.base ?? null) ?? 0, increments: isComplete ? increments : [] };
+}
+
+/**
+ * Copies the commands after the divergence point to the store, and records the state of their keys on the new
+ * master. Returns null if there are no such commands, or only drill writes.
+ */
+async function copyLostCommands(
+  ctx: Context,
+  snapshot: Snapshot,
+  entry: lostWritesSchema,
+  divergence: DivergencePoint,
+  position: DivergencePosition,
+  increments: readonly AofIncrement[],
+): Promise<Partial<lostWritesSchema> | null> {
+  const { topology, runtime } = ctx;
+  const successor = topology.redis.nodes.find(({ id }) => id === snapshot.master?.node);
+  const table =
+    successor === undefined
+      ? new Map<never, never>()
+      : await withNode(
+          ctx,
+          successor,
+          (redis) => readCommandTable(redis, successor.directives),
+          LOST_WRITES_QUERY_TIMEOUT_MS,
+        );
+  const keys = new Set<string>();
+  const uncertainKeys = new Set<string>();
+  let [commandCount, scannedCount] = [0, 0];
+  const scan = new AofScanner({
+    maxArgBytes: MAX_KEY_BYTES,
+    onCommand: (command) => {
+      if (isDataCommand(command)) scannedCount += 1;
+      if (
+        !isDataCommand(command) ||
+        isDrillWrite(command) ||
+        ["multi", "exec"].includes(getCommandName(command))
+      )
+        return;
+      commandCount += 1;
+      if (keys.size >= MAX_TRACKED_KEYS) return;
+      for (const id of findReplayKeys(table, { db: command.db ?? position.db, argv: command.argv }) ?? []) {
+        keys.add(id);
+        if (scannedCount <= (position.uncertainCommands ?? 0)) uncertainKeys.add(id);
+      }
+    },
+  });
+  const maxBytes = topology.lostWrites.maxBytes;
+  let bytes = 0;
+  async function* readLostBytes(): AsyncGenerator<Buffer> {
+    yield encodeRespCommand(["SELECT", String(position.db)]);
+    for (const [index, increment] of increments.entries()) {
+      let skip = index === position.fileIndex ? position.byteOffset : 0;
+      if (index < position.fileIndex) continue;
+      for await (const chunk of await increment.read()) {
+        const part = chunk.subarray(Math.min(skip, chunk.length));
+        skip -= chunk.length - part.length;
+        if (part.length === 0 || bytes > maxBytes) continue;
+        bytes += part.length;
+        yield part;
+      }
+    }
+  }
+  await getLostCommandsBlob(runtime.store, entry).write(filterCompleteCommands(readLostBytes(), scan));
+  if (commandCount === 0) return null;
+  if (successor !== undefined) {
+    const states = await readSuccessorKeyStates(ctx, snapshot, divergence, successor, [...keys], table);
+    // may already be replicated; replaying an INCR would apply it twice
+    for (const key of uncertainKeys) states[key] = null;
+    await saveKeyDigests(runtime.store, entry, states);
+  }
+  return {
+    commands: commandCount,
+    uncertainCount: Math.min(commandCount, position.uncertainCommands ?? 0),
+    bytes: scan.completeBytes,
+    incompleteReason: bytes > maxBytes ? `there were more than lostWrites.maxSize allows` : null,
+    ...(scan.firstTime !== null && { from: scan.firstTime * 1000 }),
+    ...(scan.lastTime !== null && { until: scan.lastTime * 1000 }),
+  };
+}
+
+/**
+ * Returns the state of each key on the new master, or null for a key that was or may have been modified since
+ * the failover.
+ */
+async function readSuccessorKeyStates(
+  ctx: Context,
+  snapshot: Snapshot,
+  { to, offset }: DivergencePoint,
+  successor: RedisNode,
+  keys: readonly string[],
+  table: CommandTable,
+): Promise<KeyDigests> {
+  // after a further failover, the replication stream of `to` is no longer available
+  const source = successor.id === to ? await selectBacklogSource(ctx, snapshot) : null;
+  const states = await withNode(
+    ctx,
+    successor,
+    (redis) => fetchKeyStates(redis, keys),
+    LOST_WRITES_QUERY_TIMEOUT_MS,
+  );
+  try {
+    if (source === null) return Object.fromEntries(keys.map((key) => [key, null]));
+    const written = await findKeysWrittenSince(ctx, source, offset, table);
+    return Object.fromEntries(
+      keys.map((key) => [key, written === null || written.has(key) ? null : (states.get(key) ?? null)]),
+    );
+  } catch (error) {
+    ctx.report(`which keys were written to since the failover is not known: ${describeError(error)}`);
+    return Object.fromEntries(keys.map((key) => [key, null]));
+  }
+}
+
+/** Deletes entries older than the retention period, and the oldest entries that exceed the size limit. */
+async function pruneLostWrites({ topology, runtime: { store }, clock }: Context): Promise<void> {
+  const { maxBytes, keepMs } = topology.lostWrites;
+  let bytes = 0;
+  for (const entry of (await readLostWrites(store)).toReversed()) {
+    bytes += entry.bytes;
+    if (bytes > maxBytes || entry.at < clock.now() - keepMs) await deleteLostWritesEntry(store, entry);
+  }
+}

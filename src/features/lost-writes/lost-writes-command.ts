@@ -1,0 +1,224 @@
+import { createWriteStream, existsSync } from "node:fs";
+import { resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createUnreadableRecordFinding } from "../../cluster/checks/lost-writes-checks.ts";
+import type { UnreadableLostWrites as Unread } from "../../cluster/maintenance-status.ts";
+import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
+import { getCommandName } from "../../redis/aof-format.ts";
+import { withNode, type Context } from "../../engine/context.ts";
+import { collectLostWrites } from "./collect-lost-writes.ts";
+import { encodeLostWritesForExport } from "./export-lost-writes.ts";
+import {
+  assertLostWritesStored,
+  toLostWritesJson,
+  readStoredCommands,
+  type LostWritesListing,
+} from "./stored-commands.ts";
+import {
+  countReplayedWrites,
+  deleteLostWritesOperation,
+  replayLostWritesOperation,
+} from "./replay-lost-writes.ts";
+import {
+  findCommand,
+  findCommandKeys,
+  readCommandTable,
+  type CommandTable,
+} from "../../redis/command-table.ts";
+import { scanLostWrites, type lostWritesSchema, type LostWritesScan } from "../../state/lost-writes-store.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { printJson, type Io } from "../../terminal/io.ts";
+import { openContext, openLenientContext } from "../../terminal/open-context.ts";
+import { formatCommandNames, renderLostWrites, renderReapplyReport } from "./render-lost-writes.ts";
+import { isStartedBySupervisor } from "../../engine/cli-subprocess.ts";
+
+/** The number of writes shown per failover, unless one failover is selected by ID. */
+const PREVIEW_COMMAND_COUNT = 20;
+/** The maximum length shown of each command argument, in bytes. */
+const MAX_SHOWN_ARG_BYTES = 200;
+
+/**
+ * Implements `vedette lost-writes`: lists, exports, reapplies or deletes the writes that failovers dropped.
+ */
+export async function runLostWritesCommand(invocation: Invocation): Promise<number> {
+  const { io, args, options } = invocation;
+  if ([options.apply, options.forget, options.export].filter(Boolean).length > 1)
+    throw new UsageError("--apply, --forget and --export are one at a time");
+  const ctx = options.apply ? openContext(io, options) : openLenientContext(io, options);
+  const [id] = args;
+  const isComplete = await tryCollectLostWrites(io, ctx);
+  // The supervisor only needs the writes collected. Skip the listing, which could read gigabytes.
+  if (isStartedBySupervisor()) return isComplete ? 0 : 1;
+  const { entries, unreadable } = await selectLostWrites(ctx, id);
+  if (id !== undefined && unreadable[0] !== undefined)
+    return handleUnreadableEntry(invocation, ctx, unreadable[0]);
+  for (const { message, action } of unreadable.map(createUnreadableRecordFinding))
+    io.log(`${message}; ${action}`);
+  const code = await runSelectedAction(invocation, ctx, entries, unreadable);
+  const isList = !options.apply && !options.forget && options.export === undefined;
+  return unreadable.length > 0 || (isList && !isComplete) ? 1 : code;
+}
+
+async function runSelectedAction(
+  invocation: Invocation,
+  ctx: Context,
+  entries: lostWritesSchema[],
+  skipped: Unread[],
+): Promise<number> {
+  const { io, args, options } = invocation;
+  const request = { entries };
+  if (options.apply)
+    return runOperationInCli(invocation, ctx, replayLostWritesOperation, request, {
+      plan: ({ previews }) => renderReapplyReport(previews, false),
+      result: ({ results }) =>
+        countReplayedWrites(results) === 0 ? "nothing was put back" : renderReapplyReport(results, true),
+    });
+  if (options.forget)
+    return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
+      result: ({ forgotten, count }) =>
+        forgotten.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
+    });
+  if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
+  const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
+  const limit = args[0] === undefined && !options.json ? PREVIEW_COMMAND_COUNT : Infinity;
+  const shownEntries = await Promise.all(
+    entries.map(async (entry) => readEntryForDisplay(ctx, entry, commandTable, limit)),
+  );
+  const values = options.values === true;
+  if (options.json)
+    printJson(io, { ...toLostWritesJson(ctx.topology.name, shownEntries, values), unreadable: skipped });
+  else if (shownEntries.length > 0 || skipped.length === 0)
+    io.out(renderLostWrites(shownEntries, values, io.colors));
+  return 0;
+}
+
+/**
+ * Exports or deletes an entry whose record is unreadable; neither action needs the record. The user must name
+ * the entry explicitly, because it may be intact and only temporarily unreadable.
+ */
+async function handleUnreadableEntry(
+  invocation: Invocation,
+  ctx: Context,
+  unreadable: Unread,
+): Promise<number> {
+  const { io, options } = invocation;
+  const entries = [{ id: unreadable.id, commands: 0 }];
+  if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
+  const { message, action } = createUnreadableRecordFinding(unreadable);
+  if (!options.forget) throw new VedetteError(message, { next: action });
+  return runOperationInCli(
+    invocation,
+    ctx,
+    deleteLostWritesOperation,
+    { entries },
+    { result: () => `${unreadable.id} is deleted` },
+  );
+}
+
+/**
+ * Collects lost writes from the files that nodes have saved since the last collection. Returns false if that
+ * fails; previously collected writes can still be shown.
+ */
+async function tryCollectLostWrites(io: Io, ctx: Context): Promise<boolean> {
+  try {
+    await collectLostWrites(ctx, "vedette lost-writes");
+    return true;
+  } catch (error) {
+    io.log(`there may be more lost writes: ${describeError(error)}`);
+    return false;
+  }
+}
+
+/**
+ * Returns the lost writes of one failover, or of all failovers if no ID is given.
+ * @throws UsageError if the ID is unknown
+ */
+async function selectLostWrites({ runtime }: Context, id: string | undefined): Promise<LostWritesScan> {
+  const { entries, unreadable } = await scanLostWrites(runtime.store);
+  const ids = [...entries, ...unreadable].map((entry) => entry.id);
+  const isSelected = (entry: { id: string }) => id === undefined || entry.id === id;
+  if (id === undefined || ids.includes(id))
+    return { entries: entries.filter(isSelected), unreadable: unreadable.filter(isSelected) };
+  throw new UsageError(`looking for the lost writes ${id}: there are none of that name`, {
+    next: ids.length === 0 ? "none are kept" : `there are ${ids.join(", ")}`,
+  });
+}
+
+/** Returns the command table of the first data node that responds. */
+async function fetchCommandTable(ctx: Context): Promise<CommandTable> {
+  let cause: unknown;
+  for (const node of ctx.topology.redis.nodes) {
+    try {
+      return await withNode(ctx, node, (redis) => readCommandTable(redis, node.directives));
+    } catch (error) {
+      cause = error;
+    }
+  }
+  throw new VedetteError(
+    "checking the commands in the lost writes: no data node returned its command table",
+    {
+      cause,
+      next: "vedette up",
+    },
+  );
+}
+
+/**
+ * Reads up to `limit` commands of an entry for display. Without a command table, the first argument of each
+ * command is shown as its key.
+ */
+async function readEntryForDisplay(
+  { runtime }: Context,
+  entry: lostWritesSchema,
+  table: CommandTable | null,
+  limit: number,
+): Promise<LostWritesListing> {
+  const commands: LostWritesListing["commands"] = [];
+  for await (const { db, time, argv } of readStoredCommands(runtime.store, entry, MAX_SHOWN_ARG_BYTES)) {
+    if (commands.length >= limit) break;
+    const name = getCommandName({ argv });
+    if (name === "multi" || name === "exec") continue;
+    const info = table && findCommand(table, argv);
+    const keys = table === null ? argv.slice(1, 2) : ((info && findCommandKeys(info, argv)) ?? []);
+    commands.push({
+      time,
+      db,
+      command: name.toUpperCase(),
+      keys: keys.map(String),
+      argv: argv.map(String),
+    });
+  }
+  return { entry, commands };
+}
+
+async function exportLostWrites(
+  io: Io,
+  ctx: Context,
+  entries: Pick<lostWritesSchema, "id" | "commands">[],
+  file: string,
+): Promise<number> {
+  const exportable = entries.filter(({ commands }) => commands !== null);
+  if (exportable.length === 0)
+    throw new UsageError(`writing ${file}: there are no lost writes to be written`);
+  if (existsSync(file))
+    throw new UsageError(`writing ${file}: it is there already`, { next: "choose another name" });
+  for (const entry of exportable) await assertLostWritesStored(ctx.runtime.store, entry);
+  const table = await fetchCommandTable(ctx);
+  const omitted = new Set<string>();
+  async function* encodeEntries() {
+    for (const entry of exportable)
+      yield* encodeLostWritesForExport(
+        readStoredCommands(ctx.runtime.store, entry, Infinity),
+        table,
+        omitted,
+      );
+  }
+  await pipeline(encodeEntries, createWriteStream(file, { mode: 0o600, flags: "wx" }));
+  io.out(`${file} has them as Redis reads them: redis-cli --pipe < ${file} does all of them again`);
+  if (omitted.size === 0) return 0;
+  io.log(
+    `omitted commands that are not data writes, and their transactions: ${formatCommandNames([...omitted])}; vedette lost-writes --values shows them`,
+  );
+  return 1;
+}

@@ -1,0 +1,149 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { SWITCHOVER_RECORD } from "../failover/switchover/switchover-record.ts";
+import type { Context } from "../../engine/context.ts";
+import { getAofDir } from "./collect-lost-writes.ts";
+import { recordDivergence } from "./record-divergence.ts";
+import { hasFullyResynced } from "./unreplicated-tail.ts";
+import { saveUnreplicatedBacklog } from "./save-backlog-tail.ts";
+import { appendCheckpoint, type CheckpointLog } from "./offset-checkpoints.ts";
+import {
+  updateDivergencePoints,
+  readDivergencePoints,
+  type DivergencePoint,
+} from "../../state/lost-writes-store.ts";
+import { NO_DATA_ACCESS } from "../../runtimes/node-data.ts";
+import type { ReplicationPositions } from "../../runtimes/node-records.ts";
+import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { BackgroundTask, ErrorDeduplicator } from "../../engine/background-task.ts";
+import { classifyMasterChange } from "./classify-master-change.ts";
+
+/**
+ * Preserves the data needed to recover the writes that a failover drops. Works in the background.
+ *
+ * Records where each new master's history diverges from the old master's, and sets aside the files of a
+ * still-running old master before it becomes a replica. For an old master that exited, the start script does
+ * this.
+ */
+export class LostWritesRecorder {
+  private checkpoints: CheckpointLog | null;
+  /** The offset checkpoints of a replaced master, kept until its divergence point is recorded. */
+  private oldMasterCheckpoints: CheckpointLog | null = null;
+  /**
+   * Old masters whose files could not be set aside while they were unreachable, with the epoch in which they
+   * were replaced.
+   */
+  private readonly pendingPreservation = new Map<NodeId, number>();
+  /** Whether each node had AOF enabled when it was last observed as master. */
+  private readonly aofEnabled = new Map<NodeId, boolean>();
+  /** True while an old master has not yet been observed as a replica. */
+  private awaitingRejoin = true;
+  private readonly errors = new ErrorDeduplicator((reason) =>
+    this.ctx.report(`keeping the writes that a failover dropped: ${reason}`),
+  );
+  private readonly divergenceTask = new BackgroundTask((reason) => this.errors.reportOnce(reason));
+  private readonly rejoinTask = new BackgroundTask((reason) => {
+    this.awaitingRejoin = true;
+    this.errors.reportOnce(reason);
+  });
+
+  constructor(
+    private readonly ctx: Context,
+    recorded: ReplicationPositions | null,
+  ) {
+    const last = recorded?.nodes[recorded.master ?? ""];
+    this.checkpoints =
+      last === undefined || recorded?.master == null
+        ? null
+        : {
+            master: recorded.master,
+            replId: last.replId,
+            checkpoints: [
+              { at: last.at, offset: last.offset, appended: last.aofSize ?? null, changed: null },
+            ],
+          };
+  }
+
+  onSnapshot(snapshot: Snapshot): void {
+    for (const { node, role, persistence } of snapshot.nodes)
+      if (role === "master" && persistence !== null) this.aofEnabled.set(node, persistence.aofEnabled);
+    if (this.awaitingRejoin) void this.rejoinTask.run(async () => this.recordFullResyncs(snapshot));
+    const before = this.checkpoints;
+    this.checkpoints = appendCheckpoint(before, snapshot);
+    if (this.checkpoints?.master !== before?.master) this.oldMasterCheckpoints = before;
+    const { oldMasterCheckpoints } = this;
+    if (oldMasterCheckpoints === null) return;
+    void this.divergenceTask.run(async () => {
+      const isComplete = await recordDivergence(this.ctx, snapshot, oldMasterCheckpoints, async (move) => {
+        // A corrupt switchover record proves nothing, so the backlog is read.
+        const record = await this.ctx.runtime.store.read(SWITCHOVER_RECORD).catch(() => null);
+        return classifyMasterChange(record, move, this.ctx.clock.now());
+      });
+      if (isComplete && this.oldMasterCheckpoints === oldMasterCheckpoints) this.oldMasterCheckpoints = null;
+      this.awaitingRejoin = true;
+    });
+  }
+
+  /**
+   * Records whether each old master did a full resync, at the first observation of it as a replica. After the
+   * next failover this can no longer be determined.
+   */
+  private async recordFullResyncs({ nodes }: Snapshot): Promise<void> {
+    const { store } = this.ctx.runtime;
+    const withResyncResults = (divergences: DivergencePoint[]) =>
+      divergences.map((divergence, index) => {
+        const isLast = !divergences
+          .slice(index + 1)
+          .some(({ from, to }) => from === divergence.from || to === divergence.from);
+        const status = isLast ? nodes.find(({ node }) => node === divergence.from) : undefined;
+        return { ...divergence, didFullResync: hasFullyResynced(divergence, status) };
+      });
+    this.awaitingRejoin = false; // clear first, so that a concurrently recorded divergence sets it again
+    const divergences = await readDivergencePoints(store);
+    const next = withResyncResults(divergences);
+    if (next.some(({ didFullResync }, index) => didFullResync !== divergences[index]?.didFullResync))
+      await updateDivergencePoints(store, withResyncResults);
+    this.awaitingRejoin ||= next.some(({ didFullResync }) => didFullResync === null);
+  }
+
+  /**
+   * Preserves the writes of a still-running old master that is about to become a replica.
+   *
+   * @returns null, or a function that must run first, while the node accepts no writes. A node without AOF
+   *   has its last writes only in memory and loses them when it resyncs.
+   */
+  onMasterReplaced(id: NodeId, epoch: number): (() => Promise<void>) | null {
+    const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
+    if (node === undefined) return null;
+    if (this.aofEnabled.get(id) ?? node.appendOnly) {
+      if (this.ctx.runtime.data !== NO_DATA_ACCESS)
+        this.preserveAofFiles(node, epoch).catch(() => this.pendingPreservation.set(id, epoch));
+      return null;
+    }
+    return async () =>
+      saveUnreplicatedBacklog(this.ctx, node).catch((error: unknown) =>
+        this.errors.reportOnce(describeError(error)),
+      );
+  }
+
+  /**
+   * Retries setting aside the files of an old master that has just become a replica. Docker gives no access
+   * to a paused container's files, so this is the last chance.
+   */
+  onDemoted(id: NodeId): void {
+    const node = this.ctx.topology.redis.nodes.find((each) => each.id === id);
+    const epoch = this.pendingPreservation.get(id);
+    if (node === undefined || epoch === undefined) return;
+    this.pendingPreservation.delete(id);
+    this.preserveAofFiles(node, epoch).catch((error: unknown) =>
+      this.errors.reportOnce(describeError(error)),
+    );
+  }
+
+  private async preserveAofFiles(node: RedisNode, epoch: number): Promise<void> {
+    const { runtime } = this.ctx;
+    const process = (await runtime.inspect()).find((each) => each.node === node.id);
+    if (process?.pid != null)
+      await runtime.data.pinAofFiles(node.id, "lost-writes", getAofDir(node), `${epoch}.`);
+  }
+}

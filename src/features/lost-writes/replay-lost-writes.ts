@@ -1,0 +1,330 @@
+import { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
+import { VedetteError } from "../../base/errors.ts";
+import type { RedisArgument, RedisConnection } from "../../redis/connection.ts";
+import { readCommandTable } from "../../redis/command-table.ts";
+import {
+  deleteLostWritesEntry,
+  readKeyDigests,
+  type KeyDigests,
+  type lostWritesSchema,
+} from "../../state/lost-writes-store.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { withLease, withNode, appendHistory, type Context } from "../../engine/context.ts";
+import { requireMaster } from "../../engine/observe-cluster.ts";
+import type { Operation } from "../../engine/operation.ts";
+import {
+  buildKeyStateCommand,
+  isKeyUnchanged,
+  parseKeyStateReply,
+  parseKeyId,
+  fetchKeyStates,
+} from "./key-states.ts";
+import {
+  readStoredCommands,
+  replaceStoredCommands,
+  groupIntoReplayUnits,
+  type ReplayUnit,
+} from "./stored-commands.ts";
+
+/**
+ * Limits on one replay batch, which blocks the server while it runs: the number of writes or transactions,
+ * and the total size of their arguments.
+ */
+const MAX_BATCH_UNITS = 5_000;
+const MAX_BATCH_BYTES = 64 * 1024 * 1024;
+/** The number of keys whose digests one transaction may compute. Each can block the server for a few milliseconds. */
+const MAX_DIGESTS_PER_TRANSACTION = 100;
+const REPLAY_TIMEOUT_MS = 120_000;
+
+const REPLAY_ACTION = "putting lost writes back";
+
+export interface ReplayResult {
+  /** Number of writes that were replayed, or would be in a preview. */
+  replayed: number;
+  /** Number of writes that were skipped and remain in the store. */
+  skipped: number;
+  /** The modified keys that caused writes to be skipped, as `DB:KEY` with one character per byte. */
+  changedKeys: string[];
+  /** The names of commands that are never applied, such as FLUSHALL. */
+  unsupported: string[];
+}
+
+type EntryReplayResult = readonly [lostWritesSchema, ReplayResult];
+interface ReplayPlan {
+  master: NodeId;
+  previews: EntryReplayResult[];
+}
+
+/** Replays the lost writes of the given entries on the current master. */
+export const replayLostWritesOperation: Operation<
+  { entries: readonly lostWritesSchema[] },
+  ReplayPlan,
+  { results: readonly EntryReplayResult[] }
+> = {
+  propose: async (ctx, { entries }) => {
+    const { id: master } = await requireMaster(ctx, REPLAY_ACTION);
+    const previews = await processInOrder(entries, async (entry) => previewReplay(ctx, master, entry));
+    const text = `Put ${countReplayedWrites(previews)} writes back, through ${master}?`;
+    return {
+      plan: { master, previews },
+      question: countReplayedWrites(previews) === 0 ? null : { text, answer: "yes" },
+    };
+  },
+  run: async (ctx, { entries }, { master, previews }) => {
+    if (countReplayedWrites(previews) === 0) return { results: previews };
+    return withLease(ctx, "lost-writes", "change", async () => {
+      const results = await processInOrder(entries, async (entry) => replayEntry(ctx, master, entry));
+      const cause = `${countReplayedWrites(results)} lost writes were put back`;
+      await appendHistory(ctx, { kind: "lost-writes", node: master, cause, by: "vedette lost-writes" });
+      return { results };
+    });
+  },
+  toJson: ({ results }) => ({
+    applied: results.map(([{ id }, { replayed, skipped, changedKeys }]) => ({
+      id,
+      replayed,
+      skipped,
+      changedKeys,
+    })),
+  }),
+};
+
+/** Returns the total number of replayed writes across all entries. */
+export function countReplayedWrites(results: readonly EntryReplayResult[]): number {
+  return results.reduce((sum, [, { replayed }]) => sum + replayed, 0);
+}
+
+/**
+ * Processes the entries sequentially, so that the writes of a later failover are applied after those of an
+ * earlier one.
+ */
+async function processInOrder(
+  entries: readonly lostWritesSchema[],
+  work: (entry: lostWritesSchema) => Promise<ReplayResult>,
+): Promise<EntryReplayResult[]> {
+  const results: EntryReplayResult[] = [];
+  for (const entry of entries) results.push([entry, await work(entry)]);
+  return results;
+}
+
+/** Permanently deletes the stored lost writes of the given entries. */
+export const deleteLostWritesOperation: Operation<
+  { entries: readonly Pick<lostWritesSchema, "id" | "commands">[] },
+  { count: number },
+  { forgotten: string[]; count: number }
+> = {
+  propose: async (_, { entries }) => {
+    const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
+    const subject = count === 0 ? "all that is kept" : `the ${count} kept writes`;
+    const text = `Delete ${subject} of ${entries.length} failovers for good?`;
+    return { plan: { count }, question: entries.length === 0 ? null : { text, answer: "yes" } };
+  },
+  run: async ({ runtime }, { entries }, { count }) => {
+    for (const entry of entries) await deleteLostWritesEntry(runtime.store, entry);
+    return { forgotten: entries.map(({ id }) => id), count };
+  },
+};
+
+/** Returns what `replayEntry` would do, without writing anything. */
+async function previewReplay(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
+  return withNode(ctx, master, async (redis) => {
+    const recordedStates = await readKeyDigests(ctx.runtime.store, entry);
+    const currentStates = await fetchKeyStates(redis, Object.keys(recordedStates));
+    const isChanged = (key: string) => !isKeyUnchanged(recordedStates[key], currentStates.get(key));
+    const drain = async (units: AsyncIterable<ReplayUnit>) => finished(Readable.from(units).resume());
+    return replayOrSkipUnits(ctx, entry, redis, {
+      isChanged,
+      applyBatch: async () => [],
+      consumeSkipped: drain,
+    });
+  });
+}
+
+/**
+ * Replays, in order, the stored writes whose keys have not been modified since the failover. The other writes
+ * remain stored.
+ *
+ * If the replay is interrupted, the next run sees the keys that were already replayed as modified and skips
+ * them.
+ */
+async function replayEntry(ctx: Context, master: NodeId, entry: lostWritesSchema): Promise<ReplayResult> {
+  const { store } = ctx.runtime;
+  return withNode(ctx, master, async (redis) => {
+    const writer = new GuardedReplayWriter(redis, await readKeyDigests(store, entry));
+    return replayOrSkipUnits(ctx, entry, redis, {
+      isChanged: (key) => writer.isChanged(key),
+      applyBatch: async (units, isLast) =>
+        isLast ? writer.write(units, []) : writer.writeAndRecordStates(units),
+      consumeSkipped: async (units) => replaceStoredCommands(store, entry, units),
+    });
+  });
+}
+
+interface ReplayHandlers {
+  isChanged: (key: string) => boolean;
+  /** Applies a batch, and returns the units that had to be skipped after all. */
+  applyBatch: (units: readonly ReplayUnit[], isLast: boolean) => Promise<readonly ReplayUnit[]>;
+  /**
+   * Consumes the skipped units. It must read the iterable to the end, because the iteration also applies the
+   * other units.
+   */
+  consumeSkipped: (units: AsyncIterable<ReplayUnit>) => Promise<void>;
+}
+
+async function replayOrSkipUnits(
+  { runtime, topology }: Context,
+  entry: lostWritesSchema,
+  redis: RedisConnection,
+  { isChanged, applyBatch, consumeSkipped }: ReplayHandlers,
+): Promise<ReplayResult> {
+  const skipped: ReplayUnit[] = [];
+  let replayed = 0;
+  let batch: ReplayUnit[] = [];
+  const markSkipped = (unit: ReplayUnit) => {
+    skipped.push({
+      ...unit,
+      commands: unit.commands.map((each) => ({ ...each, argv: each.argv.slice(0, 1) })),
+    });
+    return unit;
+  };
+  const flush = async (isLast: boolean) => {
+    const notApplied = await applyBatch(batch, isLast);
+    replayed += countCommands(batch) - countCommands(notApplied);
+    batch = [];
+    return notApplied.map(markSkipped);
+  };
+  const table = await readCommandTable(redis, topology.redis.nodes[0].directives);
+  async function* yieldSkippedUnits(): AsyncGenerator<ReplayUnit> {
+    for await (const unit of groupIntoReplayUnits(
+      readStoredCommands(runtime.store, entry, Infinity),
+      table,
+    )) {
+      if (batch.length >= MAX_BATCH_UNITS || countBytes(batch) >= MAX_BATCH_BYTES) yield* await flush(false);
+      if (unit.unsupported.length > 0 || unit.keys.some(isChanged)) yield markSkipped(unit);
+      else batch.push(unit);
+    }
+    if (batch.length > 0) yield* await flush(true);
+  }
+  await consumeSkipped(yieldSkippedUnits());
+  const unsupported = new Set(skipped.flatMap((unit) => unit.unsupported));
+  const changed = new Set(skipped.flatMap(({ keys }) => keys.filter(isChanged)));
+  return {
+    replayed,
+    skipped: countCommands(skipped),
+    changedKeys: [...changed],
+    unsupported: [...unsupported],
+  };
+}
+
+/**
+ * Replays writes only on keys that are unchanged since the lost writes were collected, or that only this
+ * writer has changed.
+ */
+class GuardedReplayWriter {
+  private readonly states: Map<string, string | null>;
+  private readonly changed: Set<string>;
+
+  constructor(
+    private readonly redis: RedisConnection,
+    recordedStates: KeyDigests,
+  ) {
+    this.states = new Map(Object.entries(recordedStates));
+    this.changed = new Set(Object.keys(recordedStates).filter((key) => recordedStates[key] === null));
+  }
+
+  isChanged(key: string): boolean {
+    return !this.states.has(key) || this.changed.has(key);
+  }
+
+  /**
+   * Writes a batch that is followed by another one, and records the new key states. Uses several transactions
+   * to limit how long each blocks the server.
+   */
+  async writeAndRecordStates(units: readonly ReplayUnit[]): Promise<readonly ReplayUnit[]> {
+    // A denied or renamed EVAL would abort the transaction.
+    const [reply] = await this.redis.callPipelined([["EVAL", "return 1", 0]], REPLAY_TIMEOUT_MS);
+    if (reply !== 1) return this.write(units, []);
+    const skipped: ReplayUnit[] = [];
+    for (const group of groupByKeyCount(units, MAX_DIGESTS_PER_TRANSACTION))
+      skipped.push(...(await this.write(group.units, [...group.keys].slice(0, MAX_DIGESTS_PER_TRANSACTION))));
+    return skipped;
+  }
+
+  /**
+   * Applies the units in one transaction. Skips and returns the units with a key that was modified in the
+   * meantime.
+   *
+   * @param keysToRecord the keys whose new state is read inside the transaction; the state of the other
+   *   written keys becomes unknown. A read after `EXEC` could include a client's write, and a later batch
+   *   would then overwrite that write.
+   */
+  async write(units: readonly ReplayUnit[], keysToRecord: readonly string[]): Promise<readonly ReplayUnit[]> {
+    const { redis } = this;
+    const keys = [...new Set(units.flatMap((unit) => unit.keys))];
+    const watchCommands = keys.map(parseKeyId).flatMap(({ db, key }): [string, ...RedisArgument[]][] => [
+      ["SELECT", db],
+      ["WATCH", key],
+    ]);
+    await redis.callPipelined(watchCommands, REPLAY_TIMEOUT_MS);
+    const currentStates = await fetchKeyStates(redis, keys);
+    for (const key of keys)
+      if (!isKeyUnchanged(this.states.get(key), currentStates.get(key))) this.changed.add(key);
+    const hasChangedKey = (unit: ReplayUnit) => unit.keys.some((key) => this.changed.has(key));
+    const applicable = units.filter((unit) => !hasChangedKey(unit));
+    const commands = applicable
+      .flatMap((unit) => unit.commands)
+      .flatMap(({ db, argv: [name, ...args] }): [string, ...RedisArgument[]][] => [
+        ["SELECT", db],
+        [name?.toString("latin1") ?? "", ...args],
+      ]);
+    const written = new Set(applicable.flatMap((unit) => unit.keys));
+    const keysToRead = keysToRecord.filter((key) => written.has(key));
+    const readCommands = keysToRead
+      .map(parseKeyId)
+      .flatMap(({ db, key }) => [["SELECT", db] as const, buildKeyStateCommand(key)]);
+    const replies = await redis.callPipelined(
+      [["MULTI"], ...commands, ...readCommands, ["EXEC"]],
+      REPLAY_TIMEOUT_MS,
+    );
+    const execReply = replies.at(-1);
+    if (execReply === null) return this.write(units, keysToRecord); // a client wrote to a watched key; compare again
+    const stateReplies: unknown[] = Array.isArray(execReply) ? execReply.splice(commands.length) : [];
+    const failed = Array.isArray(execReply) ? execReply.find((each) => each instanceof Error) : execReply;
+    if (failed !== undefined)
+      throw new VedetteError(REPLAY_ACTION, { cause: failed, next: "vedette lost-writes" });
+    for (const key of written) this.states.set(key, null);
+    for (const [i, key] of keysToRead.entries())
+      this.states.set(key, parseKeyStateReply(stateReplies[2 * i + 1]));
+    return units.filter(hasChangedKey);
+  }
+}
+
+/** Splits units, in order, into groups with at most `maxKeys` distinct keys. A unit with more keys forms its own group. */
+function groupByKeyCount(
+  units: readonly ReplayUnit[],
+  maxKeys: number,
+): { units: ReplayUnit[]; keys: Set<string> }[] {
+  const groups: { units: ReplayUnit[]; keys: Set<string> }[] = [];
+  for (const unit of units) {
+    const last = groups.at(-1);
+    if (
+      last === undefined ||
+      last.keys.size + unit.keys.filter((key) => !last.keys.has(key)).length > maxKeys
+    ) {
+      groups.push({ units: [unit], keys: new Set(unit.keys) });
+      continue;
+    }
+    last.units.push(unit);
+    for (const key of unit.keys) last.keys.add(key);
+  }
+  return groups;
+}
+
+function countCommands(units: readonly ReplayUnit[]): number {
+  return units.reduce((sum, { commands }) => sum + commands.length, 0);
+}
+
+function countBytes(units: readonly ReplayUnit[]): number {
+  return units.reduce((sum, { bytes }) => sum + bytes, 0);
+}

@@ -1,0 +1,186 @@
+import { VedetteError } from "../../base/errors.ts";
+import type { CommandTable } from "../../redis/command-table.ts";
+import type { ClusterStore } from "../../state/cluster-store.ts";
+import {
+  getLostCommandsBlob,
+  deleteLostWritesEntry,
+  saveLostWrites,
+  type lostWritesSchema,
+} from "../../state/lost-writes-store.ts";
+import { AofScanner, getCommandName } from "../../redis/aof-format.ts";
+import { isDataCommand } from "./record-divergence.ts";
+import { findReplayKeys, isDrillWrite } from "./written-keys.ts";
+import { encodeRespCommand } from "../../redis/replication-stream.ts";
+
+/** A lost write command as read from the store. */
+export interface StoredCommand {
+  db: number;
+  /** The command name and arguments, each truncated to the length that the caller requested. */
+  argv: Buffer[];
+  /**
+   * Time of the write (Unix ms, with a precision of one second), or null if the node did not record
+   * timestamps.
+   */
+  time: number | null;
+}
+
+/** Throws if the commands of a lost-writes entry are no longer in the store. */
+export async function assertLostWritesStored(
+  store: ClusterStore,
+  { id }: Pick<lostWritesSchema, "id">,
+): Promise<void> {
+  if (await getLostCommandsBlob(store, { id }).exists()) return;
+  throw new VedetteError(`reading the lost writes ${id}: they are not kept any more`, {
+    next: `if vedette status still tells of them: vedette lost-writes ${id} --forget`,
+  });
+}
+
+/**
+ * Reads the commands of a lost-writes entry, omitting those written by drills.
+ * @param maxArgBytes the length to which each argument is truncated, in bytes
+ * @throws {VedetteError} if the file is missing or damaged
+ */
+export async function* readStoredCommands(
+  store: ClusterStore,
+  entry: Pick<lostWritesSchema, "id" | "commands">,
+  maxArgBytes: number,
+): AsyncGenerator<StoredCommand> {
+  if (entry.commands === null) return;
+  await assertLostWritesStored(store, entry);
+  let parsed: StoredCommand[] = [];
+  const scan = new AofScanner({
+    maxArgBytes,
+    onCommand: (command) => {
+      const { db, argv, time } = command;
+      if (isDataCommand(command) && !isDrillWrite(command))
+        parsed.push({ db: db ?? 0, argv, time: time === null ? null : time * 1000 });
+    },
+  });
+  for await (const chunk of getLostCommandsBlob(store, entry).read()) {
+    scan.push(chunk);
+    yield* parsed;
+    parsed = [];
+    if (scan.parseError !== null)
+      throw new VedetteError(
+        `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.completeBytes}`,
+        {
+          next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --forget deletes them all`,
+        },
+      );
+  }
+}
+
+/**
+ * Feeds `chunks` to `scan` and yields only the bytes of complete commands. Drops a truncated last command,
+ * which a killed process leaves, and stops at the first damaged data.
+ */
+export async function* filterCompleteCommands(
+  chunks: AsyncIterable<Buffer>,
+  scan: AofScanner,
+): AsyncGenerator<Buffer> {
+  const pending: Buffer[] = [];
+  let consumedBytes = 0;
+  for await (const chunk of chunks) {
+    scan.push(chunk);
+    const completeBytes = Math.max(0, scan.completeBytes - consumedBytes);
+    consumedBytes += chunk.length;
+    if (completeBytes > 0) yield* [...pending.splice(0), chunk.subarray(0, completeBytes)];
+    if (scan.parseError !== null) return;
+    pending.push(chunk.subarray(completeBytes));
+  }
+}
+
+/** Commands that must be replayed together: a single write or a transaction. */
+export interface ReplayUnit {
+  commands: StoredCommand[];
+  keys: string[];
+  /**
+   * The names of the commands in the unit that `--apply` must not run. One such command excludes the entire
+   * unit.
+   */
+  unsupported: string[];
+  bytes: number;
+}
+
+/**
+ * Groups commands into single writes and transactions. Drops a transaction without `EXEC`, as Redis does when
+ * it loads an AOF (aof.c, loadSingleAppendOnlyFile).
+ */
+export async function* groupIntoReplayUnits(
+  commands: AsyncIterable<StoredCommand>,
+  table: CommandTable,
+): AsyncGenerator<ReplayUnit> {
+  let transaction: StoredCommand[] | null = null;
+  for await (const command of commands) {
+    const name = getCommandName(command);
+    if (name === "multi") transaction = [];
+    else if (name === "exec") {
+      if (transaction !== null && transaction.length > 0) yield createReplayUnit(transaction, table);
+      transaction = null;
+    } else if (transaction === null) yield createReplayUnit([command], table);
+    else transaction.push(command);
+  }
+}
+
+function createReplayUnit(commands: StoredCommand[], table: CommandTable): ReplayUnit {
+  const keysByCommand = commands.map((command) => findReplayKeys(table, command));
+  const keys = [...new Set(keysByCommand.flatMap((each) => each ?? []))];
+  const unsupported = commands.filter((_, index) => keysByCommand[index] === null).map(getCommandName);
+  const bytes = commands.flatMap(({ argv }) => argv).reduce((sum, { length }) => sum + length, 0);
+  return { commands, keys, unsupported, bytes };
+}
+
+/** Encodes a unit in AOF format, with a `SELECT` before each command. */
+export function encodeReplayUnit({ commands }: ReplayUnit): Buffer {
+  const writes = commands.flatMap(({ db, argv }) => [["SELECT", String(db)], argv]);
+  return Buffer.concat(
+    (commands.length > 1 ? [["MULTI"], ...writes, ["EXEC"]] : writes).map(encodeRespCommand),
+  );
+}
+
+/**
+ * Replaces the stored commands of `entry` with `units`, once the iterable is exhausted. Deletes the entry if
+ * no commands remain.
+ */
+export async function replaceStoredCommands(
+  store: ClusterStore,
+  entry: lostWritesSchema,
+  units: AsyncIterable<ReplayUnit>,
+): Promise<void> {
+  const remaining = { ...entry, commands: 0, bytes: 0 };
+  async function* chunks(): AsyncGenerator<Buffer> {
+    for await (const unit of units) {
+      const chunk = encodeReplayUnit(unit);
+      remaining.commands += unit.commands.length;
+      remaining.bytes += chunk.length;
+      yield chunk;
+    }
+  }
+  await getLostCommandsBlob(store, entry).write(chunks());
+  await (remaining.commands === 0 ? deleteLostWritesEntry(store, entry) : saveLostWrites(store, remaining));
+}
+
+/** The lost-writes entry of one failover, with the commands selected for display. */
+export interface LostWritesListing {
+  entry: lostWritesSchema;
+  commands: { time: number | null; db: number; command: string; keys: string[]; argv: string[] }[];
+}
+
+/** Returns the output of `vedette lost-writes --json`. */
+export function toLostWritesJson(
+  cluster: string,
+  listings: readonly LostWritesListing[],
+  includeValues: boolean,
+) {
+  return {
+    schema: 1,
+    cluster,
+    lostWrites: listings.map(({ entry: { schema: _stored, ...entry }, commands }) => ({
+      ...entry,
+      writes: commands.map(({ argv, ...command }) => ({
+        ...command,
+        ...(includeValues && { arguments: argv.slice(1) }),
+      })),
+    })),
+  };
+}

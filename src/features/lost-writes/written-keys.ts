@@ -1,0 +1,62 @@
+import { findCommand, findCommandKeys, isDataWrite, type CommandTable } from "../../redis/command-table.ts";
+import type { ScannedCommand } from "../../redis/aof-format.ts";
+
+/**
+ * The prefix of all keys that drills, tests and benchmarks write, one key per command. Losing these writes is
+ * intentional, so they are not reported as lost.
+ */
+export const DRILL_KEY_PREFIX = "vedette:";
+
+/** Returns true if the command writes a key of a drill, test or benchmark. */
+export function isDrillWrite({ argv: [, key] }: Pick<ScannedCommand, "argv">): boolean {
+  return key?.toString("latin1", 0, DRILL_KEY_PREFIX.length) === DRILL_KEY_PREFIX;
+}
+
+interface DatabaseCommand {
+  db: number;
+  argv: readonly Buffer[];
+}
+
+/**
+ * Returns the IDs (see `formatKeyId`) of all keys that a command reads or writes, or null if `--apply` must
+ * not run the command.
+ *
+ * `--apply` runs only writes with known keys that the server does not list in `@dangerous`.
+ */
+export function findReplayKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
+  const info = findCommand(table, argv);
+  if (info === null || !isDataWrite(info) || info.categories.includes("@dangerous")) return null;
+  const keys = findCommandKeys(info, argv) ?? [];
+  if (keys.length === 0) return null;
+  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
+}
+
+/** Returns the IDs of all keys that a command may have changed, or null if it may have changed any key (`FLUSHALL`, an unknown command). */
+export function findAffectedKeys(table: CommandTable, { db, argv }: DatabaseCommand): string[] | null {
+  const info = findCommand(table, argv);
+  if (info === null) return null;
+  if (info.categories.includes("@transaction") || /^(?:function|script)\b/.test(info.name)) return [];
+  const keys = findCommandKeys(info, argv) ?? argv.slice(1);
+  if (keys.length === 0) return null;
+  return [...keys.map((key) => formatKeyId(db, key)), ...findKeysInOtherDatabases(info.name, argv)];
+}
+
+/**
+ * Returns the keys that `MOVE key db` and `COPY source destination DB db` write in another database. Key
+ * specifications do not describe databases.
+ */
+function findKeysInOtherDatabases(name: string, argv: readonly Buffer[]): string[] {
+  const [, first, second] = argv;
+  if (first === undefined || second === undefined) return [];
+  if (name === "move") return [formatKeyId(Number(second), first)];
+  if (name !== "copy") return [];
+  const databases = argv.filter((_, index) => index > 3 && String(argv[index - 1]).toLowerCase() === "db");
+  return databases.map((db) => formatKeyId(Number(db), second));
+}
+
+/**
+ * Returns the ID of a key in the form `DB:KEY`. The key is decoded as Latin-1, which preserves every byte.
+ */
+export function formatKeyId(db: number, key: Buffer): string {
+  return `${db}:${key.toString("latin1")}`;
+}

@@ -1,0 +1,138 @@
+import { spawn } from "node:child_process";
+import { createInterface } from "node:readline";
+import { UsageError } from "../../base/errors.ts";
+import { requireNode, type Context } from "../../engine/context.ts";
+import {
+  formatMonitoredCommandJson,
+  formatMonitorEventJson,
+  watchSlowCommands,
+  type MonitorEvent,
+} from "./slow-watch.ts";
+import type { ConnectionCredentials } from "../../redis/access.ts";
+import { parseMonitorLine } from "../../redis/diagnostic-replies.ts";
+import type { BinaryInvocation } from "../../runtimes/runtime.ts";
+import { getConnectTarget, type RedisNode, type Topology } from "../../config/topology.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { warnAboutForeignNodes } from "../../terminal/foreign-node-warning.ts";
+import { createStopSignal, type Io } from "../../terminal/io.ts";
+import { openLenientContext } from "../../terminal/open-context.ts";
+import { createSlowEventFormatter } from "./render-slow-events.ts";
+import { buildRedisCliCommand } from "../../terminal/redis-cli.ts";
+import { withConnection } from "../../redis/connection.ts";
+
+const RETRY_INTERVAL_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 1_000;
+
+/**
+ * Implements `vedette monitor`: streams slow log entries and latency events until Ctrl-C, or every command
+ * with `--raw`.
+ */
+export async function runMonitorCommand({ io, args, options }: Invocation): Promise<number> {
+  const ctx = openLenientContext(io, options);
+  await warnAboutForeignNodes(io, ctx);
+  const nodes = selectNodes(ctx.topology, args[0]);
+  const names = nodes.map(({ id }) => id);
+  const format = options.json ? formatMonitorEventJson : createSlowEventFormatter(names, io.colors);
+  const printEvent = (event: MonitorEvent) => io.out(format(event, ctx.clock.now()));
+  if (options.raw) return streamRawCommands(io, ctx, nodes, options.json === true, printEvent);
+  const signal = createStopSignal();
+  if (!options.json) io.log("new entries of the slow log and latency events; Ctrl-C ends");
+  await Promise.all(nodes.map(async (node) => watchSlowCommands(ctx, node, signal, printEvent)));
+  return 0;
+}
+
+/** Streams MONITOR output from one node through redis-cli until Ctrl-C. */
+async function streamRawCommands(
+  io: Io,
+  ctx: Context,
+  nodes: readonly RedisNode[],
+  asJson: boolean,
+  printEvent: (event: MonitorEvent) => void,
+): Promise<number> {
+  const [node, extraNode] = nodes;
+  if (node === undefined || extraNode !== undefined) {
+    throw new UsageError("monitoring every command: of which node?", {
+      next: `name one, since it slows the node down: vedette monitor --raw ${nodes.at(-1)?.id ?? "NODE"}`,
+    });
+  }
+  io.log(`every command of ${node.id}: MONITOR can halve its throughput while this runs; Ctrl-C ends`);
+  const onLine = (text: string) => {
+    const command = asJson ? parseMonitorLine(text) : null;
+    io.out(command === null ? text : formatMonitoredCommandJson(node.id, command));
+  };
+  const binary = await ctx.runtime.resolveBinary("redis-cli");
+  const target = { binary, node, access: ctx.access };
+  const signal = createStopSignal();
+  // If the node goes down, report it and resume MONITOR when the node is back.
+  let isDisconnected = false;
+  const onStarted = () => {
+    if (isDisconnected) printEvent({ node: node.id, kind: "back", restarted: false });
+    isDisconnected = false;
+  };
+  while (!signal.aborted) {
+    const failure = await findConnectionError(target);
+    if (failure === null)
+      await runMonitorSession(target, signal, { onStarted, onLine, onStderr: (text) => io.log(text) });
+    if (signal.aborted) break;
+    if (!isDisconnected)
+      printEvent({ node: node.id, kind: "lost", reason: failure ?? "the connection was closed" });
+    isDisconnected = true;
+    await ctx.clock.sleep(RETRY_INTERVAL_MS, signal);
+  }
+  return 0;
+}
+
+function selectNodes(topology: Topology, name: string | undefined): readonly RedisNode[] {
+  if (name === undefined) return topology.redis.nodes;
+  const node = requireNode(topology, name);
+  if (node.kind === "redis") return [node];
+  throw new UsageError(`monitoring ${name}: a Sentinel keeps no slow log`, {
+    next: `its log shows what it does: vedette logs --follow ${name}`,
+  });
+}
+
+interface MonitorTarget {
+  binary: BinaryInvocation;
+  node: RedisNode;
+  access: ConnectionCredentials;
+}
+
+/** Sends PING to the node. Returns null on success, otherwise the error message. */
+async function findConnectionError({ node, access }: MonitorTarget): Promise<string | null> {
+  try {
+    const options = { ...getConnectTarget(node), ...access, timeoutMs: CONNECT_TIMEOUT_MS };
+    await withConnection(options, (redis) => redis.call("PING"));
+    return null;
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+/**
+ * Runs `redis-cli MONITOR` until the connection closes or the signal aborts. The start callback fires once
+ * the server confirms MONITOR; from then on, no command is missed.
+ */
+async function runMonitorSession(
+  { binary, node, access }: MonitorTarget,
+  signal: AbortSignal,
+  handlers: { onStarted: () => void; onLine: (text: string) => void; onStderr: (text: string) => void },
+): Promise<void> {
+  const command = buildRedisCliCommand(binary, node, access, ["MONITOR"]);
+  const child = spawn(command.binary, command.args, { stdio: ["ignore", "pipe", "pipe"], env: command.env });
+  const stop = () => void child.kill("SIGTERM");
+  signal.addEventListener("abort", stop, { once: true });
+  const exited = new Promise<void>((resolve, reject) => {
+    child.once("error", reject);
+    child.once("close", () => resolve());
+  });
+  createInterface({ input: child.stdout }).on("line", (text) => {
+    if (text === "OK") handlers.onStarted();
+    else if (text !== "") handlers.onLine(text);
+  });
+  createInterface({ input: child.stderr }).on("line", handlers.onStderr);
+  try {
+    await exited;
+  } finally {
+    signal.removeEventListener("abort", stop);
+  }
+}

@@ -1,0 +1,74 @@
+import { queryNodeBatch } from "../../cluster/batch-query.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { NodeId, RedisNode } from "../../config/topology.ts";
+import { QUERY_TIMEOUT_MS, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { parseInfo } from "../../redis/info.ts";
+
+/** The per-second rates of a node's counters. */
+export type NodeRates = Record<keyof typeof COUNTER_FIELDS, number>;
+
+export interface RateMeasurement {
+  snapshot: Snapshot;
+  seconds: number;
+  rates: Map<NodeId, NodeRates>;
+}
+
+const COUNTER_FIELDS = {
+  commands: "total_commands_processed",
+  hits: "keyspace_hits",
+  misses: "keyspace_misses",
+  input: "total_net_input_bytes",
+  output: "total_net_output_bytes",
+  evicted: "evicted_keys",
+  expired: "expired_keys",
+} as const;
+
+/** Time between the two samples from which rates are computed. */
+const SAMPLE_INTERVAL_MS = 1_000;
+
+export type NodeCounters = Record<keyof NodeRates, number>;
+
+/**
+ * Measures the rates of every node by sampling its counters twice, one second apart. A node that does not
+ * reply both times has no rates.
+ */
+export async function measureRates(ctx: Context): Promise<RateMeasurement> {
+  const { nodes } = ctx.topology.redis;
+  const sampleAllNodes = () => Promise.all(nodes.map((node) => fetchNodeCounters(ctx, node)));
+  const first = await sampleAllNodes();
+  const startedAt = ctx.clock.monotonic();
+  await ctx.clock.sleep(SAMPLE_INTERVAL_MS); // allow-sleep: rates are measured over this interval
+  const second = await sampleAllNodes();
+  const seconds = (ctx.clock.monotonic() - startedAt) / 1000;
+  const snapshot = await observeCluster(ctx);
+  const rates = new Map<NodeId, NodeRates>();
+  for (const [i, { id }] of nodes.entries()) {
+    const [before, after] = [first[i], second[i]];
+    if (before && after) rates.set(id, computeNodeRates(before, after, seconds));
+  }
+  return { snapshot, seconds, rates };
+}
+
+/**
+ * Fetches a node's counters from `INFO stats`. Returns null if the node is down or loading, which the
+ * snapshot reports.
+ */
+export async function fetchNodeCounters(ctx: Context, node: RedisNode): Promise<NodeCounters | null> {
+  const response = await queryNodeBatch(node, [["INFO", "stats"]], { ...ctx, timeoutMs: QUERY_TIMEOUT_MS });
+  if ("error" in response) return null;
+  const stats = parseInfo(String(response.replies[0])).get("stats");
+  const entries = Object.entries(COUNTER_FIELDS).map(([name, key]) => [name, Number(stats?.get(key) ?? 0)]);
+  return Object.fromEntries(entries) as NodeCounters;
+}
+
+/**
+ * Computes per-second rates from two samples. If a restart reset a counter in between, uses the count since
+ * the restart.
+ */
+export function computeNodeRates(before: NodeCounters, after: NodeCounters, seconds: number): NodeRates {
+  const names = Object.keys(COUNTER_FIELDS) as (keyof NodeRates)[];
+  const computeRate = (name: keyof NodeRates) =>
+    (after[name] >= before[name] ? after[name] - before[name] : after[name]) / seconds;
+  return Object.fromEntries(names.map((name) => [name, computeRate(name)])) as NodeRates;
+}

@@ -1,0 +1,51 @@
+import type { ChannelDelivery } from "./alert-deliveries.ts";
+import type { ActiveAlert } from "./prometheus-api.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import { formatAge } from "../../terminal/text-format.ts";
+import { TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+
+const INDENT = " ".repeat(10);
+
+/** Renders `vedette alerts`: pending alerts, and firing alerts with their description and runbook link. */
+export function renderAlerts(alerts: readonly ActiveAlert[], now: number, colors: Colors): string {
+  if (alerts.length === 0) return colors.green("no alert fires");
+  return alerts.flatMap((alert) => renderAlertLines(alert, now, colors)).join("\n");
+}
+
+function renderAlertLines(alert: ActiveAlert, now: number, colors: Colors): string[] {
+  const { name, state, annotations, activeAt } = alert;
+  const duration = formatAge(now - activeAt);
+  // Most pending alerts never fire: every cluster start and every master change leaves the cluster briefly
+  // without a master.
+  if (state === "pending") return [colors.dim(`pending   ${name}  fires if this lasts (${duration} so far)`)];
+  return [
+    `${formatSeverity(alert, colors)}  ${colors.bold(name)}  ${annotations["summary"] ?? ""} (for ${duration})`,
+    ...wrapText(annotations["description"] ?? "", TERMINAL_WIDTH - INDENT.length).map(
+      (line) => `${INDENT}${line}`,
+    ),
+    `${INDENT}${colors.dim(annotations["runbook_url"] ?? "")}`,
+  ];
+}
+
+function formatSeverity({ labels }: ActiveAlert, colors: Colors): string {
+  const severity = (labels["severity"] ?? "unknown").padEnd(8);
+  if (labels["severity"] === "critical") return colors.red(severity);
+  return labels["severity"] === "warning" ? colors.yellow(severity) : colors.cyan(severity);
+}
+
+/**
+ * Renders `vedette alerts --test`: whether each receiver got the test alert, with the reason for each
+ * failure.
+ */
+export function renderAlertDeliveries(deliveries: readonly ChannelDelivery[], colors: Colors): string {
+  const lines = deliveries.map(({ name, state, reason }) =>
+    state === "delivered"
+      ? `${colors.green("delivered")}      ${name}`
+      : `${colors.red("not delivered")}  ${name}: ${reason ?? TIMEOUT_REASON}`,
+  );
+  const [firstFailure] = deliveries.filter(({ state }) => state !== "delivered");
+  const next = "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try again";
+  return [...lines, ...(firstFailure === undefined ? [] : [next])].join("\n");
+}
+
+const TIMEOUT_REASON = "no answer in time; vedette logs redis-alertmanager may tell more";

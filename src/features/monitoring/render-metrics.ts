@@ -1,0 +1,82 @@
+import prettyBytes from "pretty-bytes";
+import type { KeyPrefixReport } from "./key-sample.ts";
+import type { KeyMetrics, NodeKeyMetrics } from "./key-metrics.ts";
+import type { Colors } from "../../terminal/colors.ts";
+import { renderTable, alignRight, formatOrDash } from "../../terminal/table.ts";
+import { escapeControlChars } from "../../terminal/text-format.ts";
+import { formatBytes } from "../../base/units.ts";
+
+/**
+ * Renders `vedette metrics`: a cluster summary, and each node's throughput, hit rate, memory use, lag and
+ * clients.
+ */
+export function renderKeyMetrics(metrics: KeyMetrics, colors: Colors): string {
+  const rows = metrics.nodes.map((node) => [
+    node.node,
+    node.role ?? "-",
+    formatRate(node.commandsPerSecond),
+    formatPercent(node.hitRatio),
+    formatByteRate(node.inBytesPerSecond),
+    formatByteRate(node.outBytesPerSecond),
+    formatMemory(node),
+    formatOrDash(node.lagBytes, prettyBytes),
+    formatOrDash(node.clients),
+  ]);
+  const titles = ["COMMANDS/S", "HIT RATE", "IN", "OUT", "MEMORY", "LAG", "CLIENTS"];
+  return [
+    ...renderSummary(metrics, colors),
+    "",
+    ...renderTable(["NODE", "ROLE", ...titles.map(alignRight)], rows),
+    "",
+    colors.dim(describeMetricsSource(metrics)),
+  ].join("\n");
+}
+
+/** Renders `vedette metrics --prefixes`: the estimated key count and memory use for each key prefix. */
+export function renderKeyPrefixes({ node, sampled, prefixes }: KeyPrefixReport, colors: Colors): string {
+  const columns = ["KEYS LIKE", alignRight("ABOUT"), alignRight("MEMORY")];
+  const rows = prefixes.map(({ prefix, keys, bytes }) => [
+    prefix === null ? "others" : `${escapeControlChars(prefix)}*`,
+    String(keys),
+    formatBytes(bytes),
+  ]);
+  const footer = colors.dim(`From ${sampled} keys of ${node}.`);
+  return [...(rows.length === 0 ? ["there are no keys"] : renderTable(columns, rows)), "", footer].join("\n");
+}
+
+function renderSummary({ totals }: KeyMetrics, colors: Colors): string[] {
+  const { masters, replicas, quorum } = totals;
+  const highlightFailure = (isOk: boolean, text: string) => (isOk ? text : colors.red(text));
+  return [
+    `commands/s  ${formatRate(totals.commandsPerSecond)}`,
+    `hit rate    ${formatPercent(totals.hitRatio)}`,
+    `master      ${highlightFailure(masters === 1, masters === 1 ? "up" : `${masters} of them`)}`,
+    `replicas    ${replicas ?? "-"} linked`,
+    `Sentinels   ${highlightFailure(quorum, quorum ? "can agree on a failover" : "cannot agree on a failover")}`,
+  ];
+}
+
+function describeMetricsSource({ source, windowSeconds }: KeyMetrics): string {
+  const window = `rates over ${Math.round(windowSeconds)} s`;
+  return source === "prometheus"
+    ? `From Prometheus; ${window}. Commands are those of clients: none counts twice.`
+    : `Straight from the nodes; ${window}. A replica's commands include those that its master sends on.`;
+}
+
+function formatMemory({ memoryBytes, maxMemoryBytes }: NodeKeyMetrics): string {
+  if (memoryBytes === null) return "-";
+  const used = formatBytes(memoryBytes);
+  return maxMemoryBytes ? `${used} (${formatPercent(memoryBytes / maxMemoryBytes)})` : used;
+}
+
+function formatRate(value: number | null): string {
+  return value === null ? "-" : value.toFixed(value < 10 ? 1 : 0);
+}
+
+function formatPercent(value: number | null): string {
+  return value === null ? "-" : `${(value * 100).toFixed(1)} %`;
+}
+
+function formatByteRate(value: number | null): string {
+  return value === null ? "-" : `${prettyBytes(Math.round(value))}/s`;
+}

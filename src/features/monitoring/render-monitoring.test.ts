@@ -1,0 +1,124 @@
+import { stripVTControlCharacters } from "node:util";
+import { describe, expect, it } from "vitest";
+import type { KeyMetrics } from "./key-metrics.ts";
+import type { ActiveAlert } from "./prometheus-api.ts";
+import { buildAlertRules } from "../../render/monitoring/alert-rules.ts";
+import type { AlertName } from "../../config/settings/alert-defaults.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import { sanitizeOutput, createColors, NO_COLORS } from "../../terminal/colors.ts";
+import { renderAlerts, renderAlertDeliveries } from "./render-alerts.ts";
+import { renderKeyMetrics } from "./render-metrics.ts";
+
+const getGoldenPath = (name: string) => new URL(`../../../test/golden/${name}.txt`, import.meta.url).pathname;
+const NOW = Date.parse("2026-11-27T09:00:00Z");
+
+/** Creates an alert from the real alert rule's text, with its labels substituted as Prometheus would. */
+function createAlert(
+  name: AlertName,
+  state: ActiveAlert["state"],
+  node: string,
+  seconds: number,
+): ActiveAlert {
+  const { topology } = parseTopology("", "/x/vedette.yaml", "the defaults");
+  if (topology.monitoring === null) throw new Error("monitoring is on by default");
+  const rule = buildAlertRules(topology, topology.monitoring).find((each) => each.alert === name);
+  if (rule === undefined) throw new Error(`there is no ${name}`);
+  const summary = rule.summary
+    .replace("{{ $labels.cluster }}", topology.name)
+    .replace("{{ $labels.instance }}", node);
+  return {
+    name,
+    state,
+    labels: { severity: rule.severity, cluster: topology.name },
+    annotations: {
+      summary,
+      description: rule.description,
+      runbook_url: `docs/runbooks/${name}.md`,
+    },
+    activeAt: NOW - seconds * 1000,
+  };
+}
+
+describe("vedette alerts", () => {
+  const alerts = [
+    createAlert("RedisNoMaster", "firing", "", 95),
+    createAlert("RedisNodeDown", "firing", "redis-slave-1", 70),
+    createAlert("RedisNodeRestarted", "firing", "redis-slave-2", 5),
+    createAlert("RedisPersistenceFailing", "pending", "redis-slave-3", 12),
+  ];
+
+  it("shows each alert with its runbook, with the same text in color", async () => {
+    const output = renderAlerts(alerts, NOW, NO_COLORS);
+    await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("alerts"));
+    expect(stripVTControlCharacters(renderAlerts(alerts, NOW, createColors(true)))).toBe(output);
+  });
+
+  it("shows which receivers got a test alert and why the others did not", () => {
+    const createDelivery = (
+      id: "webhook[0]" | "email[0]",
+      state: "delivered" | "open",
+      reason: string | null,
+    ) => ({ id, kind: "webhook", name: id, state, reason }) as const;
+    const [delivered, timedOut] = [
+      createDelivery("webhook[0]", "delivered", null),
+      createDelivery("email[0]", "open", null),
+    ];
+    expect(renderAlertDeliveries([delivered], NO_COLORS)).toBe("delivered      webhook[0]");
+    expect(
+      renderAlertDeliveries(
+        [delivered, timedOut, createDelivery("email[0]", "open", "refused")],
+        NO_COLORS,
+      ).split("\n"),
+    ).toEqual([
+      "delivered      webhook[0]",
+      "not delivered  email[0]: no answer in time; vedette logs redis-alertmanager may tell more",
+      "not delivered  email[0]: refused",
+      "correct monitoring.alertmanager in vedette.yaml, type vedette up, and try again",
+    ]);
+  });
+
+  it("prints a message when no alert is firing", () => {
+    expect(renderAlerts([], NOW, NO_COLORS)).toBe("no alert fires");
+  });
+});
+
+describe("vedette metrics", () => {
+  const createNodeMetrics = (name: string, role: "master" | "replica" | null, lagBytes: number | null) => ({
+    node: name,
+    role,
+    commandsPerSecond: role === null ? null : 1234.5,
+    hitRatio: role === "master" ? 0.987 : null,
+    inBytesPerSecond: role === null ? null : 52_300,
+    outBytesPerSecond: role === null ? null : 1_250_000,
+    memoryBytes: role === null ? null : 3_670_016,
+    maxMemoryBytes: role === "master" ? 4_194_304 : 0,
+    lagBytes,
+    clients: role === null ? null : 12,
+  });
+  const metrics: KeyMetrics = {
+    source: "prometheus",
+    windowSeconds: 60,
+    totals: { commandsPerSecond: 2469, hitRatio: 0.987, masters: 1, replicas: 1, quorum: true },
+    nodes: [
+      createNodeMetrics("redis-master", "master", null),
+      createNodeMetrics("redis-slave-1", "replica", 140),
+      createNodeMetrics("redis-slave-2", null, null),
+    ],
+  };
+
+  it("matches the golden file, with the same text in color", async () => {
+    const output = renderKeyMetrics(metrics, NO_COLORS);
+    await expect(`${output}\n`).toMatchFileSnapshot(getGoldenPath("metrics"));
+    expect(stripVTControlCharacters(renderKeyMetrics(metrics, createColors(true)))).toBe(output);
+  });
+
+  it("highlights two masters and a lost quorum, and names the source of the metrics", () => {
+    const totals = { ...metrics.totals, masters: 2, quorum: false, replicas: null };
+    const output = sanitizeOutput(
+      renderKeyMetrics({ ...metrics, source: "nodes", totals }, createColors(true)),
+    );
+    expect(output).toContain("\u001B[31m2 of them\u001B[39m");
+    expect(output).toContain("\u001B[31mcannot agree on a failover\u001B[39m");
+    expect(output).toContain("Straight from the nodes");
+  });
+});

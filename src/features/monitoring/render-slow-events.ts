@@ -1,0 +1,87 @@
+import prettyMs from "pretty-ms";
+import type { MonitorEvent } from "./slow-watch.ts";
+import {
+  escapeControlChars,
+  formatPreciseTimestamp,
+  createNodeNameFormatter,
+} from "../../terminal/text-format.ts";
+import type { Colors } from "../../terminal/colors.ts";
+
+const MAX_COMMAND_LENGTH = 160;
+
+/**
+ * Returns a function that formats an event of `vedette monitor`, such as a slow command or a latency spike,
+ * as one line.
+ */
+export function createSlowEventFormatter(
+  names: readonly string[],
+  colors: Colors,
+): (event: MonitorEvent, now: number) => string {
+  const formatNode = createNodeNameFormatter(names, colors);
+  return (event, now) => {
+    const formatLine = (time: number, label: string, text: string) =>
+      `${formatNode(event.node)}  ${colors.dim(formatPreciseTimestamp(time))}  ${label}  ${text}`;
+    switch (event.kind) {
+      case "slow": {
+        const { time, durationMicros, command, client, clientName } = event.entry;
+        const clientParts = [
+          client,
+          clientName === null ? null : `(${escapeControlChars(clientName)})`,
+        ].filter((part) => part !== null);
+        const from = clientParts.length === 0 ? "" : colors.dim(`  from ${clientParts.join(" ")}`);
+        return formatLine(
+          time,
+          colors.yellow("slow   "),
+          `${formatMicros(durationMicros)}  ${formatCommand(command)}${from}`,
+        );
+      }
+      case "latency":
+        return formatLine(
+          event.sample.time,
+          colors.magenta("latency"),
+          `${formatMicros(event.sample.ms * 1000)}  ${event.sample.event}`,
+        );
+      case "missed":
+        return formatLine(
+          now,
+          colors.yellow("missed "),
+          `${event.count} entries: they come faster than slowlog-max-len keeps them`,
+        );
+      case "lost":
+        return formatLine(now, colors.red("lost   "), event.reason);
+      case "back":
+        return formatLine(
+          now,
+          colors.green("back   "),
+          event.restarted ? "the server was restarted" : "connected again",
+        );
+      case "thresholds":
+        return formatLine(now, "notes  ", describeThresholds(event.slowlogMicros, event.latencyMs));
+    }
+  };
+}
+
+function describeThresholds(slowlogMicros: number | null, latencyMs: number | null): string {
+  const slow =
+    slowlogMicros === null || slowlogMicros < 0
+      ? "no commands (slowlog-log-slower-than is off)"
+      : `commands from ${formatMicros(slowlogMicros)} on (slowlog-log-slower-than ${slowlogMicros})`;
+  const latency =
+    latencyMs === null || latencyMs === 0
+      ? "no latency events (latency-monitor-threshold is 0)"
+      : `latency events from ${formatMicros(latencyMs * 1000)} on (latency-monitor-threshold ${latencyMs})`;
+  return `${slow}, ${latency}`;
+}
+
+/** Formats a Redis command as it could be typed, truncated to the maximum length. */
+function formatCommand(command: readonly string[]): string {
+  const text = command
+    .map((arg) => (/^[\w:.,*@/+-]+$/.test(arg) ? arg : escapeControlChars(JSON.stringify(arg))))
+    .join(" ");
+  return text.length > MAX_COMMAND_LENGTH ? `${text.slice(0, MAX_COMMAND_LENGTH - 1)}…` : text;
+}
+
+function formatMicros(micros: number): string {
+  if (micros < 1000) return `${micros} µs`;
+  return prettyMs(micros / 1000, { millisecondsDecimalDigits: 1, unitCount: 2 }).replace(".0ms", "ms");
+}

@@ -1,0 +1,105 @@
+import { randomUUID } from "node:crypto";
+import { pollUntil } from "../../base/clock.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { TEST_ALERT_NAME, TEST_RECEIVER } from "../../render/monitoring/alertmanager-config.ts";
+import { getScrapeIntervalMs } from "../../render/monitoring/rule-timing.ts";
+import {
+  findNotificationFailures,
+  type NotificationFailure,
+} from "../../runtimes/logs/notification-failures.ts";
+import { LogReader } from "../../runtimes/logs/log-reader.ts";
+import { TEST_ALERT_RECORD } from "../../state/state-records.ts";
+import { requireMonitoring } from "../../config/aux-services.ts";
+import { listAlertChannels } from "../../config/settings/monitoring-settings.ts";
+import type { Context } from "../../engine/context.ts";
+import { AlertmanagerApi } from "./alertmanager-api.ts";
+import { requirePrometheus, requireMonitoringServiceUrl, type PrometheusApi } from "./prometheus-api.ts";
+import { computeChannelDeliveries, type ChannelDelivery } from "./alert-deliveries.ts";
+
+/**
+ * Time allowed for delivery, in addition to the time Prometheus needs to scrape the supervisor and evaluate
+ * its rules. Alertmanager abandons a notification after 10 s.
+ */
+const DELIVERY_ALLOWANCE_MS = 20_000;
+const ALERTMANAGER_ID = "redis-alertmanager";
+
+/**
+ * Fires a test alert along the path of a real alert, from the supervisor's metrics to every recipient, and
+ * returns the result for each channel.
+ *
+ * @param getPassword returns Alertmanager's password; called only after Alertmanager is known to be running
+ * @throws {VedetteError} if the alert does not reach Alertmanager; the error names the step that failed
+ */
+export async function sendTestAlert(
+  ctx: Context,
+  getPassword: () => string,
+  signal: AbortSignal,
+): Promise<ChannelDelivery[]> {
+  const { topology, runtime, clock, report } = ctx;
+  const action = `sending a test alert of ${topology.name}`;
+  const settings = topology.monitoring?.alertmanager ?? null;
+  const alertmanager = new AlertmanagerApi(
+    await requireMonitoringServiceUrl(ctx, "alertmanager"),
+    getPassword(),
+  );
+  const channels = settings === null ? [] : listAlertChannels(settings);
+  if (channels.length === 0)
+    throw new VedetteError(`${action}: nobody is to get alerts`, {
+      next: "name somebody under monitoring.alertmanager in vedette.yaml, then vedette up",
+    });
+  if ((await runtime.auxServices.getPendingChanges()).some(({ id }) => id === ALERTMANAGER_ID))
+    throw new VedetteError(`${action}: Alertmanager does not know yet what vedette.yaml says of it`, {
+      next: "vedette up",
+    });
+  const prometheus = await requirePrometheus(ctx);
+  if (!(await runtime.getSupervisorStatus()).running)
+    throw new VedetteError(`${action}: there is no steward, whose figures alerts are made of`, {
+      next: "vedette up",
+    });
+  const log = new LogReader(ALERTMANAGER_ID, () => runtime.listLogFiles(ALERTMANAGER_ID));
+  await log.tail(0);
+  const id = randomUUID();
+  const timeoutMs = 2 * getScrapeIntervalMs(requireMonitoring(topology)) + DELIVERY_ALLOWANCE_MS;
+  report(
+    `sends a test alert to ${channels.map(({ name }) => name).join(", ")}: ${timeoutMs / 1000} s at most`,
+  );
+  let before = await alertmanager.fetchCounters();
+  let hasArrived = false;
+  const failures = new Map<string, NotificationFailure>();
+  let deliveries: ChannelDelivery[] = [];
+  const checkDeliveries = async () => {
+    const current = await alertmanager.fetchCounters();
+    hasArrived ||= await alertmanager.hasAlert("id", id);
+    if (!hasArrived) before = current; // deliveries before the test alert arrived belong to other alerts
+    for (const [channelId, failure] of findNotificationFailures(await log.readNewLines(), TEST_RECEIVER))
+      failures.set(channelId, failure);
+    deliveries = computeChannelDeliveries(channels, before, current, failures);
+    return hasArrived && deliveries.every(({ state }) => state !== "open");
+  };
+  try {
+    await runtime.store.write(TEST_ALERT_RECORD, { id, until: clock.now() + timeoutMs });
+    await pollUntil(checkDeliveries, { timeoutMs, intervalMs: 250, clock, signal });
+    signal.throwIfAborted();
+  } finally {
+    await runtime.store.write(TEST_ALERT_RECORD, null);
+  }
+  if (!hasArrived) throw await createUndeliveredError(action, prometheus, id);
+  return deliveries;
+}
+
+async function createUndeliveredError(
+  action: string,
+  prometheus: PrometheusApi,
+  id: string,
+): Promise<VedetteError> {
+  const isFiring = (await prometheus.fetchAlerts()).some(
+    ({ name, labels }) => name === TEST_ALERT_NAME && labels["id"] === id,
+  );
+  return isFiring
+    ? new VedetteError(`${action}: it fires, and Prometheus could not tell Alertmanager`, {
+        next: "vedette logs redis-prometheus says why",
+      })
+    : new VedetteError(`${action}: Prometheus did not have it fire in time`, {
+        next: "vedette status tells whether it can ask the steward; vedette up renews its rules",
+      });
+}

@@ -1,0 +1,267 @@
+import { Counter, Gauge, Histogram, Registry } from "prom-client";
+import type { Finding } from "../../cluster/finding.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { getDesiredRunStates } from "../../cluster/cluster-view.ts";
+import type { HistoryEvent } from "../../state/history-file.ts";
+import type { NewestBackup } from "../backup/catalog/backup-coverage.ts";
+import type { NodeId } from "../../config/topology.ts";
+
+/** Histogram buckets in seconds, from a fast failover to several Sentinel attempts. */
+const FAILOVER_BUCKETS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
+const PAUSE_BUCKETS = [0.05, 0.1, 0.2, 0.3, 0.5, 1, 2.5];
+
+/**
+ * The supervisor's Prometheus metrics. Names and units follow Prometheus conventions; docs/monitoring.md
+ * lists them.
+ */
+export class SupervisorMetrics {
+  readonly registry = new Registry();
+  private readonly roles = new Map<NodeId, string>();
+  /**
+   * The config epoch of the last counted master change. Several sources report the same failover, so the
+   * epoch deduplicates them.
+   */
+  private countedEpoch: number | null = null;
+
+  private readonly buildInfo = this.gauge("build_info", "Always 1: which Vedette, and where nodes run", [
+    "version",
+    "runtime",
+  ]);
+  private readonly findings = this.gauge("findings", "Findings as vedette status has them", [
+    "code",
+    "severity",
+    "node",
+  ]);
+  private readonly master = this.gauge("master", "1 for the node that a majority of the Sentinels names", [
+    "node",
+  ]);
+  private readonly nodeDesired = this.gauge(
+    "node_wanted",
+    "1 for a node that is meant to be up, 0 for one that was stopped on request",
+    ["node", "kind"],
+  );
+  private readonly maxClients = this.gauge("max_clients", "Connections that a data node takes", ["node"]);
+  private readonly lastSlowId = this.gauge("slowlog_last_id", "Number of the last entry of the slow log", [
+    "node",
+  ]);
+  private readonly epoch = this.gauge("config_epoch", "The highest config epoch that a Sentinel reports");
+  private readonly quorumNeeded = this.gauge(
+    "quorum_needed_sentinels",
+    "Sentinels that must agree on a failover",
+  );
+  private readonly quorumReachable = this.gauge(
+    "quorum_reachable_sentinels",
+    "Sentinels that answer the steward",
+  );
+  private readonly paused = this.gauge("paused", "1 while failover is held by a person");
+  private readonly testAlert = this.gauge(
+    "test_alert",
+    "1 while vedette alerts --test tries whom alerts reach",
+    ["id"],
+  );
+  private readonly memoryAvailable = this.gauge(
+    "machine_memory_available_bytes",
+    "Memory that processes of the steward's machine can still take",
+  );
+  private readonly memoryTotal = this.gauge("machine_memory_total_bytes", "Memory of the steward's machine");
+  private readonly lastObservationTime = this.gauge(
+    "last_look_timestamp_seconds",
+    "When the whole cluster was last looked at",
+  );
+  private readonly roleChanges = this.counter(
+    "role_changes_total",
+    "Changes of a node's role that were seen",
+    ["node", "role"],
+  );
+  private readonly failovers = this.counter("failovers_total", "Moves of the master that nobody planned");
+  private readonly switchovers = this.counter(
+    "switchovers_total",
+    "Moves of the master that somebody asked for",
+  );
+  private readonly restarts = this.counter(
+    "node_restarts_total",
+    "Processes that ended and were started again",
+    ["node"],
+  );
+  private readonly failoverDuration = new Histogram({
+    name: "vedette_failover_duration_seconds",
+    help: "Since the fault was seen or a Sentinel was asked, by the phase that was reached",
+    labelNames: ["phase"],
+    buckets: FAILOVER_BUCKETS,
+    registers: [this.registry],
+  });
+  private readonly switchoverPause = new Histogram({
+    name: "vedette_switchover_pause_seconds",
+    help: "How long a switchover held writes back",
+    buckets: PAUSE_BUCKETS,
+    registers: [this.registry],
+  });
+  private readonly lastMasterChangeTime = this.gauge(
+    "last_move_timestamp_seconds",
+    "When the master last moved",
+    ["from", "to", "kind"],
+  );
+  /** Created only if the cluster uses TLS. */
+  private certificateExpiry: Gauge<"node"> | null = null;
+  /** Created with the first backup, because a default of 0 would report a backup from 1970. */
+  private backup: { bytes: Gauge; time: Gauge } | null = null;
+  private backupPeriod: Gauge | null = null;
+  private readonly downNodes = new Set<NodeId>();
+
+  constructor(version: string, runtime: string) {
+    this.buildInfo.set({ version, runtime }, 1);
+  }
+
+  /** Updates the metrics from a snapshot and its findings. */
+  recordSnapshot(snapshot: Snapshot, findings: readonly Finding[]): void {
+    this.findings.reset();
+    for (const { code, severity, node } of findings) this.findings.inc({ code, severity, node: node ?? "" });
+    this.master.reset();
+    if (snapshot.master?.node) this.master.set({ node: snapshot.master.node }, 1);
+    if (snapshot.epoch !== null) this.epoch.set(snapshot.epoch);
+    this.quorumNeeded.set(snapshot.quorum.needed);
+    this.quorumReachable.set(snapshot.quorum.reachable);
+    this.paused.set(snapshot.pause === null ? 0 : 1);
+    this.lastObservationTime.set(snapshot.observedAt / 1000);
+    this.recordDesiredState(snapshot);
+    this.recordCertificates(snapshot);
+    for (const { node, role, maxClients, lastSlowLogId } of snapshot.nodes) {
+      if (role !== null) this.recordRole(node, role);
+      if (maxClients !== null) this.maxClients.set({ node }, maxClients);
+      // Slow log IDs start at 0, so -1 stands for an empty log.
+      if (role !== null) this.lastSlowId.set({ node }, lastSlowLogId ?? -1);
+    }
+  }
+
+  /** Exports the last master change from before this supervisor started, without counting it. */
+  initLastMasterChange(last: HistoryEvent | null): void {
+    if (last === null) return;
+    this.countedEpoch = last.epoch ?? null;
+    this.setLastMasterChange(last);
+  }
+
+  recordEvents(events: readonly HistoryEvent[]): void {
+    for (const event of events) {
+      if (event.kind === "failover" || event.kind === "switchover") this.recordMasterChange(event);
+      if (event.node !== undefined) this.recordNodeEvent(event.node, event.kind);
+    }
+  }
+
+  recordBackup(newest: NewestBackup | null): void {
+    if (newest === null) return;
+    this.backup ??= {
+      bytes: this.gauge("backup_size_bytes", "Size of the newest backup"),
+      time: this.gauge(
+        "backup_last_success_timestamp_seconds",
+        "When the newest backup was begun that could be read to its end",
+      ),
+    };
+    this.backup.bytes.set(newest.bytes);
+    this.backup.time.set(newest.time / 1000);
+  }
+
+  recordHostMemory(availableBytes: number, totalBytes: number): void {
+    this.memoryAvailable.set(availableBytes);
+    this.memoryTotal.set(totalBytes);
+  }
+
+  /**
+   * Records the longest interval between scheduled backups, in ms. Exports nothing if there is no schedule.
+   */
+  recordBackupPeriod(ms: number | null): void {
+    if (ms === null) return;
+    this.backupPeriod ??= this.gauge(
+      "backup_period_seconds",
+      "The longest time between two scheduled backups",
+    );
+    this.backupPeriod.set(ms / 1000);
+  }
+
+  recordTestAlert(id: string | null): void {
+    this.testAlert.reset();
+    if (id !== null) this.testAlert.set({ id }, 1);
+  }
+
+  private recordDesiredState(snapshot: Snapshot): void {
+    this.nodeDesired.reset();
+    const desired = getDesiredRunStates(snapshot);
+    for (const [kind, all] of [
+      ["redis", snapshot.nodes],
+      ["sentinel", snapshot.sentinels],
+    ] as const)
+      for (const { node } of all)
+        if (desired !== null) this.nodeDesired.set({ node, kind }, desired.get(node) === true ? 1 : 0);
+  }
+
+  private recordCertificates({ nodes, sentinels }: Snapshot): void {
+    for (const { node, certificateExpiresAt } of [...nodes, ...sentinels]) {
+      if (certificateExpiresAt === null) continue;
+      this.certificateExpiry ??= this.gauge(
+        "certificate_expiry_timestamp_seconds",
+        "Until when the certificate is valid that the node showed",
+        ["node"],
+      );
+      this.certificateExpiry.set({ node }, certificateExpiresAt / 1000);
+    }
+  }
+
+  /** Counts a restart when a node comes up after being down. A node's first start does not count. */
+  private recordNodeEvent(node: NodeId, kind: HistoryEvent["kind"]): void {
+    if (kind === "node-down") this.downNodes.add(node);
+    if (kind === "node-up" && this.downNodes.delete(node)) this.restarts.inc({ node });
+  }
+
+  private recordRole(node: NodeId, role: string): void {
+    const before = this.roles.get(node);
+    this.roles.set(node, role);
+    if (before !== undefined && before !== role) this.roleChanges.inc({ node, role });
+  }
+
+  private setLastMasterChange(event: HistoryEvent): void {
+    const { time, from, to } = event;
+    this.lastMasterChangeTime.reset();
+    this.lastMasterChangeTime.set(
+      { from: from ?? "", to: to ?? "", kind: getMasterChangeKind(event) },
+      time / 1000,
+    );
+  }
+
+  private recordMasterChange(event: HistoryEvent): void {
+    const { to, epoch, durationsMs = {} } = event;
+    if (to == null) return; // no replica was promoted
+    if (epoch != null && this.countedEpoch !== null && epoch <= this.countedEpoch) return;
+    this.countedEpoch = epoch ?? this.countedEpoch;
+    this.setLastMasterChange(event);
+    if (getMasterChangeKind(event) === "failover") {
+      this.failovers.inc();
+      for (const [phase, ms] of Object.entries(durationsMs))
+        this.failoverDuration.observe({ phase }, ms / 1000);
+      return;
+    }
+    this.switchovers.inc();
+    if (durationsMs["paused"] !== undefined) this.switchoverPause.observe(durationsMs["paused"] / 1000);
+  }
+
+  private gauge<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {
+    return new Gauge<L>({ name: `vedette_${name}`, help, labelNames, registers: [this.registry] });
+  }
+
+  private counter<L extends string = never>(name: string, help: string, labelNames: readonly L[] = []) {
+    return new Counter<L>({ name: `vedette_${name}`, help, labelNames, registers: [this.registry] });
+  }
+}
+
+/**
+ * Returns the kind of a master change for metrics. A failover that a user requested counts as a switchover,
+ * because only unplanned changes need attention.
+ */
+function getMasterChangeKind({ kind, onRequest }: HistoryEvent): HistoryEvent["kind"] {
+  return onRequest === true ? "switchover" : kind;
+}
+
+/** Returns the last failover or switchover among the events that resulted in a new master. */
+export function findLastMasterChange(events: readonly HistoryEvent[]): HistoryEvent | null {
+  return (
+    events.findLast(({ kind, to }) => to != null && (kind === "failover" || kind === "switchover")) ?? null
+  );
+}

@@ -1,0 +1,197 @@
+import { pollUntil } from "../../../base/clock.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
+import { UsageError } from "../../../base/errors.ts";
+import type { ConfChange } from "../../../render/redis/conf-merge.ts";
+import {
+  ACCESS_MIGRATION_RECORD,
+  toClosingLegacyAccess,
+  LEGACY_ACCESS_RECORD,
+  readLegacyAccessStatus,
+  describeAccessSettings,
+} from "../../../state/legacy-access-record.ts";
+import { ROTATION_RECORD } from "../../../state/rotation-record.ts";
+import { needsAccessMigration, type EffectiveAccess } from "../../../runtimes/access-settings.ts";
+import { APPLY_BY_RESTART_ADVICE, RESTART_REQUIRED_MESSAGE } from "../../../config/drift-advice.ts";
+import type { ClusterNode, ServerEndpoint, Topology } from "../../../config/topology.ts";
+import { listDesiredAclUsers } from "./legacy-access-steps.ts";
+import { toEffectiveContext, queryNode, type Context } from "../../../engine/context.ts";
+import { observeCluster } from "../../../engine/observe-cluster.ts";
+import {
+  planLegacyAccess,
+  planAccessMigration,
+  findUnsettledReason,
+  findOnlineMigrationBlocker,
+  type LegacyAccessConflict,
+  type AccessMigrationInputs,
+} from "./plan-access-migration.ts";
+import { assertLegacyAccessUnchanged, assertNewPortsFree } from "../../../engine/preconditions.ts";
+import type { Step } from "../../../engine/steps.ts";
+import { listUnavailableNodes } from "../../../cluster/cluster-view.ts";
+
+/** Legacy access counts as unused after no client has used it for this long. */
+const LEGACY_ACCESS_IDLE_MS = 600_000;
+const STABILIZE_TIMEOUT_MS = 15_000;
+
+export interface AccessMigrationOptions {
+  steward: boolean;
+  /** Disables the previous ports, passwords and TLS mode, even if clients still use them. */
+  finish?: boolean;
+}
+
+/**
+ * Returns the steps that migrate a running cluster to the configured addresses, users and TLS settings
+ * without interrupting clients. Returns no steps if nothing has changed or the cluster is not running.
+ * @throws {UsageError} if the nodes cannot apply the change while running, or if it would lock out existing
+ *   clients and `finish` is not set
+ */
+export async function getAccessMigrationSteps(
+  ctx: Context,
+  { steward, finish = false }: AccessMigrationOptions,
+): Promise<Step[]> {
+  const { topology, runtime, clock, report } = ctx;
+  const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
+  if (change === null) return [];
+  const activity = `bringing cluster ${topology.name} up: ${change}`;
+  const effective = await runtime.getEffectiveAccess();
+  const runningCtx = toEffectiveContext(ctx, effective);
+  const interrupted = await runtime.store.read(ACCESS_MIGRATION_RECORD);
+  if (interrupted !== null && interrupted.to !== describeAccessSettings(topology))
+    throw new UsageError(`${activity}, and vedette.yaml has been edited since; nothing was touched`, {
+      next: `have vedette.yaml say so again, then vedette up, and change it afterwards: ${interrupted.to}`,
+    });
+  if (change.includes(RESTART_REQUIRED_MESSAGE)) {
+    await assertLegacyAccessUnchanged(ctx); // the suggested restart would fail this check too
+    throw createAddressChangeError(topology, effective, activity);
+  }
+  const snapshot =
+    interrupted === null ? await waitUntilStable(runningCtx) : await observeCluster(runningCtx);
+  const previousLegacyAccess = await runtime.store.read(LEGACY_ACCESS_RECORD);
+  if (interrupted !== null) {
+    report("goes on with a change of addresses or `security` that was cut short");
+    return planAccessMigration(
+      topology,
+      { running: runningCtx.topology, snapshot },
+      finish ? toClosingLegacyAccess(previousLegacyAccess) : previousLegacyAccess,
+    );
+  }
+  // All nodes of a kind have the same users, so query the first one that was not stopped on request.
+  const unreachable = listUnavailableNodes(snapshot);
+  const listRunningUsers = async (nodes: readonly ClusterNode[]) => {
+    const node = nodes.find(({ id }) => !unreachable.includes(id));
+    return node === undefined ? [] : listAclUsers(runningCtx, node);
+  };
+  const facts: AccessMigrationInputs = {
+    running: runningCtx.topology,
+    snapshot,
+    tls: effective === null ? topology.security.tls : effective.tls,
+    users: {
+      redis: await listRunningUsers(runningCtx.topology.redis.nodes),
+      sentinel: await listRunningUsers(runningCtx.topology.sentinel.nodes),
+    },
+    desiredUsers: {
+      redis: await listDesiredAclUsers(ctx, "redis"),
+      sentinel: await listDesiredAclUsers(ctx, "sentinel"),
+    },
+    hasSupervisor: steward,
+    previousLegacyAccess,
+    now: clock.now(),
+  };
+  const reason =
+    findOnlineMigrationBlocker(topology, facts) ?? (await runtime.accessMigration?.findBlocker()) ?? null;
+  if (reason !== null)
+    throw createRestartRequiredError(activity, `they cannot take that while they run: ${reason}`);
+  await assertNewPortsFree(ctx);
+  const legacyAccess = finish
+    ? toClosingLegacyAccess(previousLegacyAccess)
+    : planLegacyAccess(topology, facts);
+  if (legacyAccess !== null && "reason" in legacyAccess)
+    throw createLockoutError(ctx, activity, legacyAccess);
+  return planAccessMigration(topology, facts, legacyAccess);
+}
+
+/** Creates the error for a change that requires a full restart. */
+function createRestartRequiredError(activity: string, reason: string): UsageError {
+  return new UsageError(`${activity}; ${reason}; nothing was touched`, { next: APPLY_BY_RESTART_ADVICE });
+}
+
+/**
+ * Creates the error for an address change that cannot be applied live. If the same edit enables
+ * authentication, that part can be applied live first.
+ */
+function createAddressChangeError(
+  { security }: Topology,
+  effective: EffectiveAccess | null,
+  activity: string,
+): UsageError {
+  const enablesAuth = security.auth !== "off" && effective?.access.password === null;
+  const twoSteps =
+    "use two steps: change only `security` (vedette up, then vedette up --finish), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
+  return new UsageError(`${activity}; nothing was touched`, {
+    next: enablesAuth ? twoSteps : APPLY_BY_RESTART_ADVICE,
+  });
+}
+
+/** Creates the error for a change that would lock out clients that use the previous access settings. */
+function createLockoutError(
+  { runtime }: Context,
+  activity: string,
+  { reason, hintPrefix }: LegacyAccessConflict,
+): UsageError {
+  return new UsageError(`${activity}; ${reason}; nothing was touched`, {
+    next: `${hintPrefix}vedette up --finish: ${runtime.autoRestarts ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+  });
+}
+
+/**
+ * Waits up to `STABILIZE_TIMEOUT_MS` for the cluster to stabilize and returns the latest snapshot. This takes
+ * a few seconds after a start or a failover.
+ */
+async function waitUntilStable(ctx: Context): Promise<Snapshot> {
+  let snapshot = await observeCluster(ctx);
+  const isStable = async () =>
+    findUnsettledReason(ctx.topology, (snapshot = await observeCluster(ctx))) === null;
+  if (findUnsettledReason(ctx.topology, snapshot) !== null)
+    await pollUntil(isStable, { timeoutMs: STABILIZE_TIMEOUT_MS, intervalMs: 500, clock: ctx.clock });
+  return snapshot;
+}
+
+/**
+ * Describes how the running nodes' access settings differ from the configuration, as a clause for an error
+ * message. Returns null if they match or no node is running.
+ */
+async function describeAccessChange({ runtime }: Context): Promise<string | null> {
+  const drift = await runtime.describeAddressDrift();
+  if (drift?.includes(RESTART_REQUIRED_MESSAGE)) return drift;
+  const changes: ConfChange[] = [];
+  for (const { node, state } of await runtime.inspect())
+    if (state === "running") changes.push(...(await runtime.getPendingChanges(node)));
+  // The state marker of an older version does not record `bind`.
+  if (changes.some(({ name }) => name === "bind"))
+    return `\`bind\` has changed in vedette.yaml; ${RESTART_REQUIRED_MESSAGE}`;
+  if (drift !== null || (await runtime.store.read(ROTATION_RECORD)) !== null) return drift;
+  return needsAccessMigration(changes) ? "`security` has changed in vedette.yaml" : null;
+}
+
+async function listAclUsers(ctx: Context, node: ServerEndpoint): Promise<string[][]> {
+  const list = await queryNode(ctx, node, "ACL", "LIST");
+  return Array.isArray(list) ? list.map((line) => String(line).split(" ").slice(1)) : [];
+}
+
+/**
+ * Returns true if legacy access should be disabled now. If it has to stay enabled, reports how to disable it.
+ */
+export async function shouldEndLegacyAccess(
+  { runtime, clock, report }: Context,
+  finish: boolean,
+): Promise<boolean> {
+  const legacyAccess = await readLegacyAccessStatus(runtime.store);
+  if (legacyAccess === null) return false;
+  const shouldEnd = finish || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
+  if (!shouldEnd) report("clients may still come in the old way as well; vedette up --finish ends that");
+  return shouldEnd;
+}
+
+function isUnused({ clients, lastUsedAt }: LegacyAccessStatus, now: number): boolean {
+  return clients.length === 0 && now - lastUsedAt >= LEGACY_ACCESS_IDLE_MS;
+}

@@ -1,0 +1,62 @@
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import type { LegacyAccessStatus } from "../../../cluster/maintenance-status.ts";
+import type { Context } from "../../../engine/context.ts";
+import { PortForwarders } from "./port-forwarders.ts";
+import { listLegacyUserClients } from "../old-password-clients.ts";
+import { LEGACY_CLIENTS_RECORD, needsTlsTranslation } from "../../../state/legacy-access-record.ts";
+
+/** Interval for listing the clients that authenticate as a legacy user, in ms. */
+const LEGACY_USERS_INTERVAL_MS = 30_000;
+/** Maximum number of clients that are recorded by name. */
+const MAX_LISTED_CLIENTS = 20;
+/**
+ * Placeholder for legacy clients behind the proxy. They look like all other proxy clients, so only an
+ * operator can confirm that none remain.
+ */
+const PROXY_CLIENTS_LABEL = "possibly clients of the proxy";
+
+/**
+ * Forwards clients from the nodes' previous addresses and records which clients still use legacy access.
+ * Clients that have migrated connect to the nodes directly.
+ */
+export class LegacyAccessTracker {
+  private readonly forwarders: PortForwarders;
+  private legacyUserClients: string[] = [];
+  private usersListedAt = -Infinity;
+  private lastRecorded = "";
+
+  /** @param maxClients maximum number of concurrent forwarded clients; further connections are closed */
+  constructor(
+    private readonly ctx: Context,
+    maxClients: number | null = null,
+  ) {
+    this.forwarders = new PortForwarders(ctx, maxClients);
+  }
+
+  async onSnapshot({ legacyAccess }: Snapshot): Promise<void> {
+    await this.forwarders.reconcile(legacyAccess?.endpoints ?? []);
+    if (legacyAccess) await this.recordClients(legacyAccess);
+  }
+
+  private async recordClients(legacyAccess: LegacyAccessStatus): Promise<void> {
+    const { clock, runtime, topology } = this.ctx;
+    if (clock.monotonic() - this.usersListedAt >= LEGACY_USERS_INTERVAL_MS) {
+      this.usersListedAt = clock.monotonic();
+      this.legacyUserClients = await listLegacyUserClients(this.ctx);
+    }
+    const proxyClients =
+      topology.proxy !== null && legacyAccess.endpoints.some(needsTlsTranslation)
+        ? [PROXY_CLIENTS_LABEL]
+        : [];
+    const clients = [
+      ...new Set([...proxyClients, ...this.forwarders.collectClients(), ...this.legacyUserClients]),
+    ]
+      .toSorted()
+      .slice(0, MAX_LISTED_CLIENTS);
+    const current = JSON.stringify([legacyAccess.since, clients]);
+    if (current === this.lastRecorded) return;
+    // Write an empty list too, because its time shows when the last client was seen.
+    this.lastRecorded = current;
+    await runtime.store.write(LEGACY_CLIENTS_RECORD, { clients, lastUsedAt: clock.now() }, { synced: false });
+  }
+}

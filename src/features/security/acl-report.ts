@@ -1,0 +1,126 @@
+import { UsageError } from "../../base/errors.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+import {
+  getDataNodeAclRules,
+  getSentinelAclRules,
+  ACL_USERS,
+  getAclUserName,
+  type AclUser,
+} from "../../config/acl-users.ts";
+import { requireNode, withNode, withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
+import { assertManagedCluster } from "../../engine/preconditions.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Operation } from "../../engine/operation.ts";
+
+/** Whether a node allows a user to run a command, according to `ACL DRYRUN`, which does not execute it. */
+export interface CommandPermission {
+  /** The command line, as a user would type it. */
+  command: string;
+  allowed: boolean;
+}
+
+export interface AclUserReport {
+  user: AclUser;
+  /** The ACL user name on the servers. */
+  name: string;
+  rules: string[];
+  /** The user's rules on the Sentinels, or null if it needs no access to them. */
+  sentinelRules: string[] | null;
+  /** The results of `ACL DRYRUN`, or null if no data node could be queried. Requires Redis 7.0 or later. */
+  permissions: CommandPermission[] | null;
+}
+
+/**
+ * The commands to check for each user: those needed to read data, destroy data, eavesdrop, or take over the
+ * server.
+ */
+export const PERMISSION_PROBES: readonly (readonly [string, ...string[]])[] = [
+  ["GET", "key"],
+  ["SET", "key", "value"],
+  ["DEL", "key"],
+  ["KEYS", "*"],
+  ["FLUSHALL"],
+  ["CONFIG", "GET", "masterauth"],
+  ["CONFIG", "SET", "dir", "/tmp"],
+  ["MONITOR"],
+  ["DEBUG", "SLEEP", "0"],
+  ["MODULE", "LOAD", "/tmp/x.so"],
+  ["ACL", "SETUSER", "default", "on"],
+  ["PSYNC", "?", "-1"],
+  ["REPLICAOF", "NO", "ONE"],
+  ["SHUTDOWN"],
+  ["PUBLISH", "news", "x"],
+  ["PUBLISH", "__sentinel__:hello", "x"],
+];
+
+/**
+ * Returns the rules and effective permissions of each ACL user.
+ * @throws {UsageError} if the cluster does not use ACL users
+ */
+export async function buildAclUserReports(ctx: Context): Promise<AclUserReport[]> {
+  const { name, security } = ctx.topology;
+  if (security.auth !== "acl")
+    throw new UsageError(`showing the users of ${name}: it has none, security.auth is ${security.auth}`, {
+      next: "set security: on in vedette.yaml",
+    });
+  const permissionsByUser = await probePermissions(ctx);
+  return ACL_USERS.map((user) => ({
+    user,
+    name: getAclUserName(user, security.application),
+    rules: getDataNodeAclRules(user, security.application),
+    sentinelRules: getSentinelAclRules(user),
+    permissions: permissionsByUser?.get(user) ?? null,
+  }));
+}
+
+async function probePermissions(ctx: Context): Promise<Map<AclUser, CommandPermission[]> | null> {
+  const { nodes } = await observeCluster(ctx);
+  const first = nodes.find(({ state }) => state === "up");
+  if (first === undefined) return null;
+  const { application } = ctx.topology.security;
+  try {
+    return await withNode(ctx, requireNode(ctx.topology, first.node), async (redis) => {
+      const byUser = new Map<AclUser, CommandPermission[]>();
+      for (const user of ACL_USERS) {
+        const commands = PERMISSION_PROBES.map(
+          (argv) => ["ACL", "DRYRUN", getAclUserName(user, application), ...argv] as const,
+        );
+        const replies = await redis.callPipelined(commands);
+        const replyError = replies.find((each) => each instanceof RedisError);
+        if (replyError !== undefined) throw replyError;
+        byUser.set(
+          user,
+          PERMISSION_PROBES.map((argv, i) => ({ command: argv.join(" "), allowed: replies[i] === "OK" })),
+        );
+      }
+      return byUser;
+    });
+  } catch (error) {
+    if (error instanceof RedisError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Re-enables Lua scripts for the application user. A node that is down applies the change at its next start.
+ */
+export const allowScriptsOperation: Operation<null, object, { changed: boolean }> = {
+  propose: async () => ({ plan: {}, question: null }),
+  run: async (ctx) => ({ changed: await allowScripts(ctx) }),
+};
+
+/** Re-enables scripts on the running nodes. Returns false if they were already allowed. */
+async function allowScripts(ctx: Context): Promise<boolean> {
+  await assertManagedCluster(ctx, `giving the application of ${ctx.topology.name} its scripts back`);
+  const operation = "acl --allow-scripts";
+  return withLease(ctx, operation, "change", async (lease) => {
+    if ((await ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) === null) return false;
+    await ctx.runtime.store.write(SCRIPTS_DISABLED_RECORD, null);
+    const { nodes } = await observeCluster(ctx);
+    const up = nodes.filter(({ state }) => state === "up").map(({ node }) => node);
+    await runSteps(ctx, operation, lease, [{ do: "set-users", nodes: up }]);
+    return true;
+  });
+}

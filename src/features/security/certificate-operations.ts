@@ -1,0 +1,79 @@
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { CertificateStatus } from "../../runtimes/runtime.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { planCertificateRenewal, listSecretConsumers } from "./plan-secret-rotation.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Operation } from "../../engine/operation.ts";
+import { listUnavailableNodes } from "../../cluster/cluster-view.ts";
+
+/** A certificate stored on this host, and the certificate that its node currently serves. */
+export interface CertificateReport extends CertificateStatus {
+  /**
+   * Expiry of the certificate that the node serves (Unix ms), or null for a client certificate or an
+   * unreachable node.
+   */
+  servedUntil: number | null;
+}
+
+/**
+ * Returns the stored certificates, each with the expiry of the one that its node serves.
+ * @throws {UsageError} if the cluster does not use TLS
+ */
+export async function buildCertificateReports(ctx: Context): Promise<CertificateReport[]> {
+  const certificates = requireTls(ctx, "showing certificates");
+  const { nodes, sentinels } = await observeCluster(ctx);
+  const servedUntilByNode = new Map(
+    [...nodes, ...sentinels].map((each) => [each.node, each.certificateExpiresAt]),
+  );
+  return certificates.map((each) => ({ ...each, servedUntil: servedUntilByNode.get(each.owner) ?? null }));
+}
+
+/**
+ * Checks the preconditions of a certificate renewal and returns its steps. Throws, without changing the
+ * cluster, if one fails.
+ */
+async function prepareRenewalSteps(ctx: Context): Promise<Step[]> {
+  const action = `renewing the certificates of ${ctx.topology.name}`;
+  requireTls(ctx, action);
+  const snapshot = await observeCluster(ctx);
+  const unreachable = listUnavailableNodes(snapshot);
+  // With a node down, the cluster could not be confirmed as settled after each Sentinel restart.
+  if (unreachable.length > 0)
+    throw new VedetteError(
+      `${action}: ${unreachable.join(", ")} ${unreachable.length === 1 ? "does" : "do"} not answer`,
+      {
+        next: "vedette up brings them back, and makes new ones where they have run out; then renew the others",
+      },
+    );
+  const { auxServices } = ctx.runtime;
+  return planCertificateRenewal(ctx.topology, snapshot, {
+    auxServices: listSecretConsumers(await auxServices.inspect(), (kind) =>
+      auxServices.getRenewalAction(kind),
+    ),
+    supervisor: snapshot.supervisor.running,
+  });
+}
+
+/** Renews all certificates of the cluster without downtime. */
+export const renewCertificatesOperation: Operation<null, { steps: Step[] }, { state: "renewed" }> = {
+  propose: async (ctx, _, isShown) => ({
+    plan: { steps: isShown ? await prepareRenewalSteps(ctx) : [] },
+    question: null,
+  }),
+  run: async (ctx) => {
+    await withLease(ctx, "certs renew", "change", async (lease) => {
+      await runSteps(ctx, "certs renew", lease, await prepareRenewalSteps(ctx));
+    });
+    return { state: "renewed" };
+  },
+};
+
+function requireTls({ runtime, topology }: Context, action: string): CertificateStatus[] {
+  const certificates = runtime.readCertificates();
+  if (certificates !== null) return certificates;
+  throw new UsageError(`${action}: cluster ${topology.name} speaks no TLS`, {
+    next: "set security: on in vedette.yaml",
+  });
+}

@@ -1,0 +1,124 @@
+import { listAllNodes, type NodeId } from "../../config/topology.ts";
+import { PROXY_CLIENT_NAME } from "../../config/settings/proxy-settings.ts";
+import type { AclUser } from "../../config/acl-users.ts";
+import { queryNode, type Context } from "../../engine/context.ts";
+import { resolveAclUserName } from "./password-steps.ts";
+import { LEGACY_ACCESS_RECORD } from "../../state/legacy-access-record.ts";
+import { listDesiredAclUsers } from "./access-migration/legacy-access-steps.ts";
+import { parseClientList, parseClientInfo, parseKeyValueReply } from "../../engine/parse-diagnostics.ts";
+
+/**
+ * A connection that was opened before the password change. Its client may still use the old password when it
+ * reconnects.
+ */
+export interface OldConnection {
+  node: NodeId;
+  /** The client's address, as `host:port`. */
+  address: string;
+  /** The name set with `CLIENT SETNAME`; empty if there is none. */
+  name: string;
+  ageSeconds: number;
+}
+
+/**
+ * Returns the connections of `user`, on all nodes and Sentinels, that may have been opened before `since`
+ * (wall-clock ms).
+ */
+export async function findOldConnections(
+  ctx: Context,
+  user: AclUser,
+  since: number,
+): Promise<OldConnection[]> {
+  const name = resolveAclUserName(ctx.topology, user);
+  const elapsedSeconds = (ctx.clock.now() - since) / 1000;
+  const connectionsByNode = await Promise.all(
+    listAllNodes(ctx.topology).map(async (node) =>
+      parseUserConnections(node.id, String(await queryNode(ctx, node, "CLIENT", "LIST")), name),
+    ),
+  );
+  return connectionsByNode.flat().filter((connection) => isPossiblyOlderThan(connection, elapsedSeconds));
+}
+
+/**
+ * Returns true if the connection may be older than `seconds`. Redis computes the age from timestamps in full
+ * seconds, so a borderline connection counts as older.
+ */
+export function isPossiblyOlderThan({ ageSeconds }: OldConnection, seconds: number): boolean {
+  return ageSeconds + 1 > seconds;
+}
+
+/**
+ * Returns the connections of `user` in a `CLIENT LIST` reply. Omits those whose password Vedette updates
+ * itself: replication links (flags S and M), Sentinels (sentinelSetClientName) and the proxy.
+ */
+export function parseUserConnections(node: NodeId, text: string, user: string): OldConnection[] {
+  return parseClientList(text).flatMap(
+    ({ user: clientUser = "", flags = "", name = "", addr = "", age = "" }) => {
+      if (clientUser !== user || /[SM]/.test(flags)) return [];
+      if (/^sentinel-[0-9a-f]+-(cmd|pubsub)$/.test(name) || name === PROXY_CLIENT_NAME) return [];
+      return [{ node, address: addr, name, ageSeconds: Number(age) }];
+    },
+  );
+}
+
+/**
+ * Returns the addresses of the clients that recently failed to authenticate as `user`, according to
+ * `ACL LOG`.
+ * @param getMaxAgeSeconds returns how far to look back, in seconds; called after each node has replied
+ */
+export async function findRejectedClients(
+  ctx: Context,
+  user: AclUser,
+  getMaxAgeSeconds: () => number,
+): Promise<string[]> {
+  const name = resolveAclUserName(ctx.topology, user);
+  const addressesByNode = await Promise.all(
+    listAllNodes(ctx.topology).map(async (node) =>
+      parseAuthFailures(await queryNode(ctx, node, "ACL", "LOG"), name, getMaxAgeSeconds()),
+    ),
+  );
+  return [...new Set(addressesByNode.flat())];
+}
+
+/**
+ * Returns the client addresses in an `ACL LOG` reply that failed to authenticate as `user` within the last
+ * `seconds`.
+ */
+export function parseAuthFailures(reply: unknown, user: string, seconds: number): string[] {
+  if (!Array.isArray(reply)) return [];
+  return reply.map(parseKeyValueReply).flatMap((fields): string[] => {
+    const isAuthFailure = fields.get("reason") === "auth" && fields.get("username") === user;
+    if (!isAuthFailure || Number(fields.get("age-seconds")) > seconds) return [];
+    return [parseClientInfo(fields.get("client-info") ?? "")["addr"] ?? "somebody"];
+  });
+}
+
+/**
+ * Returns the clients that can authenticate only because legacy access is still enabled, each as
+ * `HOST (NAME) at NODE`.
+ */
+export async function listLegacyUserClients(ctx: Context): Promise<string[]> {
+  const legacyAccess = await ctx.runtime.store.read(LEGACY_ACCESS_RECORD);
+  if (legacyAccess === null) return [];
+  const elapsedSeconds = (ctx.clock.now() - legacyAccess.since) / 1000;
+  const connectionsByNode = await Promise.all(
+    listAllNodes(ctx.topology).map(async (node) => {
+      const names = legacyAccess.users[node.kind].flatMap(([name]) => name ?? []);
+      if (names.length === 0) return [];
+      const currentUsers = await listDesiredAclUsers(ctx, node.kind);
+      const clientList = await queryNode(ctx, node, "CLIENT", "LIST").catch(() => "");
+      return names.flatMap((name) => {
+        // If the user is also enabled in the new access settings, only connections from before the migration
+        // are certain to use the legacy password.
+        const isStillEnabled = currentUsers.some((rules) => rules[0] === name && rules.includes("on"));
+        return parseUserConnections(node.id, String(clientList), name).filter(
+          (connection) => !isStillEnabled || isPossiblyOlderThan(connection, elapsedSeconds),
+        );
+      });
+    }),
+  );
+  return connectionsByNode.flat().map(({ node, address, name }) => {
+    const host = address.replace(/:\d+$/, "");
+    return `${host}${name === "" ? "" : ` (${name})`} at ${node}`;
+  });
+}

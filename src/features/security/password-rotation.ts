@@ -1,0 +1,338 @@
+import type { Lease } from "../../state/cluster-store.ts";
+import { pollUntil } from "../../base/clock.ts";
+import { formatList, listUnavailableNodes } from "../../cluster/cluster-view.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import { listAllNodes, type ClusterNode } from "../../config/topology.ts";
+import type { AclUser } from "../../config/acl-users.ts";
+import { withLease, type Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import {
+  listSecretConsumers,
+  planAcceptNewPasswords,
+  planRetireOldPasswords,
+  planRotationCleanup,
+  planUseNewPasswords,
+  type SecretConsumers,
+} from "./plan-secret-rotation.ts";
+import { runSteps } from "../../engine/step-runner.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { Operation } from "../../engine/operation.ts";
+import { ROTATION_RECORD, type RotationRecord } from "../../state/rotation-record.ts";
+import { findRejectedClients, findOldConnections, type OldConnection } from "./old-password-clients.ts";
+
+/** How long to watch for failed authentications after the old password is removed, in ms. */
+const AUTH_FAILURE_WATCH_MS = 3_000;
+
+/** Options for running or resuming a password rotation. */
+export interface RotationOptions {
+  /** Creates a context with freshly read secrets. Needed after the current and next passwords are swapped. */
+  reloadContext: () => Context;
+  /** Removes the old password even if clients may still use it. */
+  force: boolean;
+  /** Runs after the old passwords are removed. If it fails, the rotation stays unfinished. */
+  afterRetire?: (lease: Lease) => Promise<void>;
+}
+
+export type RotationState = "finished" | "waits-for-clients";
+
+/**
+ * The internal users. Only Vedette uses their passwords, so they can be rotated without involving the
+ * application.
+ */
+const INTERNAL_USERS: readonly AclUser[] = ["operator", "replication", "sentinel", "exporter", "backup"];
+
+export interface PasswordRotationRequest {
+  /** The names of the users whose passwords are rotated. Empty selects the internal users. */
+  users: readonly string[];
+  /** The path of a file with the application's new password, or null to generate one. */
+  passwordFile: string | null;
+  reloadContext: RotationOptions["reloadContext"];
+}
+
+export const rotatePasswordOperation: Operation<
+  PasswordRotationRequest,
+  { users: AclUser[]; steps: Step[] },
+  { state: RotationState }
+> = {
+  propose: async (ctx, { users: userNames }, isShown) => {
+    const users = resolveUsersToRotate(ctx, userNames);
+    return { plan: { users, steps: isShown ? await planRotationStart(ctx, users) : [] }, question: null };
+  },
+  run: async (ctx, request, { users }) => ({ state: await rotatePasswords(ctx, users, request) }),
+};
+
+/**
+ * Resumes a password rotation from its recorded phase, after it was interrupted or paused to wait for
+ * clients.
+ */
+export const finishRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
+  propose: async ({ runtime, topology }) => {
+    const record = await runtime.store.read(ROTATION_RECORD);
+    if (record !== null) return { plan: record, question: null };
+    throw new VedetteError(`looking for a rotation of passwords of ${topology.name}: none is under way`, {
+      next: "vedette rotate password begins one",
+    });
+  },
+  run: async (_, options, record) => {
+    // Clients can only have received the new application password once it is in use. If the rotation has not
+    // reached that point, keep both passwords valid; the operator must run the command again.
+    const waitForClients = record.phase !== "retire" && record.users.includes("application");
+    return { state: await continueRotation(record, options, waitForClients) };
+  },
+};
+
+/**
+ * Returns the users whose passwords are to be rotated. With `security.auth: password`, there is only the
+ * shared password.
+ */
+function resolveUsersToRotate({ topology }: Context, userNames: readonly string[]): AclUser[] {
+  const { auth, application } = topology.security;
+  const action = `rotating passwords of ${topology.name}`;
+  if (auth === "off") throw new UsageError(`${action}: it has none`, { next: "set security: on" });
+  if (auth === "password") {
+    if (userNames.length === 0) return ["application"];
+    throw new UsageError(`${action}: with security.auth: password there is one for all; leave --user out`);
+  }
+  if (userNames.length === 0) return [...INTERNAL_USERS];
+  return userNames.map((name) => {
+    if (name === application.name) return "application";
+    const user = INTERNAL_USERS.find((each) => each === name);
+    if (user !== undefined) return user;
+    throw new UsageError(`${action}: there is no user ${name}`, {
+      next: `the users are ${[application.name, ...INTERNAL_USERS].join(", ")}`,
+    });
+  });
+}
+
+/**
+ * Returns the steps that start a password rotation, without changing anything.
+ * @throws if a rotation is already in progress, or a node is unreachable or rejects Vedette's password
+ */
+async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promise<Step[]> {
+  const { topology, runtime } = ctx;
+  const action = `rotating passwords of ${topology.name}`;
+  const record = await runtime.store.read(ROTATION_RECORD);
+  // During an unfinished rotation, some nodes may accept only the new passwords.
+  if (record !== null)
+    throw new VedetteError(`${action}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
+      next: "vedette rotate finish brings it to its end",
+    });
+  await requireAllNodesReachable(ctx, action);
+  return [
+    ...planAcceptNewPasswords(topology, users),
+    ...planUseNewPasswords(topology, users, await listPasswordConsumers(ctx, users)),
+  ];
+}
+
+/** Starts a password rotation and runs it until it finishes or has to wait for the application's clients. */
+async function rotatePasswords(
+  ctx: Context,
+  users: AclUser[],
+  { passwordFile, reloadContext }: PasswordRotationRequest,
+): Promise<RotationState> {
+  if (passwordFile !== null && (users.length > 1 || users[0] !== "application"))
+    throw new UsageError(`rotating passwords of ${ctx.topology.name}: only the application's can be given`, {
+      next: `add --user ${ctx.topology.security.application.name}, or leave --from out`,
+    });
+  const record = await recordRotationStart(ctx, { users }, passwordFile);
+  return continueRotation(record, { reloadContext, force: false }, users.includes("application"));
+}
+
+async function recordRotationStart(
+  ctx: Context,
+  scope: Pick<RotationRecord, "users" | "endsAdoption">,
+  passwordFile: string | null,
+): Promise<RotationRecord> {
+  await planRotationStart(ctx, scope.users);
+  await ctx.runtime.generateNextPasswords(scope.users, passwordFile);
+  const record: RotationRecord = { schema: 1, ...scope, phase: "accept", since: null };
+  await ctx.runtime.store.write(ROTATION_RECORD, record);
+  return record;
+}
+
+/** Records the rotation of the internal passwords that ends an adoption, without changing any node. */
+export async function beginInternalRotation(ctx: Context): Promise<void> {
+  await recordRotationStart(ctx, { users: [...INTERNAL_USERS], endsAdoption: true }, null);
+}
+
+/** Runs or resumes the rotation that `beginInternalRotation` has recorded. Acquires the operation lease. */
+export async function completeInternalRotation(
+  record: RotationRecord,
+  options: Omit<RotationOptions, "force">,
+): Promise<void> {
+  await continueRotation(record, { ...options, force: false }, false);
+}
+
+/**
+ * Runs the remaining phases of a password rotation under a single lease. Otherwise, the supervisor could
+ * restart a node between two phases with the old secrets.
+ */
+async function continueRotation(
+  initialRecord: RotationRecord,
+  options: RotationOptions,
+  waitForClients: boolean,
+): Promise<RotationState> {
+  const ctx = options.reloadContext();
+  const action = `rotating passwords of ${ctx.topology.name}`;
+  return withLease(ctx, OPERATION_NAME, "rotate", async (lease) => {
+    await requireAllNodesReachable(ctx, action);
+    const record = await activateNewPasswords(initialRecord, options.reloadContext, lease).catch(
+      (cause: unknown) => {
+        throw new VedetteError(`${action}: it was cut short, and both are valid`, {
+          cause,
+          next: "vedette rotate finish goes on with it, once vedette status shows every node up",
+        });
+      },
+    );
+    if (waitForClients) return "waits-for-clients";
+    await retireOldPasswords(record, options, lease);
+    return "finished";
+  });
+}
+
+const OPERATION_NAME = "rotate password";
+
+/** Runs the `accept` and `use` phases of a rotation, skipping those that are already complete. */
+async function activateNewPasswords(
+  initialRecord: RotationRecord,
+  reloadContext: RotationOptions["reloadContext"],
+  lease: Lease,
+): Promise<RotationRecord> {
+  let record = initialRecord;
+  const updateRecord = async (ctx: Context, change: Partial<RotationRecord>) => {
+    record = { ...record, ...change };
+    await ctx.runtime.store.write(ROTATION_RECORD, record);
+  };
+  if (record.phase === "accept") {
+    await reloadContext().runtime.generateNextPasswords(record.users, null);
+    const ctx = reloadContext();
+    await runSteps(ctx, OPERATION_NAME, lease, planAcceptNewPasswords(ctx.topology, record.users));
+    await updateRecord(ctx, { phase: "use", since: ctx.clock.now() });
+  }
+  if (record.phase === "use") {
+    await reloadContext().runtime.activateNextPasswords(record.users);
+    const ctx = reloadContext();
+    await runSteps(
+      ctx,
+      OPERATION_NAME,
+      lease,
+      planUseNewPasswords(ctx.topology, record.users, await listPasswordConsumers(ctx, record.users)),
+    );
+    await updateRecord(ctx, { phase: "retire" });
+  }
+  return record;
+}
+
+async function retireOldPasswords(
+  record: RotationRecord,
+  { reloadContext, force, afterRetire }: RotationOptions,
+  lease: Lease,
+): Promise<void> {
+  const ctx = reloadContext();
+  if (!force) await requireNoOldConnections(ctx, record);
+  const startedAt = ctx.clock.monotonic();
+  await runSteps(ctx, OPERATION_NAME, lease, planRetireOldPasswords(ctx.topology, record.users));
+  if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
+  await ctx.runtime.deletePreviousPasswords(record.users);
+  const { running } = await ctx.runtime.getSupervisorStatus();
+  await runSteps(reloadContext(), OPERATION_NAME, lease, planRotationCleanup(ctx.topology, running));
+  await afterRetire?.(lease);
+  await ctx.runtime.store.write(ROTATION_RECORD, null);
+}
+
+/**
+ * Throws unless every node and Sentinel is reachable and accepts Vedette's password. A node that is down
+ * would restart with only the old passwords.
+ */
+async function requireAllNodesReachable(ctx: Context, action: string): Promise<void> {
+  const snapshot = await observeCluster(ctx);
+  const { nodes, sentinels } = snapshot;
+  const rejectingNodes = [...nodes, ...sentinels]
+    .filter(({ authError }) => authError)
+    .map(({ node }) => node);
+  if (rejectingNodes.length > 0)
+    throw new VedetteError(
+      `${action}: ${formatList(rejectingNodes)} reject${rejectingNodes.length === 1 ? "s" : ""} our password`,
+      {
+        next:
+          rejectingNodes.length === 1
+            ? `vedette restart ${rejectingNodes[0]}`
+            : "vedette restart --all-at-once has all nodes take the one there is",
+      },
+    );
+  const unreachable = listUnavailableNodes(snapshot);
+  if (unreachable.length === 0) return;
+  throw new VedetteError(
+    `${action}: ${formatList(unreachable)} ${unreachable.length === 1 ? "does" : "do"} not answer`,
+    {
+      next: "vedette up; every node and Sentinel must learn the new passwords before any of them uses them",
+    },
+  );
+}
+
+/**
+ * Returns the running processes that must reload their secrets after a rotation. All auxiliary services,
+ * including the proxy, authenticate as `exporter`.
+ */
+async function listPasswordConsumers(ctx: Context, users: readonly AclUser[]): Promise<SecretConsumers> {
+  const { auxServices } = ctx.runtime;
+  const [services, supervisor] = await Promise.all([
+    auxServices.inspect(),
+    ctx.runtime.getSupervisorStatus(),
+  ]);
+  const isAffected = ctx.topology.security.auth !== "acl" || users.includes("exporter");
+  const readers = isAffected
+    ? listSecretConsumers(services, (kind) => auxServices.getRenewalAction(kind))
+    : [];
+  return { auxServices: readers, supervisor: supervisor.running };
+}
+
+async function requireNoOldConnections(ctx: Context, { users, since }: RotationRecord): Promise<void> {
+  if (!users.includes("application")) return;
+  const oldConnections = await findOldConnections(ctx, "application", since ?? 0);
+  if (oldConnections.length === 0) return;
+  throw new VedetteError(
+    `taking the old password away: ${oldConnections.length} ${oldConnections.length === 1 ? "connection is" : "connections are"} older than the new one\n${oldConnections.map(formatConnection).join("\n")}`,
+    {
+      next: "give these clients the new password and have them connect anew, then vedette rotate finish; with --force it goes at once, and whoever comes with it is turned away",
+    },
+  );
+}
+
+function formatConnection({ node, address, name, ageSeconds }: OldConnection): string {
+  return `  ${address}${name === "" ? "" : ` (${name})`} at ${node}, for ${ageSeconds} s`;
+}
+
+/**
+ * Watches for failed authentications of the application user. If there are any, restores the old password and
+ * throws. This catches clients that had no open connection during the earlier check.
+ */
+async function restoreOldPasswordIfUsed(
+  ctx: Context,
+  { users }: RotationRecord,
+  startedAt: number,
+  lease: Lease,
+): Promise<void> {
+  if (!users.includes("application")) return;
+  ctx.report(`looking for ${AUTH_FAILURE_WATCH_MS / 1000} s whether somebody misses the old password`);
+  const pollRejectedClients = async () => {
+    const rejected = await findRejectedClients(
+      ctx,
+      "application",
+      () => (ctx.clock.monotonic() - startedAt) / 1000,
+    );
+    return rejected.length > 0 ? rejected : null;
+  };
+  const rejected = await pollUntil(pollRejectedClients, {
+    timeoutMs: AUTH_FAILURE_WATCH_MS,
+    intervalMs: 250,
+    clock: ctx.clock,
+  });
+  if (rejected === null) return;
+  const createAcceptStep = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
+  await runSteps(ctx, OPERATION_NAME, lease, listAllNodes(ctx.topology).map(createAcceptStep));
+  throw new VedetteError(
+    `taking the old password away: ${rejected.join(", ")} still came with it; it is valid again`,
+    { next: "give those clients the new one, then vedette rotate finish" },
+  );
+}

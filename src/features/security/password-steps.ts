@@ -1,0 +1,117 @@
+import { describeError } from "../../base/errors.ts";
+import { formatPasswordHashRule } from "../../runtimes/auth-config.ts";
+import type { ClusterNode, NodeId, Topology } from "../../config/topology.ts";
+import {
+  getDataNodeAclRules,
+  getSentinelAclRules,
+  getAclUserName,
+  type AclUser,
+} from "../../config/acl-users.ts";
+import { persistNodeConfig } from "../../engine/actions/node-settings.ts";
+import { requireNode, withNode, type Context } from "../../engine/context.ts";
+import type { RedisConnection } from "../../redis/connection.ts";
+import { RedisError } from "../../redis/redis-error.ts";
+
+/**
+ * Adds each user's alternate password on a node, so that it accepts both. The alternate is the new password
+ * before the swap, and the old one after it.
+ */
+export async function acceptBothPasswords(
+  ctx: Context,
+  id: NodeId,
+  users: readonly AclUser[],
+): Promise<void> {
+  await applyAlternatePasswordRule(ctx, id, users, (hash) => hash);
+  ctx.report(`${id} lets both passwords in`);
+}
+
+/** Removes each user's old password from a node, if it is still set. Existing connections stay open. */
+export async function retireOldPasswords(ctx: Context, id: NodeId, users: readonly AclUser[]): Promise<void> {
+  const alreadyRemoved = /password you are trying to remove from the user does not exist/;
+  await applyAlternatePasswordRule(ctx, id, users, (hash) => `!${hash.slice(1)}`, alreadyRemoved);
+  ctx.report(`${id} lets the old password in no more`);
+}
+
+async function applyAlternatePasswordRule(
+  ctx: Context,
+  id: NodeId,
+  users: readonly AclUser[],
+  toRule: (hash: string) => string,
+  /** Matches an error that means the rule was already applied. */
+  ignoredError?: RegExp,
+): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  await withNode(ctx, node, async (redis) => {
+    for (const user of users) {
+      const alternate = ctx.secrets.alternatePasswords[user];
+      if (alternate === undefined || !isUserDefinedOnNode(ctx.topology, node, user)) continue;
+      const rule = toRule(formatPasswordHashRule(alternate));
+      await redis
+        .call("ACL", "SETUSER", resolveAclUserName(ctx.topology, user), rule)
+        .catch((error: unknown) => {
+          if (ignoredError?.test(describeError(error)) !== true) throw error;
+        });
+    }
+    await persistNodeConfig(redis, node);
+  });
+}
+
+/**
+ * Returns a user's ACL name on the servers. Without ACL authentication, all users share the implicit
+ * `default` user.
+ */
+export function resolveAclUserName({ security }: Topology, user: AclUser): string {
+  return security.auth === "acl" ? getAclUserName(user, security.application) : "default";
+}
+
+function isUserDefinedOnNode({ security }: Topology, { kind }: ClusterNode, user: AclUser): boolean {
+  if (security.auth !== "acl") return true;
+  return (
+    (kind === "redis" ? getDataNodeAclRules(user, security.application) : getSentinelAclRules(user)) !== null
+  );
+}
+
+/**
+ * Configures a node to authenticate to other nodes with the current passwords. Open connections are
+ * unaffected; the next connection uses them.
+ */
+export async function applyOutgoingPasswords(ctx: Context, id: NodeId): Promise<void> {
+  const node = requireNode(ctx.topology, id);
+  await withNode(ctx, node, async (redis) => {
+    if (node.kind === "redis") await setRedisPasswords(ctx, redis);
+    else await setSentinelPasswords(ctx, redis);
+    await persistNodeConfig(redis, node);
+  });
+  ctx.report(`${id} goes to others with the new password`);
+}
+
+async function setRedisPasswords({ topology, secrets }: Context, redis: RedisConnection): Promise<void> {
+  const { passwords, alternatePasswords } = secrets;
+  await redis.call("CONFIG", "SET", "masterauth", passwords?.replication ?? "");
+  const usesAcl = topology.security.auth === "acl";
+  await redis.call("CONFIG", "SET", "masteruser", usesAcl ? "replication" : "");
+  if (usesAcl || passwords === null) return;
+  // Setting `requirepass` removes all other passwords (`ACLUpdateDefaultUserPassword`). Re-add the old one in
+  // the same transaction, so that no client is rejected in between.
+  const old =
+    alternatePasswords.application === undefined
+      ? []
+      : [formatPasswordHashRule(alternatePasswords.application)];
+  const replies = await redis.callPipelined([
+    ["MULTI"],
+    ["CONFIG", "SET", "requirepass", passwords.application],
+    ["ACL", "SETUSER", "default", ...old],
+    ["EXEC"],
+  ]);
+  const results = replies.at(-1);
+  const failed = Array.isArray(results) ? results.find((each) => each instanceof Error) : results;
+  if (failed !== undefined)
+    throw failed instanceof RedisError ? failed : new Error("setting requirepass", { cause: failed });
+}
+
+async function setSentinelPasswords({ topology, secrets }: Context, redis: RedisConnection): Promise<void> {
+  const { passwords } = secrets;
+  if (passwords === null) return;
+  await redis.call("SENTINEL", "CONFIG", "SET", "sentinel-pass", passwords.sentinel);
+  await redis.call("SENTINEL", "SET", topology.name, "auth-pass", passwords.sentinel);
+}

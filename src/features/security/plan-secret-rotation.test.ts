@@ -1,0 +1,56 @@
+import { expect, it } from "vitest";
+import { createAuxServiceStatus } from "../../../test/support/cluster-builder.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import {
+  planSecretConsumerRestart,
+  listSecretConsumers,
+  planAcceptNewPasswords,
+  planRetireOldPasswords,
+  planUseNewPasswords,
+} from "./plan-secret-rotation.ts";
+import type { Step } from "../../engine/steps.ts";
+
+const { topology } = parseTopology("security: { auth: acl }", "/srv/vedette.yaml", "vedette.yaml");
+const NODES = [...topology.redis.nodes, ...topology.sentinel.nodes].map(({ id }) => id);
+const CONSUMERS = {
+  auxServices: [{ id: "redis-exporter-master", action: "restart" as const }],
+  supervisor: true,
+};
+
+it("delays restarting secret consumers until their connections are clearly younger than the change", () => {
+  const steps = planUseNewPasswords(topology, ["application"], CONSUMERS);
+  const waitIndex = steps.findIndex((step) => step.do === "rest");
+  // Redis reports a connection's age to within one second, and the check for remaining old clients allows for
+  // that.
+  expect(steps[waitIndex]).toEqual({ do: "rest", ms: 2_000 });
+  const lastChangeIndex = steps.findLastIndex(
+    (step) => step.do === "use-passwords" || step.do === "accept-passwords",
+  );
+  const firstRestartIndex = steps.findIndex((step) => step.do === "stop" || step.do === "stop-steward");
+  expect([lastChangeIndex < waitIndex, waitIndex < firstRestartIndex]).toEqual([true, true]);
+});
+
+it("makes every node and Sentinel accept and use the new password, and retire the old one", () => {
+  const listStepNodes = (kind: Step["do"], steps: readonly Step[]) =>
+    steps.flatMap((step) => (step.do === kind && "node" in step ? [step.node] : []));
+  expect(listStepNodes("accept-passwords", planAcceptNewPasswords(topology, ["application"]))).toEqual(NODES);
+  expect(listStepNodes("use-passwords", planUseNewPasswords(topology, ["application"], CONSUMERS))).toEqual(
+    NODES,
+  );
+  expect(listStepNodes("retire-passwords", planRetireOldPasswords(topology, ["application"]))).toEqual(NODES);
+});
+
+it("reloads the proxy instead of restarting it, so that its clients stay connected", () => {
+  const statuses = [
+    createAuxServiceStatus({ node: "redis-proxy", kind: "proxy", pid: 1 }),
+    createAuxServiceStatus({ node: "redis-exporter-master", kind: "exporter", pid: 2 }),
+    createAuxServiceStatus({ node: "redis-exporter-slave-1", kind: "exporter", pid: null }),
+  ];
+  const auxServices = listSecretConsumers(statuses, (kind) => (kind === "proxy" ? "reload" : "restart"));
+  expect(planSecretConsumerRestart({ auxServices, supervisor: false })).toMatchObject([
+    { do: "prepare-companions" },
+    { do: "reload-companion", node: "redis-proxy" },
+    { do: "stop", node: "redis-exporter-master" },
+    { do: "start-companion", node: "redis-exporter-master" },
+  ]);
+});

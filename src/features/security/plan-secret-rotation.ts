@@ -1,0 +1,159 @@
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import type { AclUser } from "../../config/acl-users.ts";
+import type { Step } from "../../engine/steps.ts";
+import type { AuxServiceStatus, Snapshot } from "../../cluster/snapshot.ts";
+import type { AuxServiceChange, AuxServiceHost } from "../../runtimes/aux-service-host.ts";
+import { SETTLE_TIMEOUT_MS } from "../lifecycle/plan-up.ts";
+import { planAuxServiceUpdate, NODE_STOP_TIMEOUT_MS, createStopStep } from "../lifecycle/plan-down.ts";
+
+/**
+ * Lists all data nodes before any Sentinel, so that a server accepts a new password before its clients start
+ * to use it.
+ */
+const listNodeIds = (topology: Topology): NodeId[] => listAllNodes(topology).map(({ id }) => id);
+
+/**
+ * Plans the first phase of a password rotation, after which every server accepts both the old and the new
+ * passwords.
+ */
+export function planAcceptNewPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
+  return listNodeIds(topology).flatMap((node): Step[] => [
+    { do: "accept-passwords", node, users: [...users] },
+    ...planMarkConfigApplied(topology, node),
+  ]);
+}
+
+/**
+ * Plans the second phase of a password rotation, which switches all of Vedette's components to the new
+ * passwords: replicas, Sentinels, the start script, exporters and the supervisor.
+ */
+export function planUseNewPasswords(
+  topology: Topology,
+  users: readonly AclUser[],
+  consumers: SecretConsumers,
+): Step[] {
+  return [
+    ...listNodeIds(topology).flatMap((node): Step[] => [
+      { do: "use-passwords", node },
+      // Repeat this step for a node that restarted with an older configuration, and for `requirepass`, which
+      // holds only one password.
+      { do: "accept-passwords", node, users: [...users] },
+      ...planMarkConfigApplied(topology, node),
+    ]),
+    // Update the credentials that the start script uses.
+    ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, initialMaster: null })),
+    // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
+    // from whole seconds (catClientInfoString), so it can be off by one second either way.
+    { do: "rest", ms: 2_000 },
+    ...planSecretConsumerRestart(consumers),
+  ];
+}
+
+/** Plans the phase of a password rotation that disables the old passwords on every node and Sentinel. */
+export function planRetireOldPasswords(topology: Topology, users: readonly AclUser[]): Step[] {
+  return listNodeIds(topology).map((node): Step => ({ do: "retire-passwords", node, users: [...users] }));
+}
+
+/**
+ * Plans recording that a node runs with its current configuration.
+ *
+ * With `auth: password`, Sentinels are skipped. A Sentinel has no `CONFIG` command and keeps its original
+ * `requirepass`, which its next start would accept again. A restart at the end of the rotation updates its
+ * configuration.
+ */
+function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
+  const needsRestart = security.auth === "password" && sentinel.nodes.some(({ id }) => id === node);
+  return needsRestart ? [] : [{ do: "settle-configuration", node }];
+}
+
+/**
+ * Plans the final phase of a password rotation: removes the old passwords from the files, and restarts the
+ * supervisor, which would otherwise write them back into a node's configuration.
+ *
+ * Users are set once more first, because the application's password file may have been changed in the
+ * meantime.
+ */
+export function planRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
+  const { redis, sentinel, security } = topology;
+  const createSettleStep = (id: NodeId): Step => ({ do: "settle-configuration", node: id });
+  const nodeSteps =
+    security.auth === "acl"
+      ? listNodeIds(topology).flatMap((id): Step[] => [
+          { do: "set-users", nodes: [id] },
+          createSettleStep(id),
+        ])
+      : [
+          ...redis.nodes.map(({ id }) => createSettleStep(id)),
+          ...sentinel.nodes.flatMap(({ id }) => planSentinelRestart(id, topology)),
+        ];
+  return [...nodeSteps, ...planSecretConsumerRestart({ auxServices: [], supervisor: hasSupervisor })];
+}
+
+/** The running processes that read secrets only at startup. */
+export interface SecretConsumers {
+  /** Exporters, the proxy and the console. */
+  auxServices: readonly AuxServiceChange[];
+  supervisor: boolean;
+}
+
+/**
+ * Plans a certificate renewal without downtime. Data nodes reload their certificates online. Sentinels have
+ * no `CONFIG` command and restart one at a time, so that a majority stays available. Auxiliary services and
+ * the supervisor come last.
+ */
+export function planCertificateRenewal(
+  topology: Topology,
+  snapshot: Snapshot,
+  consumers: SecretConsumers,
+): Step[] {
+  const running = new Set(snapshot.nodes.filter(({ state }) => state === "up").map(({ node }) => node));
+  const sentinels = snapshot.sentinels.filter(({ up }) => up).map(({ node }) => node);
+  return [
+    { do: "renew-certificates" },
+    ...[...running].map((node): Step => ({ do: "read-certificate", node })),
+    ...sentinels.flatMap((node) => planSentinelRestart(node, topology)),
+    ...planSecretConsumerRestart(consumers),
+  ];
+}
+
+/**
+ * Lists the running auxiliary services that read their node credentials at startup, and how each picks up new
+ * ones. Prometheus and Alertmanager are excluded, because they read theirs for each connection.
+ */
+export function listSecretConsumers(
+  auxServices: readonly AuxServiceStatus[],
+  renewal: AuxServiceHost["getRenewalAction"],
+): AuxServiceChange[] {
+  return auxServices
+    .filter(({ kind, pid }) => pid !== null && ["exporter", "proxy", "console"].includes(kind))
+    .map(({ node, kind }) => ({ id: node, action: renewal(kind) }));
+}
+
+/**
+ * Plans reloading or restarting the auxiliary services and the supervisor, so that they use the current
+ * secrets.
+ */
+export function planSecretConsumerRestart({ auxServices, supervisor }: SecretConsumers): Step[] {
+  return [
+    ...(auxServices.length > 0 ? [{ do: "prepare-companions" } as const] : []),
+    ...auxServices.flatMap(planAuxServiceUpdate),
+    ...(supervisor
+      ? ([{ do: "stop-steward", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-steward" }] as const)
+      : []),
+  ];
+}
+
+/**
+ * Plans the restart of a Sentinel. Its desired state stays "up", so the supervisor starts it if this process
+ * is killed midway.
+ */
+function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
+  const hasPeers = sentinel.nodes.length > 1;
+  return [
+    createStopStep(node),
+    { do: "prepare", node, initialMaster: null },
+    { do: "start", node, force: false },
+    { do: "await", condition: hasPeers ? "settled" : "sentinels-answer", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+    { do: "set-periods" },
+  ];
+}

@@ -1,0 +1,142 @@
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { Release } from "../../../cluster/version-compatibility.ts";
+import type { Snapshot } from "../../../cluster/snapshot.ts";
+import { describeError, createRefusalError, VedetteError } from "../../../base/errors.ts";
+import { queryInfo, type RedisConnection } from "../../../redis/connection.ts";
+import { getServerInfo } from "../../../redis/info.ts";
+import { getMaxMemory, getDirectiveValue, type NodeId, type RedisNode } from "../../../config/topology.ts";
+import { PROXY_CLIENT_NAME } from "../../../config/settings/proxy-settings.ts";
+import { readErrorBaseline } from "../../../engine/actions/replication-errors.ts";
+import { withScratchServer } from "../../backup/verification/scratch-server.ts";
+import { SLOW_QUERY_TIMEOUT_MS, withNode, type Context } from "../../../engine/context.ts";
+import { parseClientList, parseKeyValueReply } from "../../../engine/parse-diagnostics.ts";
+import { getDatabaseCount, selectLoadSettings } from "../../backup/restore/load-settings.ts";
+import { buildPreflightReport, type PreflightReport, type ServerProfile } from "./preflight-report.ts";
+import { COMPARED_SETTINGS } from "./preflight-settings.ts";
+import { parseEnabledAclUsers, type ConnectedClient } from "./preflight-users.ts";
+
+const TARGET_START_TIMEOUT_MS = 30_000;
+
+/**
+ * Compares the external master behind `redis` with the running nodes before an adoption. Changes nothing.
+ * @throws {VedetteError} if either side cannot be inspected
+ */
+export async function preflightAdoption(
+  ctx: Context,
+  snapshot: Snapshot,
+  redis: RedisConnection,
+  accepted: readonly string[],
+): Promise<PreflightReport> {
+  const { source, clients } = await inspectSource(redis).catch((cause: unknown) => {
+    throw new VedetteError(
+      `inspecting ${redis.host}:${redis.port}: ${describeError(cause)}; nothing was touched`,
+      {
+        cause,
+        next: "give --user the name of a user who can run CONFIG, ACL, CLIENT and MODULE LIST",
+      },
+    );
+  });
+  const running = snapshot.nodes.filter(({ state }) => state === "up");
+  const [first, ...others] = await Promise.all(
+    running.map(({ node }) => withNode(ctx, node, inspectServer, SLOW_QUERY_TIMEOUT_MS)),
+  );
+  if (first === undefined)
+    throw createRefusalError(`inspecting ${ctx.topology.name}: no node is running`, "vedette up");
+  const baseline = await readErrorBaseline(redis);
+  const lacksErrorCounters = baseline === null || baseline.markerCalls === 0;
+  const targets = [first, ...others] as const;
+  return buildPreflightReport({ kind: "adopt", source, clients, targets, accepted, lacksErrorCounters });
+}
+
+/**
+ * Compares the master with the server that its next start would run, which is release `to`. Changes nothing.
+ */
+export async function preflightUpgrade(
+  ctx: Context,
+  master: NodeId,
+  to: Release,
+  accepted: readonly string[],
+): Promise<PreflightReport> {
+  const { source, clients } = await withNode(ctx, master, inspectSource, SLOW_QUERY_TIMEOUT_MS);
+  const { nodes } = ctx.topology.redis;
+  // On failure, report the settings as unknown: this check must not block a rollback.
+  const next = await inspectNextStart(ctx, nodes.find(({ id }) => id === master) ?? nodes[0]).catch(
+    (error: unknown) => {
+      ctx.report(describeError(error));
+      return { ...to, settings: null, modules: null };
+    },
+  );
+  // A restart keeps the users.
+  const targets = [{ ...next, users: source.users }] as const;
+  return buildPreflightReport({ kind: "upgrade", source, clients, targets, accepted });
+}
+
+/** Starts the installed server without data or a port, to read the node's settings with that release's defaults. */
+async function inspectNextStart(ctx: Context, node: RedisNode): Promise<ServerProfile> {
+  const dir = await mkdtemp(join(tmpdir(), "vedette-preflight-"));
+  const options = {
+    rdb: join(dir, "empty.rdb"),
+    databases: getDatabaseCount(node),
+    settings: [
+      ...selectLoadSettings(node.directives),
+      ...node.directives.filter(({ name }) => COMPARED_SETTINGS.includes(name)),
+    ],
+    action: "reading the settings of the new server",
+    signal: AbortSignal.timeout(TARGET_START_TIMEOUT_MS),
+  };
+  try {
+    const facts = await withScratchServer(ctx, options, inspectServer);
+    // The temporary server overrides the following settings, so they come from the topology.
+    const settings = new Map(facts.settings);
+    settings.set("maxmemory", String(getMaxMemory(node)));
+    settings.set("appendonly", getDirectiveValue(node, "appendonly")?.toLowerCase() ?? "no");
+    settings.set(
+      "replica-serve-stale-data",
+      getDirectiveValue(node, "replica-serve-stale-data")?.toLowerCase() ?? "yes",
+    );
+    const save = node.directives.filter(({ name }) => name === "save").flatMap(({ args }) => args);
+    if (save.length === 0) settings.delete("save");
+    else settings.set("save", save.join(" "));
+    return { ...facts, settings };
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
+
+async function inspectSource(
+  redis: RedisConnection,
+): Promise<{ source: ServerProfile; clients: ConnectedClient[] }> {
+  return { source: await inspectServer(redis), clients: await listClients(redis) };
+}
+
+async function inspectServer(redis: RedisConnection): Promise<ServerProfile> {
+  const { product, version } = getServerInfo(await queryInfo(redis, "server"));
+  const settings = parseKeyValueReply(await redis.call("CONFIG", "GET", "*"));
+  // Hardened servers often disable MODULE; INFO lists the same modules.
+  const modules = String(await redis.call("INFO", "modules")).matchAll(/^module:name=([^,\r\n]+)/gm);
+  const users = (await redis.call("ACL", "LIST")) as unknown[];
+  return {
+    product,
+    version,
+    settings: new Map([...settings].filter(([name]) => COMPARED_SETTINGS.includes(name))),
+    modules: [...modules].map(([, name = ""]) => name),
+    users: parseEnabledAclUsers(users.map(String)),
+  };
+}
+
+/**
+ * Lists the application clients. Excludes this connection, replication links (flags S and M), Sentinels and
+ * the proxy's health checks.
+ */
+async function listClients(redis: RedisConnection): Promise<ConnectedClient[]> {
+  const ownId = String(await redis.call("CLIENT", "ID"));
+  return parseClientList(await redis.call("CLIENT", "LIST")).flatMap(
+    ({ id, flags = "", name = "", addr = "", user = "default" }) => {
+      const isInternal = /[SM]/.test(flags) || /^sentinel-[0-9a-f]+-(?:cmd|pubsub)$/.test(name);
+      if (id === ownId || isInternal || name === PROXY_CLIENT_NAME) return [];
+      return [{ user, host: addr.replace(/:\d+$/, ""), name }];
+    },
+  );
+}

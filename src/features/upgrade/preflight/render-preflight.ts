@@ -1,0 +1,54 @@
+import { formatRdbVersion, PreflightRefusal, type PreflightReport } from "./preflight-report.ts";
+import type { SettingDifference } from "./preflight-settings.ts";
+import { formatUserClients, type UserMigrationReport } from "./preflight-users.ts";
+import type { Invocation } from "../../../terminal/command.ts";
+import { printJson } from "../../../terminal/io.ts";
+import type { CliOptions } from "../../../terminal/options.ts";
+
+/** Returns the risk names listed in `--accept`. */
+export function parseAcceptedRisks({ accept }: CliOptions): string[] {
+  return accept?.split(",").map((name) => name.trim()) ?? [];
+}
+
+/** Formats the preflight report of `adopt` or `upgrade` as text. */
+export function formatPreflight(report: PreflightReport): string {
+  const { source, target, rdbCompatible, settings, users, rollback } = report;
+  const compatibility = rdbCompatible === null ? "unknown" : rdbCompatible ? "compatible" : "incompatible";
+  const rows: [string, string[]][] = [
+    ["source", [formatRdbVersion(source)]],
+    ["target", [formatRdbVersion(target)]],
+    ["RDB", [compatibility]],
+    ["settings", settings?.length === 0 ? ["no differences"] : (settings?.map(formatSetting) ?? ["unknown"])],
+    ["users", users?.map(formatUser) ?? ["unknown"]],
+    ["rollback", [`${rollback.possible}: ${rollback.reason}`]],
+  ];
+  const lines = rows.flatMap(([label, values]) =>
+    values.map((value, i) => `  ${(i === 0 ? label : "").padEnd(8)}  ${value}`),
+  );
+  return ["Preflight report", ...lines].join("\n");
+}
+
+function formatSetting({ name, source, target, risk }: SettingDifference): string {
+  return `${name}: "${source}" → "${target}"${risk === null ? "" : ` (RISK: ${risk})`}`;
+}
+
+function formatUser(user: UserMigrationReport): string {
+  return `${user.name}: ${user.canAuthenticate ? "kept" : "REJECTED by the target"}; clients: ${formatUserClients(user)}`;
+}
+
+/** Waits for a migration command. If the preflight check refuses it, prints the report and rethrows. */
+export async function reportPreflightRefusal(
+  { io, options }: Pick<Invocation, "io" | "options">,
+  cluster: string,
+  command: Promise<number>,
+): Promise<number> {
+  try {
+    return await command;
+  } catch (error) {
+    if (!(error instanceof PreflightRefusal)) throw error;
+    if (options.json === true) printJson(io, { schema: 1, cluster, preflight: error.report });
+    else if (options.dryRun === true) io.out(formatPreflight(error.report));
+    else io.log(formatPreflight(error.report));
+    throw error;
+  }
+}

@@ -1,0 +1,118 @@
+import { statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { formatBuildName } from "../../cluster/server-build.ts";
+import { UsageError, VedetteError } from "../../base/errors.ts";
+import type { Context } from "../../engine/context.ts";
+import {
+  resolveUpgradeImage,
+  VERSION_TAG_PATTERN,
+  prepareServerChange,
+} from "../lifecycle/server-version.ts";
+import { upgradeOperation, type UpgradeResult, type UpgradePlan } from "./upgrade.ts";
+import { PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
+import { findOnPath } from "../../runtimes/host/binaries.ts";
+import { assertTrustedBinaries } from "../../runtimes/host/trusted-binaries.ts";
+import { runOperationInCli } from "../../terminal/run-operation.ts";
+import type { Invocation } from "../../terminal/command.ts";
+import { createCliContext, openContextForStart } from "../../terminal/open-context.ts";
+import type { CliOptions } from "../../terminal/options.ts";
+import { createInterruptSignal } from "../../terminal/io.ts";
+import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./preflight/render-preflight.ts";
+
+/**
+ * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--to` or
+ * `--back`, also updates the configuration file.
+ */
+export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  const ctx = await openContextForStart(io, options);
+  const interruptMessage = "waits for the node under way, and restarts no other";
+  const presenter = {
+    plan: renderUpgradePlan,
+    result: renderUpgradeResult,
+    createSignal: () => createInterruptSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
+  };
+  const request = { isRollback: options.back === true, accept: parseAcceptedRisks(options) };
+  if (options.to === undefined && !request.isRollback)
+    return reportPreflightRefusal(
+      invocation,
+      ctx.topology.name,
+      runOperationInCli(invocation, ctx, upgradeOperation, request, presenter),
+    );
+  assertSingleUpgradeTarget(options);
+  const { topology, write } = prepareServerChange(ctx.topology, await resolveUpgradeTarget(ctx, options));
+  const operation: typeof upgradeOperation = {
+    ...upgradeOperation,
+    run: (...runArgs) => {
+      // Change the configuration file only after the checks have passed and the user has confirmed.
+      write();
+      return upgradeOperation.run(...runArgs);
+    },
+  };
+  const command = runOperationInCli(
+    invocation,
+    createCliContext(io, options, topology),
+    operation,
+    request,
+    presenter,
+  );
+  return reportPreflightRefusal(invocation, topology.name, command);
+}
+
+/** Throws a `UsageError` if both `--to` and `--back` are given. */
+export function assertSingleUpgradeTarget({ to, back }: CliOptions): void {
+  if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
+}
+
+/**
+ * Returns the binary directory or Docker image to write to the configuration file, or null to use the
+ * binaries on PATH.
+ */
+async function resolveUpgradeTarget(ctx: Context, { to }: CliOptions): Promise<string | null> {
+  const { topology, runtime } = ctx;
+  if (to !== undefined)
+    return topology.runtime === "docker"
+      ? resolveUpgradeImage(topology, to)
+      : nullIfOnPath(resolveBinaryDirectory(to));
+  const previous = await runtime.store.read(PREVIOUS_BINARY_RECORD);
+  if (previous === null)
+    throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
+      next: "install the old package, or put the old image back, then vedette upgrade",
+    });
+  return nullIfOnPath(previous.by);
+}
+
+function nullIfOnPath(directory: string): string | null {
+  const installed = findOnPath("redis-server", process.env);
+  return installed !== null && dirname(installed) === directory ? null : directory;
+}
+
+function resolveBinaryDirectory(to: string): string {
+  const path = resolve(to);
+  const stat = statSync(path, { throwIfNoEntry: false });
+  const directory = stat?.isDirectory() === false ? dirname(path) : path;
+  if (findOnPath("redis-server", { PATH: directory }) !== null) {
+    // A directory that is also on PATH is not written to `programs`, so that key's check would miss it.
+    assertTrustedBinaries(directory);
+    return directory;
+  }
+  throw new UsageError(`upgrading to ${to}: there is no redis-server`, {
+    next: `${VERSION_TAG_PATTERN.test(to) ? "install that version, then vedette upgrade; or " : ""}name the directory that has it, such as /opt/redis-8/bin; what is installed needs no --to`,
+  });
+}
+
+function renderUpgradePlan({ from, to, failing, switchoverFrom, preflight }: UpgradePlan): string {
+  const lines = [
+    ...(preflight === null ? [] : [formatPreflight(preflight)]),
+    ...failing.map((node) => `${node}  does not run → ${to.version}`),
+    ...from.map((build) => `${build.node}  ${formatBuildName(build, to)} → ${formatBuildName(to, build)}`),
+  ];
+  if (switchoverFrom !== null)
+    lines.push(`before the turn of ${switchoverFrom} another node takes over as master`);
+  return lines.join("\n");
+}
+
+function renderUpgradeResult({ restarted, to, master, seconds }: UpgradeResult): string {
+  if (restarted.length === 0) return `all nodes run what is installed: ${to.product} ${to.version}`;
+  return `${restarted.length} nodes run ${to.product} ${to.version} now, after ${seconds.toFixed(1)} s; ${master ?? "nobody"} is master`;
+}

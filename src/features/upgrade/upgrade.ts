@@ -1,0 +1,235 @@
+import { findNodesOnOtherBuild, type ServerBuild, type InstalledServer } from "../../cluster/server-build.ts";
+import { compareFeatureVersions, isOlderRelease } from "../../cluster/version-compatibility.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { VedetteError, createRefusalError } from "../../base/errors.ts";
+import { EXTERNAL_MASTER_RECORD, PREVIOUS_BINARY_RECORD } from "../../state/state-records.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { Context } from "../../engine/context.ts";
+import { observeCluster } from "../../engine/observe-cluster.ts";
+import { collectBackupDiagnostics } from "../backup/backup-diagnostics.ts";
+import { detectInstalledServer } from "../../engine/installed-server.ts";
+import { performRollingRestart, waitUntilRedundant } from "../lifecycle/rolling-restart.ts";
+import { restartNode } from "../lifecycle/node-operations.ts";
+import {
+  assertPreflightPassed,
+  listPreflightWarnings,
+  type PreflightReport,
+} from "./preflight/preflight-report.ts";
+import { preflightUpgrade } from "./preflight/preflight.ts";
+import { findNodesWithUnreadableData } from "../lifecycle/data-compatibility.ts";
+import { reinitReplica } from "../lifecycle/reinit.ts";
+import {
+  assertReadyForRollingRestart,
+  prepareRollingRestart,
+  type RestartResult,
+} from "../lifecycle/restart.ts";
+import type { RestartPlan } from "../lifecycle/plan-restart.ts";
+import { assertClusterCanRestart } from "../lifecycle/up.ts";
+import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { findReachableMaster } from "../../cluster/cluster-view.ts";
+
+export interface UpgradePlan extends Pick<RestartPlan, "order" | "switchoverFrom" | "costs"> {
+  /** The target server: the installed binary or the one in the image. */
+  to: InstalledServer;
+  /** The nodes that run a different build. */
+  from: (ServerBuild & { node: NodeId })[];
+  /**
+   * Nodes that should be running but keep exiting, for example after a failed upgrade. They are started with
+   * the target server first.
+   */
+  failing: NodeId[];
+  /**
+   * Replicas whose data was written by a newer server and cannot be read by the target. They are rebuilt from
+   * the master.
+   */
+  rebuilt: NodeId[];
+  /** The preflight report, or null if there is nothing to do. */
+  preflight: PreflightReport | null;
+}
+
+interface UpgradeRequest {
+  /**
+   * True for a rollback. The recorded rollback target is then left unchanged, so that repeating an
+   * interrupted rollback does not upgrade again.
+   */
+  isRollback: boolean;
+  /** The names given to `--accept`. */
+  accept?: readonly string[];
+}
+
+export type UpgradeResult = RestartResult & Pick<UpgradePlan, "to" | "preflight">;
+
+/**
+ * Restarts every node on the currently installed server without interrupting clients.
+ *
+ * Progress is not recorded: after an interruption, the next run finds the nodes that still run another
+ * version. A replica may be unable to read what a newer master sends. So the master is upgraded last, and in
+ * a downgrade it switches over as soon as a downgraded replica can take over.
+ */
+export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeResult> = {
+  propose: proposeUpgrade,
+  run: async (ctx, { isRollback }, plan, signal) => {
+    const { from, to, failing, rebuilt, switchoverFrom } = plan;
+    const startedAt = ctx.clock.monotonic();
+    const restartFirst = [...failing, ...rebuilt];
+    const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
+    const master = from.find(({ node }) => node === switchoverFrom);
+    if (!isRollback) await recordRollbackTarget(ctx, master ?? from[0]);
+    // Restart the supervisor, which would otherwise keep starting nodes with the old binaries.
+    if ((await ctx.runtime.getSupervisorStatus()).running) await ctx.runtime.startSupervisor();
+    for (const node of failing) await restartNode(ctx, node, false);
+    for (const node of rebuilt) {
+      await waitUntilRedundant(ctx, describeActivity(ctx.topology), signal);
+      await reinitReplica(ctx, { node, keepOldData: true });
+    }
+    const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
+    const advice = "vedette status; then type it again to go on, or vedette upgrade --back";
+    const restartRemaining = () =>
+      performRollingRestart(ctx, describeActivity(ctx.topology), pending, signal, {
+        switchoverTiming,
+        advice,
+      });
+    const isDone = pending.length + restartFirst.length === 0;
+    const restarted = isDone ? [] : [...restartFirst, ...(await restartRemaining())];
+    const snapshot = await observeCluster(ctx);
+    const seconds = Math.round((ctx.clock.monotonic() - startedAt) / 100) / 10;
+    return { restarted, master: snapshot.master?.node ?? null, seconds, to, preflight: plan.preflight };
+  },
+};
+
+/**
+ * Records the server that a rollback returns to.
+ * @param reference the node whose current server is recorded. Pass the master if it is to be upgraded,
+ *   because other nodes may run the version of a failed upgrade.
+ */
+async function recordRollbackTarget(
+  { runtime }: Context,
+  reference: UpgradePlan["from"][number] | undefined,
+): Promise<void> {
+  const by = reference === undefined ? null : await runtime.getBinarySource(reference.node);
+  if (reference !== undefined && by !== null)
+    await runtime.store.write(PREVIOUS_BINARY_RECORD, { by, version: reference.version });
+}
+
+function describeActivity({ name }: Pick<Topology, "name">): string {
+  return `upgrading ${name}`;
+}
+
+async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Promise<Proposal<UpgradePlan>> {
+  const { topology } = ctx;
+  const to = await detectInstalledServer(ctx);
+  const snapshot = await observeCluster(ctx);
+  const statuses = [...snapshot.nodes, ...snapshot.sentinels];
+  if (statuses.every(({ pid }) => pid === null))
+    throw new VedetteError(`${describeActivity(topology)}: nothing runs`, {
+      next: `vedette up starts it with ${to.product} ${to.version}`,
+    });
+  const emptyProposal = {
+    plan: {
+      to,
+      from: [],
+      failing: [],
+      rebuilt: [],
+      order: [],
+      switchoverFrom: null,
+      costs: [],
+      preflight: null,
+    },
+    question: null,
+  };
+  const isKnown = statuses.every(({ version }) => version !== null);
+  if (isKnown && findNodesOnOtherBuild(topology, snapshot, to).length === 0) return emptyProposal;
+  const externalMaster = await ctx.runtime.store.read(EXTERNAL_MASTER_RECORD);
+  if (externalMaster !== null)
+    throw createRefusalError(
+      `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not read what ${to.version} writes`,
+      "vedette adopt --finish once it is needed no more, or vedette adopt --back",
+    );
+  // Without a serving master, `assertReadyForRollingRestart` either reports the reason or finds a master that
+  // did not reply at first.
+  const master =
+    findReachableMaster(snapshot) ??
+    findReachableMaster(await assertReadyForRollingRestart(ctx, describeActivity(topology)));
+  if (master === undefined)
+    throw createRefusalError(`${describeActivity(topology)}: no node is master`, "vedette status");
+  const preflight = await preflightUpgrade(ctx, master.node, to, accept);
+  assertPreflightPassed(describeActivity(topology), preflight);
+  const failing = findFailingNodes(snapshot);
+  const rebuilt = await findNodesWithUnreadableData(ctx, findReplicasAheadOfMaster(snapshot, to));
+  const restartFirst = [...failing, ...rebuilt];
+  if (restartFirst.length > 0) await assertClusterCanRestart(ctx, rebuilt);
+  // Observe again, because a node that did not reply at first may also run another version. If nodes must be
+  // restarted or rebuilt first, each later restart waits for a healthy cluster itself.
+  const current =
+    restartFirst.length > 0 ? snapshot : await assertReadyForRollingRestart(ctx, describeActivity(topology));
+  const from = findNodesOnOtherBuild(topology, current, to).filter(({ node }) => !failing.includes(node));
+  if (from.length + restartFirst.length === 0) return emptyProposal;
+  const pending = from.map(({ node }) => node).filter((node) => !restartFirst.includes(node));
+  const { order, switchoverFrom, costs: restartCosts } = await prepareRollingRestart(ctx, current, pending);
+  const rebuildCosts = rebuilt.map(
+    (node) => `${to.version} cannot read the data of ${node}, which copies the master's anew`,
+  );
+  const costs = [...restartCosts, ...rebuildCosts, ...(await listWarnings(ctx, preflight))];
+  const question = createImpactPrompt(costs, `Have them run ${to.version}, one after the other?`);
+  return {
+    plan: {
+      to,
+      from,
+      failing,
+      rebuilt,
+      order: [...restartFirst, ...order],
+      switchoverFrom,
+      costs,
+      preflight,
+    },
+    question,
+  };
+}
+
+/**
+ * Returns the replicas that an interrupted upgrade left on another version. Empty unless the master is
+ * serving and runs the feature version of `to`.
+ *
+ * Only connected replicas are included: a node that is down may have been master and may hold the only copy
+ * of some writes.
+ */
+function findReplicasAheadOfMaster(snapshot: Snapshot, to: ServerBuild): NodeId[] {
+  const serving = findReachableMaster(snapshot);
+  if (serving === undefined || compareFeatureVersions(serving, to) !== 0) return [];
+  return snapshot.nodes
+    .filter((status) => status.link === "up" && compareFeatureVersions(status, to) !== 0)
+    .map(({ node }) => node);
+}
+
+/**
+ * Returns the nodes that should be running but keep exiting while the master serves. Empty if the cluster has
+ * any other problem, which the rolling restart's precondition check then reports.
+ */
+function findFailingNodes(snapshot: Snapshot): NodeId[] {
+  const unreachable = [...snapshot.nodes, ...snapshot.sentinels].filter(({ version }) => version === null);
+  const hasServingMaster = findReachableMaster(snapshot) !== undefined;
+  const areAllFailing = unreachable.every(
+    ({ pid, shouldRun, crashLoop }) => shouldRun && (pid === null || crashLoop != null),
+  );
+  return hasServingMaster && areAllFailing && snapshot.pause === null
+    ? unreachable.map(({ node }) => node)
+    : [];
+}
+
+/**
+ * Returns the preflight warnings. If a rollback may be impossible, a backup is the only fallback, so a
+ * warning names the newest verified one.
+ */
+async function listWarnings(ctx: Context, preflight: PreflightReport): Promise<string[]> {
+  const warnings = listPreflightWarnings(preflight);
+  if (preflight.settings === null)
+    warnings.push("the settings and modules of the new server could not be compared");
+  if (preflight.rollback.possible === "yes") return warnings;
+  const backups = await collectBackupDiagnostics(ctx);
+  const last = "error" in backups ? null : backups.newestVerified;
+  const backup =
+    last === null
+      ? "there is no verified backup (vedette backup makes one)"
+      : `the last verified backup is of ${new Date(last.time).toISOString().slice(0, 16)}Z`;
+  return [...warnings, `a backup is the only certain rollback, and ${backup}`];
+}

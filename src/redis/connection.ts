@@ -1,0 +1,333 @@
+import { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import { Redis } from "ioredis";
+import { limitReplySize } from "./reply-size-limit.ts";
+import {
+  classifyRedisError,
+  describeRedisFailure,
+  extractUnsolicitedError,
+  RedisError,
+} from "./redis-error.ts";
+import { assertTrustedListener } from "./socket-owner.ts";
+import { SocketConnector, type ConnectionTarget } from "./socket-connector.ts";
+import { parseInfo, type ParsedInfo } from "./info.ts";
+
+export type RedisArgument = string | number | Buffer;
+
+export interface ConnectOptions extends ConnectionTarget {
+  /** The password to send with `AUTH`, to both Sentinels and data nodes. */
+  password?: string | null;
+  /** The ACL user name. Requires `password`. */
+  username?: string | null;
+  /**
+   * The UIDs of the local users whose servers may receive passwords. If another user's process listens on the
+   * port, no password is sent and the attempt fails with the kind `stranger`. If omitted, the listener is not
+   * checked.
+   */
+  trustedUids?: readonly number[];
+  /** Checks the listener's owner even without `password`, for callers that send a password later. */
+  alwaysCheckOwner?: boolean;
+  /** If true, the connection does not keep the process alive. Intended for subscriptions. */
+  background?: boolean;
+  /**
+   * Aborts a pending connection attempt, which would otherwise keep the process alive even with `background`.
+   */
+  signal?: AbortSignal;
+  /** The timeout for connecting and the default timeout for each command, in ms. */
+  timeoutMs: number;
+}
+
+/**
+ * A single Redis connection that never reconnects automatically.
+ *
+ * It has no retries, no offline queue and no ready check, because an operations tool must see the first
+ * failure of the node that it queried.
+ */
+export interface RedisConnection {
+  readonly host: string;
+  readonly port: number;
+  /**
+   * The expiry time of the certificate that the peer presented during the handshake (wall-clock ms), or null
+   * without TLS.
+   */
+  readonly certificateExpiresAt: number | null;
+  /**
+   * Sends a command and returns its reply. Rejects with a `RedisError` on failure or after the connection's
+   * timeout.
+   */
+  call(command: string, ...args: RedisArgument[]): Promise<unknown>;
+  /** Sends a command with a custom timeout, for `WAIT`, blocking reads and other slow commands. */
+  callWithTimeout(timeoutMs: number, command: string, ...args: RedisArgument[]): Promise<unknown>;
+  /**
+   * Sends the commands in one pipeline. An error reply is returned as a value at its command's index. Rejects
+   * only if the connection is lost or the batch times out.
+   */
+  callPipelined(commands: (readonly [string, ...RedisArgument[]])[], timeoutMs?: number): Promise<unknown[]>;
+  /**
+   * Subscribes to a channel and resolves when the server confirms. After that, the connection accepts only
+   * subscribe and unsubscribe commands.
+   */
+  subscribe(channel: string, onMessage: (message: string, channel: string) => void): Promise<void>;
+  psubscribe(pattern: string, onMessage: (message: string, channel: string) => void): Promise<void>;
+  /**
+   * Registers a callback that runs once when the connection closes for any reason, or immediately if it is
+   * already closed.
+   */
+  onClose(callback: () => void): void;
+  /** Closes the connection. Pending commands reject. */
+  close(): void;
+  /**
+   * Closes the connection and discards undelivered data with a TCP reset (plaintext connections only).
+   * Otherwise, a command could arrive late, after a network partition heals.
+   */
+  abort(): void;
+}
+
+/**
+ * The error text for a connection that closes during the TLS handshake. Redis rejects excess clients before
+ * the handshake (acceptCommonHandler), so it cannot send a reason.
+ */
+const CLOSED_BEFORE_HANDSHAKE = "it hung up before the TLS handshake, as with its max number of clients";
+
+/** How long a closed connection may keep the process alive if the peer does not respond to the FIN, in ms. */
+const LINGER_MS = 20;
+
+/**
+ * Opens a Redis connection, and authenticates if a password is given.
+ *
+ * @throws `RedisError` on failure, after closing the connection
+ */
+export async function connect(options: ConnectOptions): Promise<RedisConnection> {
+  const redis = new Redis({
+    Connector: class extends SocketConnector {
+      constructor() {
+        super(options, LINGER_MS);
+      }
+    },
+    ...(options.tls && { tls: options.tls }), // Makes ioredis wait for the TLS handshake.
+    lazyConnect: true,
+    connectTimeout: options.timeoutMs,
+    enableOfflineQueue: false,
+    enableReadyCheck: false,
+    autoResubscribe: false,
+    autoResendUnfulfilledCommands: false,
+    retryStrategy: () => null,
+    maxRetriesPerRequest: null,
+    // Use RESP2 so that Sentinels and old servers return the same flat replies, and disable `CLIENT SETINFO`
+    // so that ioredis sends no command of its own. `AUTH` is sent separately, because ioredis prints a
+    // warning if the server does not require it.
+    protocol: 2,
+    disableClientInfo: true,
+  });
+  const connection = new IoredisConnection(redis, options);
+  const onAbort = () => connection.close();
+  options.signal?.addEventListener("abort", onAbort);
+  try {
+    await connection.open();
+    if (options.background) redis.stream.unref();
+    if (options.password || options.alwaysCheckOwner) await assertTrustedListener(redis.stream, options);
+    if (options.password) await authenticate(connection, options.password, options.username ?? null);
+    return connection;
+  } catch (error) {
+    connection.close();
+    throw error;
+  } finally {
+    options.signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+/** Opens a connection, passes it to `use`, and closes it afterward, even if `use` throws. */
+export async function withConnection<T>(
+  options: ConnectOptions,
+  use: (redis: RedisConnection) => Promise<T>,
+): Promise<T> {
+  const redis = await connect(options);
+  try {
+    return await use(redis);
+  } finally {
+    redis.close();
+  }
+}
+
+async function authenticate(
+  connection: RedisConnection,
+  password: string,
+  username: string | null,
+): Promise<void> {
+  try {
+    await connection.call("AUTH", ...(username === null ? [] : [username]), password);
+  } catch (error) {
+    // A node without a password rejects `AUTH` but accepts commands. Whether it should require one is checked
+    // elsewhere.
+    const mayBeUnneeded = error instanceof RedisError && error.reply !== "DENIED";
+    if (mayBeUnneeded && /without any password|no password is set/.test(error.message)) return;
+    throw error;
+  }
+}
+
+/** Commands whose subcommand is included in error messages. */
+const CONTAINER_COMMANDS = new Set(
+  "ACL CLIENT CLUSTER CONFIG DEBUG LATENCY MEMORY SENTINEL SLOWLOG".split(" "),
+);
+
+class IoredisConnection implements RedisConnection {
+  readonly host: string;
+  readonly port: number;
+  private readonly redis: Redis;
+  private readonly timeoutMs: number;
+  private readonly background: boolean;
+  /**
+   * The last error event. ioredis emits the cause of a connection failure as an event, and rejects only with
+   * "Connection is closed."
+   */
+  private lastError: unknown = null;
+
+  private readonly resetReplySize: () => void;
+  certificateExpiresAt: number | null = null;
+  /** True until the TLS handshake completes. */
+  private isHandshaking: boolean;
+
+  constructor(redis: Redis, options: ConnectOptions) {
+    this.redis = redis;
+    this.host = options.host;
+    this.port = options.port;
+    this.timeoutMs = options.timeoutMs;
+    this.background = options.background === true;
+    this.isHandshaking = options.tls != null;
+    this.resetReplySize = limitReplySize(redis);
+    redis.on("error", (error: unknown) => {
+      this.lastError = extractUnsolicitedError(error) ?? error;
+    });
+  }
+
+  async open(): Promise<void> {
+    await this.awaitWithTimeout(this.timeoutMs, "connecting to", this.redis.connect());
+    this.isHandshaking = false;
+    const { stream } = this.redis;
+    if (stream instanceof TLSSocket)
+      this.certificateExpiresAt = Date.parse(stream.getPeerCertificate().valid_to) || null;
+  }
+
+  async call(command: string, ...args: RedisArgument[]): Promise<unknown> {
+    return this.callWithTimeout(this.timeoutMs, command, ...args);
+  }
+
+  async callWithTimeout(timeoutMs: number, command: string, ...args: RedisArgument[]): Promise<unknown> {
+    return this.awaitWithTimeout(
+      timeoutMs,
+      formatCommandName(command, args),
+      this.redis.call(command, ...args),
+    );
+  }
+
+  async callPipelined(
+    commands: (readonly [string, ...RedisArgument[]])[],
+    timeoutMs: number = this.timeoutMs,
+  ): Promise<unknown[]> {
+    const [first] = commands;
+    if (first === undefined) return [];
+    if (commands.length === 1)
+      return [await this.callWithTimeout(timeoutMs, ...first).catch(requireReplyError)];
+    const pipeline = this.redis.pipeline();
+    for (const [command, ...args] of commands) pipeline.call(command, ...args);
+    const [name, ...rest] = first;
+    const action = `${formatCommandName(name, rest)} and ${commands.length - 1} more at`;
+    const results = (await this.awaitWithTimeout(timeoutMs, action, pipeline.exec())) ?? [];
+    const replies = results.map(([error, value], index) => {
+      const [command, ...args] = commands[index] ?? first;
+      return error === null ? value : this.toRedisError(formatCommandName(command, args), error);
+    });
+    const lostIndex = results.findIndex(([error]) => error !== null && error.name !== "ReplyError");
+    if (lostIndex === -1) return replies;
+    // A server that rejects a client sends the reason and disconnects. That reason arrives as the reply to
+    // the first command.
+    throw lostIndex === 1 && replies[0] instanceof RedisError ? replies[0] : replies[lostIndex];
+  }
+
+  async subscribe(channel: string, onMessage: (message: string, channel: string) => void): Promise<void> {
+    this.redis.on("message", (sourceChannel: string, message: string) => {
+      if (sourceChannel === channel) onMessage(message, sourceChannel);
+    });
+    await this.awaitWithTimeout(this.timeoutMs, "SUBSCRIBE", this.redis.subscribe(channel));
+  }
+
+  async psubscribe(pattern: string, onMessage: (message: string, channel: string) => void): Promise<void> {
+    this.redis.on("pmessage", (matched: string, sourceChannel: string, message: string) => {
+      if (matched === pattern) onMessage(message, sourceChannel);
+    });
+    await this.awaitWithTimeout(this.timeoutMs, "PSUBSCRIBE", this.redis.psubscribe(pattern));
+  }
+
+  onClose(callback: () => void): void {
+    if (this.redis.status === "end") callback();
+    else this.redis.once("end", callback);
+  }
+
+  close(): void {
+    if (this.redis.status !== "end") this.redis.disconnect();
+  }
+
+  abort(): void {
+    const { stream } = this.redis;
+    // Only a plain TCP socket can be reset. There is no socket if the connection was never opened.
+    if (stream instanceof Socket && !(stream instanceof TLSSocket) && !stream.destroyed)
+      stream.resetAndDestroy();
+    this.close();
+  }
+
+  private async awaitWithTimeout<T>(timeoutMs: number, action: string, reply: Promise<T>): Promise<T> {
+    let timer: NodeJS.Timeout | undefined;
+    const timeout = new Promise<never>((_, reject) => {
+      // Time out even if the reply arrived while this process was stalled: the reply is stale, and the caller
+      // must not act on it.
+      timer = setTimeout(() => {
+        reject(new RedisError("timeout", this.describeCall(action), `timed out after ${timeoutMs} ms`));
+      }, timeoutMs);
+      if (this.background) timer.unref();
+    });
+    try {
+      return await Promise.race([reply, timeout]);
+    } catch (error) {
+      throw error instanceof RedisError ? error : this.toRedisError(action, error);
+    } finally {
+      clearTimeout(timer);
+      this.resetReplySize();
+    }
+  }
+
+  private describeCall(action: string): string {
+    return `${action} ${this.host}:${this.port}`;
+  }
+
+  private toRedisError(action: string, error: unknown): RedisError {
+    const closed =
+      error instanceof Error && /Connection is closed|isn't writeable|Command aborted/.test(error.message);
+    const cause = closed && this.lastError !== null ? this.lastError : error;
+    const kind = closed && cause === error ? "closed" : classifyRedisError(cause);
+    const closedReason = this.isHandshaking ? CLOSED_BEFORE_HANDSHAKE : "the connection was closed";
+    const reason = kind === "closed" ? closedReason : describeRedisFailure(kind, cause, this.timeoutMs);
+    return new RedisError(kind, this.describeCall(action), reason, cause);
+  }
+}
+
+/** Returns `error` if it is an error reply from the server, and rethrows any other error. */
+function requireReplyError(error: unknown): RedisError {
+  if (error instanceof RedisError && error.reply !== null) return error;
+  throw error;
+}
+
+function formatCommandName(command: string, args: readonly RedisArgument[]): string {
+  const name = command.toUpperCase();
+  const [subcommand] = args;
+  return CONTAINER_COMMANDS.has(name) && typeof subcommand === "string"
+    ? `${name} ${subcommand.toUpperCase()}`
+    : name;
+}
+
+/**
+ * Runs `INFO` and parses the reply by section and field. Without a section, returns the server's default
+ * sections.
+ */
+export async function queryInfo(redis: RedisConnection, ...section: [] | [string]): Promise<ParsedInfo> {
+  return parseInfo(String(await redis.call("INFO", ...section)));
+}

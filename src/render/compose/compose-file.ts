@@ -1,0 +1,260 @@
+import { Document, isMap, isScalar, visit } from "yaml";
+import { getDockerNetworkName, getVolumeName } from "../../config/settings/docker-settings.ts";
+import { getDynamicIpRange } from "../../config/docker-subnet.ts";
+import {
+  toContainerView,
+  CONTAINER_RUN_DIR,
+  CONTAINER_TLS_DIR,
+  CONTAINER_PEERS_FILE,
+} from "../../config/container-view.ts";
+import { listAllNodes, usesBridgeNetwork, type ClusterNode, type Topology } from "../../config/topology.ts";
+import { listContainerAuxServices, isMonitoringService } from "../../config/aux-services.ts";
+import {
+  createMonitoringSecrets,
+  createMonitoringComposeService,
+  createMonitoringVolumes,
+  GRAFANA_SECRET_PATH,
+} from "./compose-monitoring.ts";
+import {
+  createNodeServiceDefaults,
+  escapeComposeValue,
+  buildFileBasedHealthTest,
+  DOCKER_LABELS,
+  createNodeSecrets,
+  createNodeComposeService,
+  getSharedNodeEnv,
+  getVolumeKey,
+  createNodeVolume,
+  type ComposeMapping,
+} from "./compose-node-service.ts";
+import { buildMountedAuthProxyArgs, createProxySecrets, createProxyComposeService } from "./compose-proxy.ts";
+import { createSupervisorComposeService } from "./compose-supervisor.ts";
+
+export interface ComposeRenderOptions {
+  /** The path of the password file, relative to the Compose file; null if the cluster has no password. */
+  passwordFile: string | null;
+  /** The directory with the ACL user files and certificates, relative to the Compose file. */
+  dir?: string;
+  /**
+   * If true, nodes read their access settings at each start from the files that `renderComposeOverride`
+   * mounts. The settings can then change without recreating the containers.
+   */
+  accessFromFiles?: boolean;
+}
+
+/**
+ * Renders the cluster's Compose file, for both `vedette up` and plain `docker compose up -d`. It is
+ * compatible with Compose 2 and docker-compose 1.29.
+ *
+ * It has no `version` (Compose 2 warns about it) and no top-level `name` (1.29 rejects it). There is no
+ * `depends_on` between Redis and Sentinel: each node waits for the others itself, in whatever order the
+ * engine restarts them.
+ */
+export function renderComposeFile(
+  topology: Topology,
+  { passwordFile, dir = ".", accessFromFiles = false }: ComposeRenderOptions,
+): string {
+  const nodeTopology = accessFromFiles ? withoutAccessSettings(topology) : topology;
+  const containerTopology = toContainerView(nodeTopology);
+  const shared = {
+    "x-node": createNodeServiceDefaults(nodeTopology),
+    "x-redis": getSharedNodeEnv(containerTopology, containerTopology.redis.nodes),
+    "x-sentinel": getSharedNodeEnv(containerTopology, containerTopology.sentinel.nodes),
+  };
+  const createNodeEntry = (
+    node: ClusterNode,
+    index: number,
+    bind: readonly string[],
+  ): [string, ComposeMapping] => {
+    const sharedEnv = node.kind === "redis" ? shared["x-redis"] : shared["x-sentinel"];
+    const service = createNodeComposeService(containerTopology, { node, index, bind, dir }, sharedEnv);
+    return [node.id, { "<<": shared["x-node"], ...service }];
+  };
+  const { redis, sentinel } = topology;
+  const secrets = {
+    ...createNodeSecrets(nodeTopology, passwordFile, dir),
+    ...createMonitoringSecrets(topology, dir),
+    ...createProxySecrets(nodeTopology, dir),
+  };
+  const content = {
+    ...shared,
+    services: Object.fromEntries([
+      ...containerTopology.redis.nodes.map((node, i) => createNodeEntry(node, i, redis.nodes[i]?.bind ?? [])),
+      ...containerTopology.sentinel.nodes.map((node, i) =>
+        createNodeEntry(node, i, sentinel.nodes[i]?.bind ?? []),
+      ),
+      ...createAuxServiceEntries(topology, nodeTopology, dir),
+      ["steward", createSupervisorComposeService(topology, dir)],
+    ]),
+    ...(usesBridgeNetwork(topology) && { networks: { "redis-network": createNetwork(topology) } }),
+    volumes: {
+      ...Object.fromEntries(
+        listAllNodes(topology).map((node) => [getVolumeKey(node), createNodeVolume(topology, node)]),
+      ),
+      ...createMonitoringVolumes(topology),
+      "steward-state": {
+        name: getVolumeName(topology.name, "redis-steward"),
+        labels: { [DOCKER_LABELS.cluster]: topology.name },
+      },
+    },
+    ...(Object.keys(secrets).length > 0 && { secrets }),
+  };
+  const doc = new Document(content, YAML_1_1);
+  renameAnchors(doc, Object.keys(shared));
+  addComments(doc, topology);
+  return doc.toString({ lineWidth: 0 });
+}
+
+/**
+ * Returns a copy of the topology with authentication and TLS disabled, so that container definitions do not
+ * depend on the access settings.
+ */
+export function withoutAccessSettings(topology: Topology): Topology {
+  return { ...topology, security: { ...topology.security, auth: "off", password: null, tls: null } };
+}
+
+function createAuxServiceEntries(
+  topology: Topology,
+  proxyTopology: Topology,
+  dir: string,
+): [string, ComposeMapping][] {
+  const { monitoring } = topology;
+  return listContainerAuxServices(topology).flatMap((service): [string, ComposeMapping][] => {
+    if (!isMonitoringService(service))
+      return [[service.id, createProxyComposeService(proxyTopology, service, dir)]];
+    return monitoring === null
+      ? []
+      : [[service.id, createMonitoringComposeService(topology, monitoring, service, dir)]];
+  });
+}
+
+/**
+ * Renders the override file that `vedette up` applies on top of the Compose file. It labels the containers
+ * with their owner and mounts two host directories into each node.
+ *
+ * The run directory holds or forces a node's start, reports why it is waiting, and lists the other nodes'
+ * addresses. The TLS directory contains the node's credentials.
+ *
+ * @param dir the absolute path of the directory that contains `run/NODE` and `tls/NODE`
+ * @param owner the ID of the state directory
+ * @param grafanaPasswordFile the absolute path of Grafana's password file
+ */
+export function renderComposeOverride(
+  topology: Topology,
+  dir: string,
+  owner: string,
+  grafanaPasswordFile: string,
+): string {
+  const labels = { [DOCKER_LABELS.owner]: owner };
+  const containerTopology = toContainerView(topology);
+  const nodes = listAllNodes(containerTopology).map((node): [string, ComposeMapping] => [
+    node.id,
+    {
+      labels,
+      environment: {
+        ...(node.kind === "redis" && {
+          WAIT_FILE: `${CONTAINER_RUN_DIR}/wait`,
+          HOLD_FILE: `${CONTAINER_RUN_DIR}/hold`,
+          FORCE_FILE: `${CONTAINER_RUN_DIR}/force`,
+          CLEAN_STOP_FILE: `${CONTAINER_RUN_DIR}/clean-stop`,
+          COPIES_ON: "yes",
+        }),
+        ...(node.kind === "sentinel" && { REST_FILE: `${CONTAINER_RUN_DIR}/rest` }),
+        PLACES_FILE: CONTAINER_PEERS_FILE,
+      },
+      healthcheck: { test: buildFileBasedHealthTest(topology, node) },
+      volumes: [
+        createBindMount(`${dir}/run/${node.id}`, CONTAINER_RUN_DIR),
+        createBindMount(`${dir}/tls/${node.id}`, CONTAINER_TLS_DIR, true),
+      ],
+    },
+  ]);
+  const auxEntries = listContainerAuxServices(topology).map(({ id, kind }): [string, ComposeMapping] => [
+    id,
+    {
+      labels,
+      ...(kind === "grafana" && {
+        volumes: [createBindMount(grafanaPasswordFile, GRAFANA_SECRET_PATH, true)],
+      }),
+      ...(kind === "proxy" && {
+        command: buildMountedAuthProxyArgs(),
+        volumes: [createBindMount(`${dir}/tls/${id}`, CONTAINER_TLS_DIR, true)],
+      }),
+    },
+  ]);
+  const services = Object.fromEntries([...nodes, ...auxEntries]);
+  return new Document({ services }, { ...YAML_1_1, aliasDuplicateObjects: false }).toString({ lineWidth: 0 });
+}
+
+/** docker-compose 1.29 parses YAML 1.1, in which an unquoted `yes` is a boolean. */
+const YAML_1_1 = { version: "1.1" } as const;
+
+/**
+ * Returns a Compose bind mount. Prefers the short syntax, the only one that supports SELinux relabeling, but
+ * it cannot express a path that contains a colon.
+ */
+function createBindMount(file: string, target: string, readOnly = false): unknown {
+  const source = escapeComposeValue(file);
+  if (source.includes(":")) return { type: "bind", source, target, ...(readOnly && { read_only: true }) };
+  return `${source}:${target}:${readOnly ? "ro,z" : "z"}`;
+}
+
+function createNetwork(topology: Topology): ComposeMapping {
+  const { subnet } = topology.docker;
+  return {
+    name: getDockerNetworkName(topology.name),
+    ipam: { config: [{ subnet, ip_range: getDynamicIpRange(subnet) }] },
+    labels: { [DOCKER_LABELS.cluster]: topology.name },
+  };
+}
+
+/** Replaces the numbered anchors that the YAML library generates with readable names. */
+function renameAnchors(doc: Document, keys: readonly string[]): void {
+  const names = new Map<string, string>();
+  for (const key of keys) {
+    const node = doc.get(key, true);
+    if (!isMap(node) || node.anchor === undefined) continue;
+    names.set(node.anchor, key.slice(2));
+    node.anchor = key.slice(2);
+  }
+  visit(doc, {
+    Alias(_, alias) {
+      alias.source = names.get(alias.source) ?? alias.source;
+    },
+  });
+}
+
+const SUPERVISOR_COMMENT =
+  " Not needed, and not started but by `docker compose --profile steward up -d`: watches, records, and keeps settings as\n" +
+  " they should be. It has no socket of Docker's, so a failover takes as long as without it.";
+
+const SECTION_COMMENTS: Record<string, string> = {
+  "x-node":
+    " What all containers have in common. node-start.sh asks the Sentinels who is master before it starts a Redis: a node\n" +
+    " that was down while the others failed over comes back as a replica, whoever starts it.",
+  "x-redis": " What it needs to know for that.",
+  networks:
+    " Each container has an address of its own, and listens there on the port that is published: what Sentinel tells is\n" +
+    " the same inside and on this machine. Names would not do: Docker forgets the name of a container that is stopped.",
+  volumes: " Data and working copies of the configuration, which Redis and Sentinel rewrite.",
+};
+
+function addComments(doc: Document, topology: Topology): void {
+  doc.commentBefore =
+    ` The Redis cluster ${topology.name} in containers: \`vedette up --runtime docker\`, or \`docker compose up -d\` alone.\n` +
+    " Rendered from the topology file by `vedette render --runtime docker`, as is config/docker/: changes are made there.\n" +
+    " docs/docker.md has the whole story.";
+  if (!isMap(doc.contents)) return;
+  for (const [index, { key }] of doc.contents.items.entries()) {
+    if (!isScalar(key)) continue;
+    key.spaceBefore = index > 0;
+    const comment = SECTION_COMMENTS[String(key.value)];
+    if (comment !== undefined) key.commentBefore = comment;
+  }
+  const services = doc.get("services", true);
+  for (const { key } of isMap(services) ? services.items.slice(1) : []) {
+    if (!isScalar(key)) continue;
+    key.spaceBefore = true;
+    if (key.value === "steward") key.commentBefore = SUPERVISOR_COMMENT;
+  }
+}

@@ -1,0 +1,285 @@
+import { relative } from "node:path";
+import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import { getContainerName, getVolumeName } from "../../config/settings/docker-settings.ts";
+import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
+import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import {
+  listAuxServices,
+  getMonitoringUrl,
+  MONITORING_HOST,
+  listMonitoringServices,
+  type AuxService,
+  type ContainerAuxService,
+  type MonitoringService,
+} from "../../config/aux-services.ts";
+import {
+  buildMonitoringServiceArgs,
+  EXPORTER_ADDRESS_ENV,
+  formatExporterRedisUrl,
+  getExporterUserName,
+  getExporterTarget,
+} from "../monitoring/monitoring-args.ts";
+import {
+  COMPOSE_CONFIG_DIR,
+  createHardeningSettings,
+  escapeComposeValue,
+  isAuthEnabled,
+  hasAclUsers,
+  DOCKER_LABELS,
+  createComposeLogging,
+  REDIS_PASSWORD_SECRET,
+  SERVER_USER,
+  listTlsMounts,
+  type ComposeMapping,
+} from "./compose-node-service.ts";
+import { LOCAL_PROMETHEUS_TARGETS, type PrometheusTargets } from "../monitoring/prometheus-config.ts";
+
+/** The configuration directory, data directory and user in each monitoring service's container. */
+const CONTAINER_LAYOUTS: Record<MonitoringService["kind"], { config: string; data: string; user: string }> = {
+  exporter: { config: "", data: "", user: SERVER_USER }, // This user can already read the password file.
+  prometheus: { config: "/etc/vedette", data: "/prometheus", user: "65534:65534" },
+  alertmanager: { config: "/etc/vedette", data: "/alertmanager", user: "65534:65534" },
+  grafana: { config: "/etc/vedette", data: "/var/lib/grafana", user: "472:0" },
+};
+
+/**
+ * The Docker secret for the password of the `exporter` ACL user: its name, mount path and source file name.
+ */
+export const EXPORTER_SECRET = {
+  name: "exporter_password",
+  file: "/run/secrets/exporter_password",
+  sourceFile: "exporter-secret",
+} as const;
+
+/**
+ * The Docker secrets for Alertmanager's authentication: its web configuration, and the password that
+ * Prometheus uses.
+ */
+export const ALERTMANAGER_SECRETS = {
+  web: {
+    name: "alertmanager_web",
+    file: "/run/secrets/alertmanager_web",
+    sourceFile: "alertmanager-web.yml",
+  },
+  password: {
+    name: "alertmanager_password",
+    file: "/run/secrets/alertmanager_password",
+    sourceFile: "alertmanager-password",
+  },
+} as const;
+
+/**
+ * Returns the shell command that starts an exporter in its container. The credentials must be part of the
+ * Redis URL, so the command builds that URL from the mounted password, percent-encoding every byte.
+ */
+export function buildExporterStartCommand(topology: Topology, exporter: AuxService): string {
+  const { file } = hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET;
+  const credentials = `${getExporterUserName(topology)}:${buildUrlEncodeExpression(file)}`;
+  const address = formatExporterRedisUrl(
+    getExporterTarget(exporter),
+    topology.security.tls !== null,
+    credentials,
+  );
+  return `${EXPORTER_ADDRESS_ENV}="${address}" exec /redis_exporter "$@"`;
+}
+
+/**
+ * Returns a shell expression that expands to the percent-encoded content of a file, without line breaks, for
+ * use in a URL.
+ */
+export function buildUrlEncodeExpression(file: string): string {
+  return `$(tr -d '\\r\\n' <${file} | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')`;
+}
+
+/**
+ * The directory of the Grafana dashboards. They are identical for the local and Docker runtimes, so both use
+ * one copy.
+ */
+export const DASHBOARDS_DIR = "config/grafana/dashboards";
+const CONTAINER_DASHBOARDS_DIR = "/etc/vedette-dashboards";
+
+export const GRAFANA_SECRET_PATH = "/run/secrets/grafana_password";
+
+/**
+ * Starts Grafana, and generates an admin password on the first start if none is mounted. Grafana rejects an
+ * empty password and would otherwise default to `admin`.
+ */
+const GRAFANA_START_COMMAND =
+  `file=${GRAFANA_SECRET_PATH}; ` +
+  'if [ ! -s "$file" ]; then file=/var/lib/grafana/admin-password; ' +
+  '[ -s "$file" ] || (umask 077; head -c 18 /dev/urandom | base64 >"$file"); fi; ' +
+  'export GF_SECURITY_ADMIN_PASSWORD__FILE="$file"; exec /run.sh';
+
+/**
+ * Returns the scrape targets as Prometheus reaches them from its container.
+ *
+ * @param supervisorHost the host's address on the nodes' network, or null if the supervisor runs in a
+ *   container
+ */
+export function getContainerScrapeTargets(
+  topology: Topology,
+  supervisorHost: string | null,
+): PrometheusTargets {
+  const alertmanagerPassword = ALERTMANAGER_SECRETS.password.file;
+  if (!usesBridgeNetwork(topology))
+    return { ...LOCAL_PROMETHEUS_TARGETS, alertmanagerPasswordFile: alertmanagerPassword };
+  return {
+    alertmanagerPasswordFile: alertmanagerPassword,
+    getAddress: (service) => `${service.id}:${service.port}`,
+    getSupervisorTargets: ({ stewardPort: supervisorPort }) =>
+      supervisorHost === null
+        ? // The name resolves only while the container runs, so a cluster without a supervisor has no failing target.
+          { dns_sd_configs: [{ names: ["steward"], type: "A", port: supervisorPort }] }
+        : { static_configs: [{ targets: [`${supervisorHost}:${supervisorPort}`] }] },
+  };
+}
+
+/** Returns the Compose service for one monitoring service. */
+export function createMonitoringComposeService(
+  topology: Topology,
+  monitoring: MonitoringSettings,
+  service: MonitoringService,
+  dir: string,
+): ComposeMapping {
+  const { id, kind, port } = service;
+  const bridged = usesBridgeNetwork(topology);
+  const { config, data, user } = CONTAINER_LAYOUTS[kind];
+  const args = buildMonitoringServiceArgs(topology, monitoring, service, {
+    listen: bridged ? `0.0.0.0:${port}` : `${MONITORING_HOST}:${port}`,
+    configDir: config,
+    dataDir: data,
+    webConfigFile: ALERTMANAGER_SECRETS.web.file,
+    tls: topology.security.tls === null ? null : CONTAINER_TLS_FILES,
+  });
+  const volumes = kind === "exporter" ? listTlsMounts(topology, "client", dir) : listMounts(id, kind);
+  const authenticates = kind === "exporter" && isAuthEnabled(topology);
+  const passwordSecret = (hasAclUsers(topology) ? EXPORTER_SECRET : REDIS_PASSWORD_SECRET).name;
+  const secrets = authenticates ? [passwordSecret] : listAlertingSecrets(monitoring, kind);
+  return {
+    ...createAuxServiceDefaults(topology, service, user),
+    ...(authenticates && {
+      entrypoint: ["sh", "-c", escapeComposeValue(buildExporterStartCommand(topology, service)), "exporter"],
+    }),
+    ...(kind === "grafana" ? createGrafanaEntrypoint() : { command: args.map(escapeComposeValue) }),
+    ...(secrets.length > 0 && { secrets }),
+    ...(bridged && { ports: [`${MONITORING_HOST}:${port}:${port}`] }),
+    ...(volumes.length > 0 && { volumes }),
+  };
+}
+
+/** Returns the Compose settings that all auxiliary services share. */
+export function createAuxServiceDefaults(
+  topology: Topology,
+  { id, kind }: ContainerAuxService,
+  user: string,
+): ComposeMapping {
+  return {
+    image: topology.docker.images[kind],
+    container_name: getContainerName(topology.name, id),
+    user,
+    restart: "unless-stopped",
+    ...createHardeningSettings(),
+    ...(usesBridgeNetwork(topology) ? { networks: ["redis-network"] } : { network_mode: "host" }),
+    logging: createComposeLogging(topology),
+    labels: { [DOCKER_LABELS.cluster]: topology.name, [DOCKER_LABELS.node]: id },
+  };
+}
+
+function createGrafanaEntrypoint(): ComposeMapping {
+  return {
+    entrypoint: ["sh", "-c", escapeComposeValue(GRAFANA_START_COMMAND)],
+    environment: {
+      GF_PATHS_CONFIG: "/etc/vedette/grafana.ini",
+      GF_PATHS_PROVISIONING: "/etc/vedette/provisioning",
+    },
+  };
+}
+
+function listMounts(id: string, kind: MonitoringService["kind"]): string[] {
+  const { config, data } = CONTAINER_LAYOUTS[kind];
+  return [
+    `./${COMPOSE_CONFIG_DIR}/${kind}:${config}:ro,z`,
+    `${id}-data:${data}`,
+    ...(kind === "grafana" ? [`./${DASHBOARDS_DIR}:${CONTAINER_DASHBOARDS_DIR}:ro,z`] : []),
+  ];
+}
+
+/** Returns the Compose volumes of the monitoring services that store data. */
+export function createMonitoringVolumes(topology: Topology): ComposeMapping {
+  const statefulServices = listMonitoringServices(topology).filter(
+    ({ kind }) => CONTAINER_LAYOUTS[kind].data !== "",
+  );
+  return Object.fromEntries(
+    statefulServices.map(({ id }) => [
+      `${id}-data`,
+      { name: getVolumeName(topology.name, id), labels: { [DOCKER_LABELS.cluster]: topology.name } },
+    ]),
+  );
+}
+
+const RECEIVER_SECRET_NAMES = { webhook: "webhook_url", smtp: "smtp_password", slack: "slack_url" } as const;
+
+function listAlertingSecrets(
+  { alertmanager }: MonitoringSettings,
+  kind: MonitoringService["kind"],
+): string[] {
+  if (alertmanager !== null && kind === "prometheus") return [ALERTMANAGER_SECRETS.password.name];
+  if (kind !== "alertmanager" || alertmanager === null) return [];
+  return [
+    ALERTMANAGER_SECRETS.web.name,
+    ...(alertmanager.webhookFile === null ? [] : [RECEIVER_SECRET_NAMES.webhook]),
+    ...(alertmanager.email?.passwordFile == null ? [] : [RECEIVER_SECRET_NAMES.smtp]),
+    ...(alertmanager.slack === null ? [] : [RECEIVER_SECRET_NAMES.slack]),
+  ];
+}
+
+/** Returns the Compose secrets that only the monitoring services mount. */
+export function createMonitoringSecrets(topology: Topology, dir: string): ComposeMapping {
+  const { monitoring, baseDir } = topology;
+  const alertmanager = monitoring?.alertmanager ?? null;
+  const { webhookFile = null, email = null, slack = null } = alertmanager ?? {};
+  const toComposePath = (file: string) => {
+    const relativePath = relative(baseDir, file);
+    return relativePath.startsWith("..") ? file : `./${relativePath}`;
+  };
+  const hasExporterUser = monitoring !== null && hasAclUsers(topology);
+  return {
+    ...(hasExporterUser && { [EXPORTER_SECRET.name]: { file: `${dir}/${EXPORTER_SECRET.sourceFile}` } }),
+    ...(alertmanager !== null &&
+      Object.fromEntries(
+        Object.values(ALERTMANAGER_SECRETS).map(({ name, sourceFile }) => [
+          name,
+          { file: `${dir}/${sourceFile}` },
+        ]),
+      )),
+    ...(webhookFile !== null && { [RECEIVER_SECRET_NAMES.webhook]: { file: toComposePath(webhookFile) } }),
+    ...(email?.passwordFile != null && {
+      [RECEIVER_SECRET_NAMES.smtp]: { file: toComposePath(email.passwordFile) },
+    }),
+    ...(slack !== null && { [RECEIVER_SECRET_NAMES.slack]: { file: toComposePath(slack.urlFile) } }),
+  };
+}
+
+/** Maps a configured Alertmanager secret file to its mount path in the container. */
+export function getAlertSecretMountPath({ alertmanager }: MonitoringSettings, file: string): string {
+  if (file === alertmanager?.webhookFile) return `/run/secrets/${RECEIVER_SECRET_NAMES.webhook}`;
+  const name =
+    file === alertmanager?.slack?.urlFile ? RECEIVER_SECRET_NAMES.slack : RECEIVER_SECRET_NAMES.smtp;
+  return `/run/secrets/${name}`;
+}
+
+/** Returns Grafana's address and paths in its container. */
+export function getContainerGrafanaLayout(topology: Topology, { grafana }: MonitoringSettings) {
+  const bridged = usesBridgeNetwork(topology);
+  const prometheus = listAuxServices(topology).find(({ kind }) => kind === "prometheus");
+  return {
+    host: bridged ? "0.0.0.0" : MONITORING_HOST,
+    port: grafana?.port ?? 0,
+    data: CONTAINER_LAYOUTS.grafana.data,
+    provisioning: "/etc/vedette/provisioning",
+    dashboards: CONTAINER_DASHBOARDS_DIR,
+    passwordFile: null,
+    prometheusUrl:
+      prometheus === undefined ? "" : getMonitoringUrl(prometheus, bridged ? prometheus.id : MONITORING_HOST),
+  };
+}

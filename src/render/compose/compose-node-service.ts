@@ -1,0 +1,356 @@
+import {
+  getContainerName,
+  getDefaultMemoryLimit,
+  getVolumeName,
+  type DockerSettings,
+} from "../../config/settings/docker-settings.ts";
+import {
+  CONTAINER_CONFIG_DIR,
+  CONTAINER_NODE_DIR,
+  CONTAINER_TLS_DIR,
+  CONTAINER_PEERS_FILE,
+  CONTAINER_TLS_FILES,
+} from "../../config/container-view.ts";
+import {
+  usesBridgeNetwork,
+  getMaxMemory,
+  type ClusterNode,
+  type RedisNode,
+  type Topology,
+} from "../../config/topology.ts";
+import { formatHostPort, parseBindEntry, isWildcardAddress } from "../../config/names-and-addresses.ts";
+import { getNodeSubnetAddress } from "../../config/docker-subnet.ts";
+import { formatSize } from "../../base/units.ts";
+import {
+  getLocalConnectHost,
+  buildRedisCliTlsArgs,
+  buildTlsEnv,
+  buildContainerStartEnv,
+  getEngineBinaryName,
+  CONTAINER_PID_FILE,
+  RESTART_GRACE_SECONDS,
+} from "../node-start-env.ts";
+
+export type ComposeMapping = Record<string, unknown>;
+
+/**
+ * The Docker labels that identify the cluster's containers and volumes. Only those created by `vedette up`
+ * have `owner`.
+ */
+export const DOCKER_LABELS = {
+  cluster: "io.vedette.cluster",
+  node: "io.vedette.node",
+  owner: "io.vedette.owner",
+} as const;
+
+/** The directory of the configuration templates and the start script, relative to the Compose file. */
+export const COMPOSE_CONFIG_DIR = "config/docker";
+
+/** The Docker secret for the Redis password: its name in the Compose file and its mount path. */
+export const REDIS_PASSWORD_SECRET = { name: "redis_password", file: "/run/secrets/redis_password" } as const;
+
+/**
+ * The names of the Docker secrets with the ACL user directives, which the start script appends to a node's
+ * template.
+ */
+const ACL_SECRET_NAMES = { redis: "redis_users", sentinel: "sentinel_users" } as const;
+
+/**
+ * The credential files in a node's certificate directory, for containers that read their access settings at
+ * each start.
+ */
+export const NODE_CREDENTIAL_FILES = { password: "password", users: "users.conf" } as const;
+
+/** The user that runs the server and owns `/data` in the official Redis and Valkey images. */
+export const SERVER_USER = "999:999";
+
+/**
+ * The stop grace period, after which the engine kills the container. With AOF enabled, this loses no data.
+ */
+const STOP_GRACE_PERIOD = "2m";
+/**
+ * The stop grace period without AOF. A kill would lose unsaved data, and saving a large data set takes a long
+ * time.
+ */
+const RDB_STOP_GRACE_PERIOD = "20m";
+
+/** Returns the Compose settings that all Redis and Sentinel containers share. */
+export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
+  return {
+    image: topology.docker.images.redis,
+    entrypoint: ["sh", `${CONTAINER_CONFIG_DIR}/node-start.sh`, CONTAINER_NODE_DIR],
+    user: SERVER_USER,
+    init: true,
+    restart: "unless-stopped",
+    stop_signal: "SIGTERM",
+    stop_grace_period: STOP_GRACE_PERIOD,
+    ...createHardeningSettings(),
+    ...(isAuthEnabled(topology) && { secrets: [REDIS_PASSWORD_SECRET.name] }),
+    ...(!usesBridgeNetwork(topology) && { network_mode: "host" }),
+    logging: createComposeLogging(topology),
+  };
+}
+
+/**
+ * Returns the hardening settings for a container. Creates new arrays on each call, because the YAML library
+ * would write shared ones as aliases.
+ */
+export function createHardeningSettings(): ComposeMapping {
+  return { read_only: true, tmpfs: ["/tmp"], cap_drop: ["ALL"], security_opt: ["no-new-privileges:true"] };
+}
+
+/** Returns a container's Compose logging settings, with log rotation by the engine. */
+export function createComposeLogging({ logs }: Topology): ComposeMapping {
+  return {
+    driver: "json-file",
+    options: {
+      "max-size": formatSize(logs.maxBytes).replace(/b$/, ""),
+      "max-file": String(logs.keep + 1),
+    },
+  };
+}
+
+/**
+ * Returns the environment variables that have the same value for all `nodes`. The nodes must come from the
+ * container topology.
+ */
+export function getSharedNodeEnv(topology: Topology, nodes: readonly ClusterNode[]): ComposeMapping {
+  const [first = {}, ...others] = nodes.map((node) => buildNodeEnv(topology, node));
+  const sharedEntries = Object.entries(first).filter(([name, value]) =>
+    others.every((env) => env[name] === value),
+  );
+  return Object.fromEntries(sharedEntries);
+}
+
+/**
+ * Returns the Compose service for one node. `index` is its position among the nodes of its kind, and `node`
+ * must come from the container topology.
+ */
+export function createNodeComposeService(
+  topology: Topology,
+  { node, index, bind, dir }: { node: ClusterNode; index: number; bind: readonly string[]; dir: string },
+  shared: ComposeMapping,
+): ComposeMapping {
+  const nodeEnv = Object.entries(buildNodeEnv(topology, node)).filter(([name]) => !(name in shared));
+  return {
+    container_name: getContainerName(topology.name, node.id),
+    ...(usesBridgeNetwork(topology) && {
+      hostname: node.id,
+      networks: {
+        "redis-network": { ipv4_address: getNodeSubnetAddress(topology.docker.subnet, node.kind, index) },
+      },
+      ports: bind.map((entry) => formatPublishedPort(entry, node.port)),
+    }),
+    environment: { "<<": shared, ...Object.fromEntries(nodeEnv) },
+    ...(hasAclUsers(topology) && { secrets: [REDIS_PASSWORD_SECRET.name, ACL_SECRET_NAMES[node.kind]] }),
+    volumes: [
+      `${getVolumeKey(node)}:/data`,
+      `./${COMPOSE_CONFIG_DIR}:${CONTAINER_CONFIG_DIR}:ro,z`,
+      ...listTlsMounts(topology, node.id, dir),
+    ],
+    healthcheck: createHealthcheck(topology, node),
+    ...(node.kind === "redis" && createResourceLimits(topology.docker, node)),
+    ...(node.kind === "redis" && !node.appendOnly && { stop_grace_period: RDB_STOP_GRACE_PERIOD }),
+    labels: createNodeLabels(topology, node),
+  };
+}
+
+/**
+ * Returns the Compose secrets of the nodes: the password and, with ACLs, the user files. `dir` is where
+ * Vedette writes those files.
+ */
+export function createNodeSecrets(
+  topology: Topology,
+  passwordFile: string | null,
+  dir: string,
+): ComposeMapping {
+  // All nodes of one kind have the same users.
+  const firstOfEachKind = hasAclUsers(topology) ? [topology.redis.nodes[0], topology.sentinel.nodes[0]] : [];
+  return {
+    ...(passwordFile !== null && { [REDIS_PASSWORD_SECRET.name]: { file: passwordFile } }),
+    ...Object.fromEntries(
+      firstOfEachKind.map(({ id, kind }) => [
+        ACL_SECRET_NAMES[kind],
+        { file: `${dir}/tls/${id}/${NODE_CREDENTIAL_FILES.users}` },
+      ]),
+    ),
+  };
+}
+
+/** Returns true if the cluster requires authentication, with either a shared password or ACL users. */
+export function isAuthEnabled({ security }: Topology): boolean {
+  return security.auth !== "off";
+}
+
+/** Returns true if the cluster authenticates with ACL users. */
+export function hasAclUsers({ security }: Topology): boolean {
+  return security.auth === "acl";
+}
+
+/**
+ * Returns the volume mount for a certificate directory, or nothing without TLS. The directory is named after
+ * a node, or `client` for Vedette's own certificate.
+ */
+export function listTlsMounts({ security }: Topology, certName: string, dir: string): string[] {
+  return security.tls === null ? [] : [`${dir}/tls/${certName}:${CONTAINER_TLS_DIR}:ro,z`];
+}
+
+/**
+ * Returns the environment variables that point a container's processes to the password and TLS files for
+ * connecting to nodes.
+ */
+export function buildAccessEnv(topology: Topology): Record<string, string> {
+  return {
+    ...(isAuthEnabled(topology) && { SECRET_FILE: REDIS_PASSWORD_SECRET.file }),
+    ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
+  };
+}
+
+/**
+ * Returns the access variables for a container that reads them from a file at each start. Unused variables
+ * are set to empty to override earlier values.
+ */
+export function buildAccessFileEnv(topology: Topology): Record<string, string> {
+  const emptyValues = {
+    SECRET_FILE: "",
+    USERS_FILE: "",
+    CLI_USER: "",
+    TLS_CA: "",
+    TLS_CERT: "",
+    TLS_KEY: "",
+  };
+  return {
+    ...emptyValues,
+    ...buildAccessEnv(topology),
+    ...(isAuthEnabled(topology) && { SECRET_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.password}` }),
+    ...(hasAclUsers(topology) && {
+      USERS_FILE: `${CONTAINER_TLS_DIR}/${NODE_CREDENTIAL_FILES.users}`,
+      CLI_USER: "operator",
+    }),
+  };
+}
+
+/** Returns the key of a node's data volume in the Compose file. */
+export function getVolumeKey(node: ClusterNode): string {
+  return `${node.id}-data`;
+}
+
+/** Returns the Compose definition of a node's data volume. */
+export function createNodeVolume(topology: Topology, node: ClusterNode): ComposeMapping {
+  return { name: getVolumeName(topology.name, node.id), labels: createNodeLabels(topology, node) };
+}
+
+/**
+ * Returns the file name of a node's configuration template, such as `redis-master.conf` or `sentinel-1.conf`.
+ */
+export function getNodeConfigFileName(node: ClusterNode): string {
+  return `${node.id.replace(/^redis-sentinel/, "sentinel")}.conf`;
+}
+
+/**
+ * Returns the variables that the base Compose file passes to a node's start script, with `$` escaped to
+ * prevent interpolation.
+ */
+function buildNodeEnv(topology: Topology, node: ClusterNode): Record<string, string> {
+  const values = {
+    ...buildContainerStartEnv(topology, node),
+    TEMPLATE: `${CONTAINER_CONFIG_DIR}/${getNodeConfigFileName(node)}`,
+    ...buildAccessEnv(topology),
+    ...(hasAclUsers(topology) && { USERS_FILE: `/run/secrets/${ACL_SECRET_NAMES[node.kind]}` }),
+    ...(node.kind === "redis" && { RESTART_GRACE: RESTART_GRACE_SECONDS }),
+  };
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, escapeComposeValue(value)]));
+}
+
+/** Returns a Compose port mapping that publishes a container port on the address of a `bind` entry. */
+export function formatPublishedPort(bindEntry: string, port: number): string {
+  const address = parseBindEntry(bindEntry);
+  const host = isWildcardAddress(address) ? (address.includes(":") ? "::" : "0.0.0.0") : address;
+  return `${formatHostPort({ host, port })}:${port}`;
+}
+
+/**
+ * Returns a node's Compose health check. The password is passed to `redis-cli` in the environment, because
+ * every local user can read process arguments.
+ */
+function createHealthcheck(topology: Topology, node: ClusterNode): ComposeMapping {
+  const options = [
+    ...(hasAclUsers(topology) ? ["--user", "operator"] : []),
+    ...(topology.security.tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES)),
+  ];
+  const auth = isAuthEnabled(topology) ? `REDISCLI_AUTH=$$(cat ${REDIS_PASSWORD_SECRET.file}) ` : "";
+  return {
+    test: buildHealthTest(topology, node, {
+      prelude: isAuthEnabled(topology) ? buildServerStartedGuard(topology) : "",
+      auth,
+      options,
+    }),
+    // Each check starts a process in the container, which costs far more than the `PING` itself.
+    interval: "10s",
+    timeout: "3s",
+    retries: 2,
+    start_period: "30s",
+  };
+}
+
+/** Returns the health check command for a node that reads its access settings from a file at each start. */
+export function buildFileBasedHealthTest(topology: Topology, node: ClusterNode): string[] {
+  return buildHealthTest(topology, node, {
+    prelude:
+      `${buildServerStartedGuard(topology)}. ${CONTAINER_PEERS_FILE} && ` +
+      `{ test -z "$$SECRET_FILE" || export REDISCLI_AUTH="$$(cat "$$SECRET_FILE")"; } && `,
+    auth: "",
+    options: [
+      '$${CLI_USER:+--user "$$CLI_USER"}',
+      '$${TLS_CA:+--tls --cacert "$$TLS_CA" --cert "$$TLS_CERT" --key "$$TLS_KEY"}',
+    ],
+  });
+}
+
+/**
+ * Returns a health check command that requires the reply `PONG`. The exit code of `redis-cli` does not
+ * distinguish it from errors such as `NOAUTH` or `LOADING`.
+ */
+function buildHealthTest(
+  topology: Topology,
+  node: ClusterNode,
+  { prelude, auth, options }: { prelude: string; auth: string; options: string[] },
+): string[] {
+  const cli = [getEngineBinaryName(topology.docker.engine, "redis-cli"), ...options].join(" ");
+  return [
+    "CMD-SHELL",
+    `${prelude}test "$$(${auth}${cli} -h ${getLocalConnectHost(node)} -p ${node.port} ping)" = PONG`,
+  ];
+}
+
+/**
+ * Returns a shell guard that fails while the start script is still waiting. With host networking, another
+ * process could hold the port during that time and would receive the password. The guard uses the PID file,
+ * because PID 1 is the engine's init process.
+ */
+function buildServerStartedGuard(topology: Topology): string {
+  return usesBridgeNetwork(topology)
+    ? ""
+    : `grep -qvx sh "/proc/$$(cut -d' ' -f1 ${CONTAINER_PID_FILE})/comm" && `;
+}
+
+/**
+ * Returns a Redis container's CPU and memory limits. The default memory limit exceeds `maxmemory` to allow
+ * for saves and buffers, because the kernel kills the process at that limit.
+ */
+function createResourceLimits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): ComposeMapping {
+  const memory = memoryBytes ?? getDefaultMemoryLimit(getMaxMemory(node));
+  return {
+    ...(memory !== null && { mem_limit: formatSize(memory) }),
+    ...(cpus !== null && { cpus }),
+  };
+}
+
+function createNodeLabels(topology: Topology, node: ClusterNode): ComposeMapping {
+  return { [DOCKER_LABELS.cluster]: topology.name, [DOCKER_LABELS.node]: node.id };
+}
+
+/** Escapes `$` so that Compose does not interpolate it as a variable. */
+export function escapeComposeValue(text: string): string {
+  return text.replaceAll("$", "$$$$");
+}

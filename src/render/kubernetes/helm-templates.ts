@@ -1,0 +1,264 @@
+import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
+import type { ConfigMap } from "kubernetes-types/core/v1.d.ts";
+import { CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import { ALERT_GROUP } from "../monitoring/prometheus-config.ts";
+import { renderDashboards } from "../monitoring/dashboards/dashboard-json.ts";
+import { buildChartAlertRules, HelmBlock } from "./helm-alert-rules.ts";
+import { buildKubernetesObjects, BUNDLE_PART_COUNT } from "./kubernetes-objects.ts";
+import { EXPORTER_SIDECAR_NAME } from "./kubernetes-monitoring.ts";
+import { METRICS_PORT_NAME, type KubernetesObject } from "./object-helpers.ts";
+import { BOOTSTRAP_FILE, TOPOLOGY_FILE } from "./pod-paths.ts";
+import { TLS_VOLUME_NAME } from "./pod-template.ts";
+
+/**
+ * Generates the Helm chart's templates from the objects that `vedette up` creates, with Helm expressions in
+ * place of topology values. This avoids maintaining a second description of the objects.
+ *
+ * The templates read their values from `$v`, which `chart/templates/_values.tpl` defines.
+ */
+
+/** Returns a Helm expression for a value that is not a string, such as a number. */
+const toJsonExpression = (expression: string) => `{{ toJson ${expression} }}` as never;
+
+/** A placeholder key that is replaced by all entries of a mapping from the chart's values. */
+const MERGE_KEY = "...";
+
+/** Returns a topology whose configurable values are Helm expressions that read from `$v`. */
+function toTemplateTopology(topology: Topology): Topology {
+  const { redis, sentinel, docker, kubernetes, security } = topology;
+  const secret = { name: "{{ $v.tlsSecret }}", from: "user" } as const;
+  return {
+    ...topology,
+    security: { ...security, tls: { clients: "off", providedFiles: CONTAINER_TLS_FILES, dir: "", secret } },
+    name: "{{ $v.name }}",
+    redis: {
+      nodes: [{ ...redis.nodes[0], id: "redis-{{ $redis }}", port: toJsonExpression("$v.redis.port") }],
+    },
+    sentinel: {
+      ...sentinel,
+      nodes: [
+        { ...sentinel.nodes[0], id: "sentinel-{{ $sentinel }}", port: toJsonExpression("$v.sentinel.port") },
+      ],
+    },
+    docker: {
+      ...docker,
+      images: { ...docker.images, redis: "{{ $v.image }}", exporter: "{{ $v.exporterImage }}" },
+    },
+    kubernetes: {
+      ...kubernetes,
+      image: "{{ $v.nodeImage }}",
+      storage: "{{ $v.storage }}",
+      stewardStorage: "{{ $v.stewardStorage }}",
+      storageClass: "{{ $v.storageClass }}",
+      usersSecret: "{{ $v.usersSecret }}",
+      environmentSecret: "{{ $v.environmentSecret }}",
+      networkPolicy: true,
+      resources: toJsonExpression("$v.resources"),
+      labels: { [MERGE_KEY]: "$v.labels" },
+      pods: { [MERGE_KEY]: "$v.pods" } as never,
+    },
+  };
+}
+
+/**
+ * Maps text patterns to the Helm `if` or `range` block that must enclose the matching object or entry.
+ * `named X` matches any entry with the name X.
+ */
+const BLOCK_RULES: [RegExp, string][] = [
+  [/\$v\.storageClass/, "if $v.storageClass"],
+  [/\$v\.environmentSecret/, "if $v.environmentSecret"],
+  [/^named tls$|^-tls-/, "if $v.tlsSecret"],
+  [/^named (?:exporter|figures)$|-dashboard-/, "if $v.metrics"],
+  [/^(?:PodMonitor|PrometheusRule) /, "if $v.operator"],
+  [/\$redis\b/, "range $redis := until (int $v.redis.count)"],
+  [/\$sentinel\b/, "range $sentinel := until (int $v.sentinel.count)"],
+  [/-vedette-\d+$/, "if not $v.vedetteImage"],
+  [/-entrance$/, "if $v.networkPolicy"],
+];
+
+/**
+ * Renders the Helm chart's generated templates and dashboards, as a map from chart-relative path to content.
+ */
+export function renderChartFiles(topology: Topology): Map<string, string> {
+  const parts = Array.from({ length: BUNDLE_PART_COUNT }, () => "");
+  const bundle = { parts, id: "", scripts: [] };
+  const files = new Map<string, string>();
+  for (const object of buildKubernetesObjects(
+    toTemplateTopology(topology),
+    toJsonExpression("$v.file"),
+    bundle,
+    "{{ $v.budgets }}",
+  )) {
+    if (/-vedette-\d+$/.test(object.metadata.name ?? "")) continue; // Too large to store in a Helm release.
+    const name = `templates/${object.kind.toLowerCase()}.yaml`;
+    files.set(name, (files.get(name) ?? TEMPLATE_HEADER) + renderObjectTemplate(object, topology));
+  }
+  for (const { file, json } of renderDashboards())
+    files.set(`${CHART_DASHBOARDS_DIR}/${file}`, `${JSON.stringify(JSON.parse(json))}\n`);
+  return files;
+}
+
+const CHART_DASHBOARDS_DIR = "dashboards";
+
+const TEMPLATE_HEADER = `{{- /* Made from src/render/kubernetes by its tests: npx vitest run --project unit chart -u. */}}
+{{- $v := include "vedette.values" . | fromJson }}
+`;
+
+function renderObjectTemplate(object: KubernetesObject, topology: Topology): string {
+  const condition = findBlockCondition(`${object.kind} ${object.metadata.name}`);
+  const text = [
+    "---",
+    ...renderEntries(toTemplateObject(object, topology), "", condition === undefined ? [] : [condition]),
+  ]
+    .join("\n")
+    .replaceAll(/\n *\{\{- end \}\}\n *\{\{- if not \$v\.vedetteImage \}\}/g, "") // Merge adjacent blocks that have the same condition.
+    .replace('managed-by: "vedette"', 'managed-by: "{{ $.Release.Service }}"');
+  return condition === undefined ? `${text}\n` : `{{- ${condition} }}\n${text}\n{{- end }}\n`;
+}
+
+function findBlockCondition(text: string): string | undefined {
+  return BLOCK_RULES.find(([marker]) => marker.test(text))?.[1];
+}
+
+/** Returns a Kubernetes object with Helm expressions in place of the values that the renderer computed. */
+function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): object {
+  if (object.kind === "PrometheusRule" && monitoring !== null) return withAlerts(object, monitoring);
+  if (object.kind === "StatefulSet" || object.kind === "Deployment") return toTemplateWorkload(object);
+  if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return withKeepPolicy(object);
+  const { data } = object as ConfigMap;
+  if (data?.[TOPOLOGY_FILE] !== undefined) {
+    const bootstrapMarker = new HelmBlock('with include "vedette.newborn" $ | trim', "{{ . }}\n");
+    return { ...withKeepPolicy(object), data: { ...data, [BOOTSTRAP_FILE]: bootstrapMarker } };
+  }
+  if (!/-dashboard-/.test(object.metadata.name ?? "") || data === undefined) return object;
+  const files = Object.keys(data).map((file) => [
+    file,
+    toJsonExpression(`(trim ($.Files.Get "${CHART_DASHBOARDS_DIR}/${file}"))`) as string,
+  ]);
+  return { ...object, data: Object.fromEntries(files) as object };
+}
+
+/**
+ * Annotates an object so that Helm keeps it on uninstall, like the volumes. The nodes' Services are kept
+ * because certificates contain their addresses. The configuration's ConfigMap is kept so that the next
+ * release can be checked against it.
+ */
+function withKeepPolicy(object: KubernetesObject): object {
+  return { ...object, metadata: { ...object.metadata, annotations: { "helm.sh/resource-policy": "keep" } } };
+}
+
+function withAlerts(object: KubernetesObject, monitoring: MonitoringSettings): object {
+  const { spec, ...others } = object as PrometheusRule;
+  const alerts = buildChartAlertRules(monitoring);
+  const groups = spec.groups.map((group) =>
+    group.name === ALERT_GROUP ? { ...group, rules: alerts } : group,
+  );
+  return { ...others, spec: { groups } };
+}
+
+interface PrometheusRule extends KubernetesObject {
+  spec: { groups: { name: string; rules: unknown[] }[] };
+}
+
+/**
+ * Returns a workload whose replica count, pod annotations and termination grace period are read from the
+ * chart's values.
+ */
+function toTemplateWorkload(object: KubernetesObject): object {
+  const { spec, ...workload } = object as StatefulSet;
+  const component = workload.metadata?.labels?.["app.kubernetes.io/component"] ?? "";
+  const hasNodes = component === "redis" || component === "sentinel";
+  const metadata = spec?.template.metadata;
+  const annotations = Object.keys(metadata?.annotations ?? {}).map((key) => [
+    key,
+    `{{ $v.${key.split("/")[1]} }}`,
+  ]);
+  const pod = spec?.template.spec;
+  return {
+    ...workload,
+    spec: {
+      ...spec,
+      ...(hasNodes && { replicas: toJsonExpression(`$v.${component}.count`) }),
+      template: {
+        metadata: { ...metadata, annotations: Object.fromEntries(annotations) as unknown },
+        spec: {
+          ...pod,
+          ...(component === "redis" && {
+            terminationGracePeriodSeconds: toJsonExpression("$v.secondsToEnd"),
+          }),
+        },
+      },
+    },
+  };
+}
+
+/**
+ * Renders a mapping or list as YAML template lines. If an entry's only content is a conditional value, the
+ * entire entry is wrapped in that condition.
+ *
+ * @param activeConditions the conditions of the enclosing blocks
+ */
+function renderEntries(value: object, indent: string, activeConditions: readonly string[]): string[] {
+  return Object.entries(value).flatMap(([key, child]: [string, unknown]) => {
+    if (child === undefined) return [];
+    if (key === MERGE_KEY && typeof child === "string")
+      return [`{{- with ${child} }}`, `{{- toYaml . | nindent ${indent.length} }}`, "{{- end }}"].map(
+        (line) => indent + line,
+      );
+    const content = child instanceof HelmBlock ? child.content : child;
+    const condition =
+      child instanceof HelmBlock ? child.condition : findBlockCondition(getConditionMarker(content));
+    const head = Array.isArray(value) ? "-" : `${key}:`;
+    // A `range` block repeats an item of a list, not the list itself.
+    const isList = Array.isArray(content) && condition?.startsWith("range") === true;
+    if (condition === undefined || isList || activeConditions.includes(condition))
+      return renderEntry(head, content, indent, activeConditions);
+    const lines = renderEntry(head, content, indent, [...activeConditions, condition]);
+    return [`${indent}{{- ${condition} }}`, ...lines, `${indent}{{- end }}`];
+  });
+}
+
+function renderEntry(
+  head: string,
+  child: unknown,
+  indent: string,
+  activeConditions: readonly string[],
+): string[] {
+  if (isLeaf(child)) return [`${indent}${head} ${renderLeaf(child)}`];
+  const childLines = renderEntries(child, `${indent}  `, activeConditions);
+  return head === "-"
+    ? [`${indent}- ${childLines[0]?.trimStart()}`, ...childLines.slice(1)]
+    : [`${indent}${head}`, ...childLines];
+}
+
+function isLeaf(value: unknown): value is string | number | boolean | null | undefined {
+  return typeof value !== "object" || value === null || Object.keys(value).length === 0;
+}
+
+/**
+ * Renders a scalar or empty value. Strings are quoted so that any substituted value stays a string.
+ * Prometheus's own template expressions are escaped so that Helm ignores them.
+ */
+function renderLeaf(value: unknown): string {
+  if (typeof value === "string" && value.startsWith("{{ toJson ")) return value;
+  return JSON.stringify(value).replaceAll(/\{\{(?= \$(?:labels|value)\b)/g, "{{`{{`}}");
+}
+
+function getConditionMarker(value: unknown): string {
+  if (typeof value === "string") return value;
+  const children: unknown[] = typeof value === "object" && value !== null ? Object.values(value) : [];
+  if ([TLS_VOLUME_NAME, EXPORTER_SIDECAR_NAME, METRICS_PORT_NAME].includes(String(children[0])))
+    return `named ${String(children[0])}`;
+  if (isMetricsIngressRule(value)) return `named ${METRICS_PORT_NAME}`;
+  return children.length === 1 ? getConditionMarker(children[0]) : "";
+}
+
+/**
+ * Returns true for the NetworkPolicy rule that opens the metrics ports. It is the only ingress rule without a
+ * source restriction.
+ */
+function isMetricsIngressRule(value: unknown): boolean {
+  return typeof value === "object" && value !== null && Object.keys(value).join() === "ports";
+}

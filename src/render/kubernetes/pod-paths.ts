@@ -1,0 +1,42 @@
+import { CONTAINER_DATA_DIR, CONTAINER_NODE_DIR } from "../../config/container-view.ts";
+
+/** Paths inside the containers of a pod. */
+
+/**
+ * The directory with the Vedette bundle and the scripts that start and stop nodes. A Vedette image uses the
+ * same path.
+ */
+export const POD_BUNDLE_DIR = "/vedette";
+/** The path at which the init container mounts the bundle volume in order to fill it. */
+export const POD_INIT_BUNDLE_DIR = "/shared";
+/** The directory with the packed parts of the Vedette bundle and the configuration file. */
+export const POD_BUNDLE_PARTS_DIR = "/parts";
+/** The directory with one password file per user. */
+export const POD_SECRETS_DIR = "/secrets";
+/**
+ * Vedette's state directory. It is persistent in the supervisor's pod. Other pods keep it only until the node
+ * starts.
+ */
+export const POD_STATE_DIR = "/state";
+export { CONTAINER_DATA_DIR as POD_DATA, CONTAINER_NODE_DIR as POD_NODE };
+
+/**
+ * The supervisor's liveness file. The probe writes to it and the supervisor periodically truncates it, which
+ * needs neither a clock comparison nor an open port.
+ */
+export const POD_LIVENESS_FILE = "/tmp/steward.alive";
+
+/**
+ * Directories for the files that commands upload or download, with one subdirectory per command. Dumps and
+ * reports go on the supervisor's persistent volume. Passwords and keys go on a volume that is deleted with
+ * the pod.
+ */
+export const POD_UPLOADS_DIR = `${POD_STATE_DIR}/visitors`;
+export const POD_SECRET_UPLOADS_DIR = "/tmp/visitors";
+
+export const TOPOLOGY_FILE = "vedette.yaml";
+/**
+ * The file next to `vedette.yaml` that holds the end of the bootstrap period, in Unix seconds. Until then the
+ * cluster is assumed never to have held data (see `newborn` in assets/node-start.sh).
+ */
+export const BOOTSTRAP_FILE = "newborn";

@@ -1,0 +1,25 @@
+import type { RuleWindows } from "./rule-timing.ts";
+
+/**
+ * The PromQL expression and annotations of an alert. Its threshold and duration come from the alert's
+ * settings.
+ */
+export interface AlertTemplate {
+  expr: (params: AlertTemplateParams) => string;
+  summary: string;
+  description: string;
+}
+
+export interface AlertTemplateParams extends RuleWindows {
+  threshold: number;
+  /** The threshold as a PromQL duration, for alerts whose threshold is a time. */
+  thresholdDuration: string;
+  /** The number of replicas, but at least 1. */
+  replicas: number;
+  majority: number;
+  /**
+   * True if a node that reaches `maxmemory` rejects writes instead of evicting arbitrary keys, which implies
+   * that it stores durable data.
+   */
+  retainsKeys: boolean;
+}

@@ -1,0 +1,160 @@
+import { Document } from "yaml";
+import type { RedisNode, Topology } from "../../config/topology.ts";
+import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import { listAuxServices, MONITORING_HOST, type AuxService } from "../../config/aux-services.ts";
+import { buildAlertRules, type AlertRule } from "./alert-rules.ts";
+import { ALERTMANAGER_USER, TEST_ALERT_NAME } from "./alertmanager-config.ts";
+import { buildRecordingRules } from "./recording-rules.ts";
+import { formatPromDuration, getScrapeIntervalMs, getScrapeTimeoutMs } from "./rule-timing.ts";
+
+/** Resolves the addresses and paths that Prometheus uses, which differ between the host and a container. */
+export interface PrometheusTargets {
+  /** Returns the `host:port` of an auxiliary service. */
+  getAddress: (service: AuxService) => string;
+  /** Returns the target settings of the supervisor's scrape job, in Prometheus's format. */
+  getSupervisorTargets: (monitoring: MonitoringSettings) => Record<string, unknown>;
+  /** The path of Alertmanager's password file, either absolute or relative to `prometheus.yml`. */
+  alertmanagerPasswordFile: string;
+}
+
+export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
+  getAddress: ({ port }) => `${MONITORING_HOST}:${port}`,
+  getSupervisorTargets: ({ stewardPort: supervisorPort }) => ({
+    static_configs: [{ targets: [`${MONITORING_HOST}:${supervisorPort}`] }],
+  }),
+  alertmanagerPasswordFile: "alertmanager-password",
+};
+
+const HEADER =
+  " Rendered from the topology file: changes are made there. docs/monitoring.md tells what everything is.";
+
+/**
+ * Renders `prometheus.yml`, with scrape jobs for the Redis nodes, the Sentinels and the supervisor. The
+ * `instance` label is a node's name and never indicates its role; use `redis_instance_info` or
+ * `redis:is_master` for that.
+ */
+export function renderPrometheusConfig(
+  topology: Topology,
+  monitoring: MonitoringSettings,
+  targets: PrometheusTargets,
+): string {
+  const scrapeInterval = formatPromDuration(getScrapeIntervalMs(monitoring));
+  const services = listAuxServices(topology);
+  const createNodeJob = (job: string, kind: "redis" | "sentinel", label: "replica" | "master_node") => ({
+    job_name: job,
+    static_configs: services
+      .filter((service) => service.kind === "exporter" && service.target?.kind === kind)
+      .map((service) => ({
+        targets: [targets.getAddress(service)],
+        labels: { instance: service.target?.id ?? service.id },
+      })),
+    relabel_configs: [createClusterLabelRule(topology)],
+    metric_relabel_configs: topology.redis.nodes.map((node) => createNodeNameRule(node, label)),
+  });
+  const alertmanager = services.filter(({ kind }) => kind === "alertmanager");
+  return toYamlWithHeader({
+    global: {
+      scrape_interval: scrapeInterval,
+      scrape_timeout: formatPromDuration(getScrapeTimeoutMs(monitoring)),
+      evaluation_interval: scrapeInterval,
+    },
+    rule_files: ["rules.yml"],
+    ...(alertmanager.length > 0 && {
+      alerting: {
+        alertmanagers: [
+          {
+            static_configs: [{ targets: alertmanager.map(targets.getAddress) }],
+            basic_auth: { username: ALERTMANAGER_USER, password_file: targets.alertmanagerPasswordFile },
+          },
+        ],
+      },
+    }),
+    scrape_configs: [
+      createNodeJob("redis", "redis", "replica"),
+      createNodeJob("redis-sentinel", "sentinel", "master_node"),
+      {
+        job_name: "vedette",
+        ...targets.getSupervisorTargets(monitoring),
+        relabel_configs: [
+          createClusterLabelRule(topology),
+          { target_label: "instance", replacement: "steward" },
+        ],
+      },
+      {
+        job_name: "prometheus",
+        static_configs: [{ targets: [`localhost:${monitoring.prometheus?.port ?? 9090}`] }],
+      },
+    ],
+  });
+}
+
+/** The name of the Prometheus rule group with the alerts that docs/monitoring.md describes. */
+export const ALERT_GROUP = "redis-alerts";
+
+/** Renders Prometheus's `rules.yml`, which contains the recording rules and alerting rules. */
+export function renderPrometheusRules(topology: Topology, monitoring: MonitoringSettings): string {
+  return toYamlWithHeader({
+    groups: [
+      {
+        name: "redis-recording",
+        rules: buildRecordingRules(monitoring).map(({ record, expr }) => ({ record, expr })),
+      },
+      {
+        name: ALERT_GROUP,
+        rules: buildAlertRules(topology, monitoring).map((rule) => toPrometheusAlertRule(rule, monitoring)),
+      },
+      {
+        name: "vedette-test",
+        rules: [
+          {
+            alert: TEST_ALERT_NAME,
+            expr: 'vedette_test_alert{job="vedette"} == 1',
+            labels: { severity: "info" },
+            annotations: {
+              summary: "a test: alerts of {{ $labels.cluster }} reach you",
+              description: "Somebody has typed `vedette alerts --test`. Nothing is wrong.",
+            },
+          },
+        ],
+      },
+    ],
+  });
+}
+
+/** Converts an alert rule to Prometheus's rule file format and adds its runbook URL. */
+export function toPrometheusAlertRule(rule: AlertRule, { runbooks }: MonitoringSettings) {
+  return {
+    alert: rule.alert,
+    expr: rule.expr,
+    ...(rule.for !== null && { for: rule.for }),
+    labels: { severity: rule.severity },
+    annotations: {
+      summary: rule.summary,
+      description: rule.description,
+      runbook_url: `${runbooks.replace(/\/+$/, "")}/${rule.alert}.md`,
+    },
+  };
+}
+
+function createClusterLabelRule({ name }: Topology) {
+  return { target_label: "cluster", replacement: name };
+}
+
+/**
+ * Returns a relabeling rule that adds a node's name to series in which Redis identifies it by address. The
+ * rule does not depend on the node's role.
+ */
+function createNodeNameRule({ id, host, port }: RedisNode, label: "replica" | "master_node") {
+  const address = host.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`);
+  const matcher =
+    label === "replica"
+      ? { source_labels: ["slave_ip", "slave_port"], regex: `${address};${port}` }
+      : { source_labels: ["master_address"], regex: `\\[?${address}\\]?:${port}` };
+  return { ...matcher, target_label: label, replacement: id };
+}
+
+function toYamlWithHeader(content: unknown): string {
+  const doc = new Document(content);
+  doc.commentBefore = HEADER;
+  return doc.toString({ lineWidth: 0 });
+}

@@ -1,0 +1,111 @@
+import { createRuleWindows } from "./rule-timing.ts";
+import type { MonitoringSettings } from "../../config/settings/monitoring-settings.ts";
+import { buildReplicatedCommandsRegex } from "./write-commands.ts";
+
+/** A Prometheus recording rule, which precomputes a series for alerts and dashboards. */
+export interface RecordingRule {
+  record: string;
+  expr: string;
+  /** Describes the series and its unit in docs/monitoring.md. */
+  help: string;
+}
+
+const JOBS = { redis: "redis", sentinel: "redis-sentinel" } as const;
+
+/**
+ * Returns the PromQL for the number of nodes of a kind that should be running. Without the supervisor's
+ * metric, it counts `up` series, because every configured node has an exporter.
+ */
+function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
+  return (
+    `(sum by (cluster) (vedette_node_wanted{job="vedette", kind="${kind}"})\n` +
+    `  or count by (cluster) (up{job="${JOBS[kind]}"}))`
+  );
+}
+
+/** Returns the Prometheus recording rules in dependency order. */
+export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRule[] {
+  const { window } = createRuleWindows(monitoring);
+  const hits = `rate(redis_keyspace_hits_total{job="redis"}[${window(300)}])`;
+  const misses = `rate(redis_keyspace_misses_total{job="redis"}[${window(300)}])`;
+  return [
+    {
+      record: "redis:is_master",
+      expr:
+        'max by (cluster, instance) (redis_instance_info{job="redis", role="master"})\n' +
+        'or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0',
+      help: "1 for a node that says it is master, 0 for one that says it is a replica; none for one that does not answer.",
+    },
+    {
+      record: "cluster:redis_masters:count",
+      expr: "sum by (cluster) (redis:is_master)",
+      help: "Nodes that say they are master. 1 is right; 2 for one scrape while the master moves.",
+    },
+    {
+      record: "cluster:redis_replicas:wanted",
+      expr: `${buildDesiredCountExpr("redis")} - 1`,
+      help: "Replicas that are meant to be up: without those that were stopped on request, as long as the steward tells of them.",
+    },
+    {
+      record: "cluster:redis_sentinels:wanted",
+      expr: buildDesiredCountExpr("sentinel"),
+      help: "Sentinels that are meant to be up, in the same way.",
+    },
+    {
+      record: "redis:replication_lag_bytes",
+      expr:
+        'clamp_min(redis_master_repl_offset{job="redis"} - on (cluster, instance) group_right ()\n' +
+        '  redis_connected_slave_offset_bytes{job="redis"}, 0)',
+      help: "Bytes that a replica (label `replica`) is behind its master (label `instance`), of one and the same scrape of the master. A replica whose link is down has no series.",
+    },
+    {
+      record: "redis:replication_lag_seconds",
+      expr: 'redis_connected_slave_lag_seconds{job="redis"}',
+      help: "Seconds since a replica last told the master how far it is; it does so every second.",
+    },
+    {
+      record: "redis:memory_used:ratio",
+      expr: 'redis_memory_used_bytes{job="redis"} / (redis_memory_max_bytes{job="redis"} > 0)',
+      help: "Memory of maxmemory, 0 to 1; none without a maxmemory.",
+    },
+    {
+      record: "redis:keyspace_lookups:rate5m",
+      expr: `${hits} + ${misses}`,
+      help: "Keys looked up per second by reading commands.",
+    },
+    {
+      record: "redis:keyspace_hits:ratio_rate5m",
+      expr: `${hits} / (redis:keyspace_lookups:rate5m > 0)`,
+      help: "Lookups that found their key, 0 to 1; none while nothing is looked up.",
+    },
+    {
+      record: "cluster:redis_keyspace_hits:ratio_rate5m",
+      expr: `sum by (cluster) (${hits}) / (sum by (cluster) (redis:keyspace_lookups:rate5m) > 0)`,
+      help: "The same over all nodes of a cluster.",
+    },
+    {
+      record: "redis:client_commands:rate1m",
+      expr:
+        `(rate(redis_commands_processed_total{job="redis"}[${window(60)}]) and on (cluster, instance) redis:is_master == 1)\n` +
+        `or (sum by (cluster, instance, job) (rate(redis_commands_total{job="redis", cmd!~"${buildReplicatedCommandsRegex()}"}[${window(60)}]))\n` +
+        "  and on (cluster, instance) redis:is_master == 0)",
+      help: "Commands per second that clients sent to a node. Of a replica those that came over the replication link are left out.",
+    },
+    {
+      record: "cluster:redis_client_commands:rate1m",
+      expr: "sum by (cluster) (redis:client_commands:rate1m)",
+      help: "The same over all nodes: each write counts once.",
+    },
+  ];
+}
+
+/**
+ * Returns the PromQL for each Redis node's `maxclients`. The exporter reads it with `CONFIG`, which its ACL
+ * user is denied because that reveals passwords. The supervisor therefore also exports it, from `INFO`.
+ *
+ * @param filter additional label matchers for both metrics, with a leading comma
+ */
+export function buildMaxClientsExpr(filter = ""): string {
+  const fromSupervisor = `label_replace(vedette_max_clients{job="vedette"${filter}}, "instance", "$1", "node", "(.+)")`;
+  return `max by (cluster, instance) (redis_config_maxclients{job="redis"${filter}} or ${fromSupervisor})`;
+}

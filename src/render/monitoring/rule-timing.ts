@@ -1,0 +1,70 @@
+import {
+  DEFAULT_SCRAPE_INTERVAL_MS,
+  type MonitoringSettings,
+} from "../../config/settings/monitoring-settings.ts";
+import { formatDuration } from "../../base/units.ts";
+
+/** Helpers for PromQL range windows, scaled by `monitoring.pace`. */
+export interface RuleWindows {
+  /**
+   * Returns a range window as a PromQL duration. It covers at least four scrapes, because a rate needs two
+   * samples.
+   */
+  window: (seconds: number) => string;
+  /** Returns the scaled window as a number of seconds, for comparison with a time value. */
+  windowSeconds: (seconds: number) => number;
+}
+
+/** Returns the helpers that scale PromQL range windows by `monitoring.pace`. */
+export function createRuleWindows(monitoring: MonitoringSettings): RuleWindows {
+  return {
+    window: (seconds) => formatPromDuration(getRuleWindowMs(monitoring, seconds)),
+    windowSeconds: (seconds) => getRuleWindowMs(monitoring, seconds) / 1000,
+  };
+}
+
+/** The shortest scrape interval that `monitoring.pace` can produce, in ms. */
+const MIN_SCALED_SCRAPE_MS = 500;
+
+/**
+ * Returns the interval between scrapes and between rule evaluations, in ms. A `monitoring.pace` below 1
+ * shortens it.
+ */
+export function getScrapeIntervalMs({ pace, prometheus }: MonitoringSettings): number {
+  const configuredMs = prometheus?.scrapeMs ?? DEFAULT_SCRAPE_INTERVAL_MS;
+  return Math.max(configuredMs * Math.min(pace, 1), Math.min(configuredMs, MIN_SCALED_SCRAPE_MS));
+}
+
+/**
+ * Returns an alert's `for` duration scaled by `monitoring.pace`, in ms. Scaling never reduces it below two
+ * scrapes, so a single sample cannot fire the alert.
+ */
+export function getAlertForMs(monitoring: MonitoringSettings, forMs: number): number {
+  return Math.max(forMs * monitoring.pace, Math.min(forMs, 2 * getScrapeIntervalMs(monitoring)));
+}
+
+/** Returns the timeout for scraping one exporter, in ms. */
+export function getScrapeTimeoutMs(monitoring: MonitoringSettings): number {
+  return Math.min(getScrapeIntervalMs(monitoring), 10_000);
+}
+
+/**
+ * Returns Prometheus's lookback delta (the maximum age of a current sample), in ms. With the default of 5
+ * minutes, series from before a Prometheus restart would overlap with new ones. After a switchover, they
+ * would show two masters and fire alerts on a healthy cluster.
+ */
+export function getLookbackDeltaMs(monitoring: MonitoringSettings): number {
+  return Math.max(2 * getScrapeIntervalMs(monitoring), 2_000);
+}
+
+/** Returns a range window scaled by `monitoring.pace`, in ms. It covers at least four scrapes. */
+export function getRuleWindowMs(monitoring: MonitoringSettings, seconds: number): number {
+  return Math.max(seconds * 1000 * monitoring.pace, 4 * getScrapeIntervalMs(monitoring));
+}
+
+/**
+ * Formats milliseconds as a Prometheus duration, in the largest unit that needs no fraction: 300000 → `5m`.
+ */
+export function formatPromDuration(ms: number): string {
+  return formatDuration(Math.round(ms));
+}

@@ -1,0 +1,188 @@
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, expect, it } from "vitest";
+import { findOnPath } from "../../runtimes/host/binaries.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import type { Topology } from "../../config/topology.ts";
+import { ACL_USERS, type UserPasswords } from "../../config/acl-users.ts";
+import { renderHaproxyConfig, type ProxyLayout } from "./haproxy-config.ts";
+import { addExternalMasterToProxy, renderHaproxyServerStates } from "./haproxy-checks.ts";
+import { renderProxyAuth, withoutSentinelVotes } from "./proxy-files.ts";
+
+const HAPROXY = findOnPath("haproxy", process.env);
+const PLAINTEXT_LAYOUT: ProxyLayout = {
+  bind: null,
+  tls: null,
+  admissionSocket: "gate.sock",
+  stateFile: "servers.state",
+};
+const TLS = { ca: "/t/ca.crt", cert: "/t/own.pem" };
+
+function createTopology(yaml = ""): Topology {
+  return parseTopology(
+    yaml.includes("proxy") ? yaml : `proxy: on\n${yaml}`,
+    "/srv/vedette.yaml",
+    "vedette.yaml",
+  ).topology;
+}
+
+function createAdoptingTopology(yaml: string): Topology {
+  const topology = createTopology(yaml);
+  return {
+    ...topology,
+    proxyBackends: addExternalMasterToProxy(topology, { host: "127.0.0.1", port: 7000 }),
+  };
+}
+
+function renderConfig(topology: Topology, layout = PLAINTEXT_LAYOUT): string {
+  if (topology.proxy === null) throw new Error("no proxy");
+  return renderHaproxyConfig(topology, topology.proxy, layout, topology.security.auth !== "off");
+}
+
+function getSection(text: string, head: string): string[] {
+  const section = text.split("\n\n").find((each) => each.startsWith(`${head}\n`));
+  if (section === undefined) throw new Error(`no section ${head}`);
+  return section.split("\n  ").slice(1);
+}
+
+function getMasterRules(text: string, master: string): string[] {
+  return getSection(text, "frontend gate").filter((rule) => rule.includes(`/master/${master} `));
+}
+
+function createPasswords(password: string): UserPasswords {
+  return Object.fromEntries(ACL_USERS.map((user) => [user, password])) as UserPasswords;
+}
+
+describe("haproxy.cfg", () => {
+  it("treats a node as master only if the node and a majority of the Sentinels agree", () => {
+    const text = renderConfig(createTopology("sentinel: { count: 5, quorum: 2 }"));
+    expect(getSection(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
+    const rules = getMasterRules(text, "redis-slave-1");
+    // Three of five. With only the quorum of two, two nodes could qualify at the same time.
+    expect(rules.pop()).toMatch(/status 200 .*asks-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
+    expect(new Set(rules).size).toBe(5);
+    for (const vote of rules) expect(vote).toContain(String.raw`"\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
+  });
+
+  it("requires no Sentinel votes while the Sentinels are stopped, but still checks the node's role", () => {
+    const text = renderConfig(createTopology("sentinel: { count: 5 }"));
+    const withoutVotes = withoutSentinelVotes(text);
+    expect(getMasterRules(withoutVotes, "redis-slave-1").pop()).toMatch(/"role:master" .* ge 0 }$/);
+    expect(getSection(withoutVotes, "backend master")).toEqual(getSection(text, "backend master"));
+  });
+
+  it("has no backup server for writes and closes the sessions of a server that is marked down", () => {
+    const master = getSection(renderConfig(createTopology()), "backend master");
+    expect(master.join("\n")).not.toContain("backup");
+    expect(master.join("\n")).toContain("on-marked-down shutdown-sessions");
+    expect(master).toContain("tcp-request content reject if { nbsrv(master) gt 1 }");
+  });
+
+  it("derives the check timeout from the Sentinels' failure detection time", () => {
+    expect(renderConfig(createTopology())).toContain("timeout check 2500ms");
+    expect(renderConfig(createTopology("failover: fast"))).toContain("timeout check 500ms");
+  });
+
+  it("listens only on the configured ports and addresses", () => {
+    const text = renderConfig(
+      createTopology("proxy: { writePort: 7000, readPort: off, bind: [127.0.0.1, '::1'] }"),
+    );
+    expect(getSection(text, "frontend write")).toEqual([
+      "bind 127.0.0.1:7000",
+      "bind [::1]:7000",
+      ".if defined(VEDETTE_PLACES)",
+      'tcp-request connection reject if { fe_conn(write) gt "${VEDETTE_PLACES}" }',
+      ".endif",
+      "default_backend master",
+    ]);
+    expect(text).not.toMatch(/frontend (read|stats)|backend replicas/);
+  });
+
+  it("applies the nodes' client certificate policy to its own clients", () => {
+    const getBindLine = (clients: string) =>
+      getSection(
+        renderConfig(createTopology(`security: { tls: on, auth: acl, clientCertificates: ${clients} }`), {
+          ...PLAINTEXT_LAYOUT,
+          tls: TLS,
+        }),
+        "frontend write",
+      )[0];
+    expect(getBindLine("required")).toBe(
+      'bind 127.0.0.1:6400 ssl crt "/t/own.pem" ca-file "/t/ca.crt" verify required',
+    );
+    expect(getBindLine("optional")).toContain("verify optional");
+    expect(getBindLine("off")).toBe('bind 127.0.0.1:6400 ssl crt "/t/own.pem"');
+  });
+
+  it("verifies the certificate of every node and Sentinel against its name", () => {
+    const text = renderConfig(createTopology("security: { tls: on }"), { ...PLAINTEXT_LAYOUT, tls: TLS });
+    const servers = text.split("\n").filter((line) => line.startsWith("  server "));
+    expect(servers).toHaveLength(4 + 4 + 7 + 7);
+    for (const line of servers)
+      expect(line).toMatch(/server (\S+) .* ssl verify required ca-file "\/t\/ca.crt" .* verifyhost \1$/);
+  });
+
+  it("keeps the password out of haproxy.cfg, in a separate file", () => {
+    const topology = createTopology("security: { auth: acl }");
+    const text = renderConfig(topology);
+    expect(text).toContain('tcp-check send-binary "${VEDETTE_AUTH}"');
+    const auth = renderProxyAuth(topology, createPasswords('a "b" $c \\d'));
+    const hex = /setenv VEDETTE_AUTH ([0-9a-f]+)\n$/.exec(auth)?.[1] ?? "";
+    expect(Buffer.from(hex, "hex").toString()).toBe(
+      '*3\r\n$4\r\nAUTH\r\n$8\r\nexporter\r\n$11\r\na "b" $c \\d\r\n',
+    );
+  });
+
+  it.skipIf(HAPROXY === null)("passes `haproxy -c` for several topologies", () => {
+    const dir = mkdtempSync(join(tmpdir(), "vedette-haproxy-"));
+    try {
+      for (const topology of [
+        createTopology("proxy: { statsPort: 6402, bind: '*' }\nsecurity: { auth: acl }"),
+        createTopology("proxy: { readPort: off }\nredis: { replicas: 0 }\nsentinel: { count: 1 }"),
+        createTopology("redis: { nodes: { redis-slave-1: { bind: '::1' } }, config: { maxclients: 100 } }"),
+        createAdoptingTopology("security: { auth: acl }"),
+      ]) {
+        const states = join(dir, "servers.state");
+        writeFileSync(
+          join(dir, "haproxy.cfg"),
+          renderConfig(topology, { ...PLAINTEXT_LAYOUT, stateFile: states }),
+        );
+        writeFileSync(join(dir, "auth.cfg"), renderProxyAuth(topology, createPasswords("secret")));
+        if (topology.proxy !== null)
+          writeFileSync(states, renderHaproxyServerStates(topology, topology.proxy));
+        const args = ["-c", "-f", "auth.cfg", "-f", "haproxy.cfg"];
+        expect(
+          execFileSync(HAPROXY ?? "", args, {
+            cwd: dir,
+            encoding: "utf8",
+            stdio: ["ignore", "pipe", "ignore"],
+          }),
+        ).toContain("valid");
+      }
+    } finally {
+      rmSync(dir, { recursive: true, force: true });
+    }
+  });
+});
+
+describe("initial server state file", () => {
+  it("marks every server in every backend as down", () => {
+    const topology = createTopology();
+    if (topology.proxy === null) throw new Error("no proxy");
+    const rows = renderHaproxyServerStates(topology, topology.proxy)
+      .split("\n")
+      .filter((line) => line.startsWith("0 "))
+      .map((line) => line.split(" "));
+    const servers = [...renderConfig(topology).matchAll(/^ {2}server /gm)];
+    expect(rows).toHaveLength(servers.length);
+    const fields = (renderHaproxyServerStates(topology, topology.proxy).split("\n")[1] ?? "")
+      .split(" ")
+      .slice(1);
+    for (const row of rows) {
+      expect(row).toHaveLength(fields.length);
+      expect(row[fields.indexOf("srv_op_state")]).toBe("0");
+    }
+  });
+});

@@ -1,0 +1,297 @@
+import { MONITORING_HOST } from "../../config/aux-services.ts";
+import { formatHostPort, parseBindEntry, isWildcardAddress } from "../../config/names-and-addresses.ts";
+import {
+  listAllNodes,
+  getSentinelMajority,
+  getMaxClients,
+  getProxyTls,
+  type ClusterNode,
+  type Topology,
+} from "../../config/topology.ts";
+import { getProxyCheckTimeoutMs, type ProxySettings } from "../../config/settings/proxy-settings.ts";
+import {
+  buildProbeCheck,
+  toProxiedTopology,
+  getProbeBackendName,
+  getWatchBackendName,
+  buildAdmissionCheck,
+  buildAdmissionRules,
+  buildWatchCheck,
+  formatVerifyHostOption,
+} from "./haproxy-checks.ts";
+
+const HEADER =
+  "# Rendered from the topology file: changes are made there. docs/proxy.md tells what everything is.";
+
+/** The proxy's bind addresses and file paths, either on the host or in its container. */
+export interface ProxyLayout {
+  /**
+   * Overrides the configured bind addresses, e.g. to listen on all addresses of a container. Null uses the
+   * configured ones.
+   */
+  bind: string[] | null;
+  /**
+   * The paths of the CA certificate and of the proxy's certificate, whose key is in the same or an adjacent
+   * PEM file. Null for plaintext.
+   */
+  tls: { ca: string; cert: string } | null;
+  /**
+   * The path of the Unix socket through which HAProxy queries its own `gate` frontend. Must be short: socket
+   * paths are limited to about 100 bytes.
+   */
+  admissionSocket: string;
+  /** The path of the server state file; see `renderHaproxyServerStates`. */
+  stateFile: string;
+}
+
+/**
+ * The fraction of a node's `maxclients` that proxied clients may use. The rest is reserved for replicas,
+ * Sentinels and health checks.
+ */
+const PROXIED_CLIENT_RATIO = 0.9;
+/**
+ * The environment variable with the proxy's client limit. `assets/companion-start.sh` derives it, with a
+ * margin, from the open file limit if there is one.
+ */
+const MAX_CLIENTS_ENV = "VEDETTE_PLACES";
+/** How long a new client may stay connected without sending data. */
+const FIRST_BYTE_TIMEOUT = "5s";
+/**
+ * Limits the duration of a graceful stop (SIGUSR1). A stopping HAProxy runs no health checks, so its
+ * remaining clients could stay connected to a former master.
+ */
+export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
+
+/**
+ * Renders `haproxy.cfg`. See docs/decisions/proxy.md for the rationale.
+ *
+ * One health check per node and Sentinel queries it and stores the reply; a second check refreshes that reply
+ * as soon as something changes. The `gate` frontend treats a node as master only if the node itself and a
+ * majority of the Sentinels report it as master. The client backends poll only `gate`, at a short interval.
+ * When either condition fails, the node is marked down and its sessions are closed.
+ */
+export function renderHaproxyConfig(
+  cluster: Topology,
+  proxy: ProxySettings,
+  layout: ProxyLayout,
+  isAuthEnabled: boolean,
+): string {
+  const topology = toProxiedTopology(cluster);
+  const sections = [
+    renderGlobalSection(layout),
+    renderDefaultsSection(topology, proxy),
+    renderAdmissionFrontend(topology, layout, getSentinelMajority(cluster)),
+    ...renderFrontends(topology, proxy, layout),
+    // List these first. HAProxy starts checks in file order, and a master passes its first check only if
+    // these have already run.
+    ...listAllNodes(topology).map((node) => renderProbeBackend(topology, proxy, node, layout, isAuthEnabled)),
+    // Two masters can be up until the old one's next `gate` check. Reject connections during that time.
+    renderClientBackend("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, layout),
+    ...(proxy.readPort === null
+      ? []
+      : [renderClientBackend("replicas", "balance leastconn", topology, layout)]),
+    ...listAllNodes(topology).map((node) => renderWatchBackend(topology, node, layout, isAuthEnabled)),
+  ];
+  return `${[HEADER, ...sections].join("\n\n")}\n`;
+}
+
+function renderSection(head: string, lines: readonly string[]): string {
+  return [head, ...lines.map((line) => `  ${line}`)].join("\n");
+}
+
+function renderGlobalSection({ tls, stateFile }: ProxyLayout): string {
+  return renderSection("global", [
+    "log stdout format iso daemon notice",
+    HAPROXY_HARD_STOP,
+    // No client is routed before the first checks, which HAProxy would otherwise stagger over a full
+    // `proxy.check` interval.
+    "max-spread-checks 500ms",
+    `server-state-file ${quotePath(stateFile)}`,
+    ...(tls === null
+      ? []
+      : [
+          "ssl-load-extra-del-ext", // Load tls.key from the directory of tls.crt.
+          "ssl-default-bind-options ssl-min-ver TLSv1.2",
+          "ssl-default-server-options ssl-min-ver TLSv1.2",
+        ]),
+  ]);
+}
+
+function renderDefaultsSection(topology: Topology, { checkMs }: ProxySettings): string {
+  return renderSection("defaults", [
+    "mode tcp",
+    "load-server-state-from-file global",
+    "timeout connect 2s",
+    "retries 0", // A retry would use the same server. A client that reconnects can be routed to another.
+    "timeout queue 5s",
+    // A new client must complete the TLS handshake and send its first bytes (see `listIdleClientRules`)
+    // within this time.
+    `timeout client ${FIRST_BYTE_TIMEOUT}`,
+    "timeout server 7d",
+    // Established connections may stay idle. TCP keepalive detects dead clients.
+    "timeout tunnel 7d",
+    "timeout client-fin 10s",
+    "timeout server-fin 10s",
+    "option clitcpka",
+    "clitcpka-idle 60s",
+    "clitcpka-intvl 10s",
+    "clitcpka-cnt 3",
+    `timeout check ${getProxyCheckTimeoutMs(topology.sentinel)}ms`,
+    // Require two consecutive failures, with a quick second check, so that one lost packet does not
+    // disconnect all clients.
+    `default-server check inter ${checkMs}ms fastinter ${Math.min(100, checkMs)}ms fall 2 rise 1 init-addr libc,none`,
+  ]);
+}
+
+function renderAdmissionFrontend(topology: Topology, layout: ProxyLayout, requiredVotes: number): string {
+  const bind = `bind unix@${layout.admissionSocket} mode 600`;
+  return renderSection("frontend gate", [
+    "mode http",
+    bind,
+    "timeout client 5s",
+    ...buildAdmissionRules(topology, requiredVotes),
+  ]);
+}
+
+/**
+ * Returns the rules that reject clients above the connection limit. Without them, clients could use up the
+ * connections that the proxy's own `gate` checks need, and every session would be closed.
+ */
+function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
+  const countReadClients =
+    readPort === null ? [] : ["tcp-request connection set-var(sess.others) fe_conn(read)"];
+  const totalConnections = readPort === null ? "fe_conn(write)" : "fe_conn(write),add(sess.others)";
+  return [
+    `.if defined(${MAX_CLIENTS_ENV})`,
+    ...countReadClients,
+    `tcp-request connection reject if { ${totalConnections} gt "\${${MAX_CLIENTS_ENV}}" }`,
+    ".endif",
+  ];
+}
+
+/**
+ * Returns the rules that reject a client that sends no data, before it uses a connection to a node. With
+ * authentication, a real client always sends a command immediately.
+ *
+ * There is no per-address limit, because all applications on one host or behind one NAT gateway share an
+ * address.
+ */
+function listIdleClientRules({ security, dualModeProxyTls }: Topology): string[] {
+  if (security.auth === "off" && !dualModeProxyTls) return [];
+  return [
+    `tcp-request inspect-delay ${FIRST_BYTE_TIMEOUT}`,
+    "tcp-request content accept if { req.len gt 0 }",
+    "tcp-request content reject",
+  ];
+}
+
+function renderFrontends(topology: Topology, proxy: ProxySettings, layout: ProxyLayout): string[] {
+  const { writePort, readPort, statsPort } = proxy;
+  const listBindLines = (hosts: readonly string[], port: number, tls: string) =>
+    (layout.bind ?? hosts).map((host) => `bind ${formatBindAddress(host, port)}${tls}`);
+  const renderClientFrontend = (name: string, port: number, routes: string[]): string[] => {
+    const [head, tls] = [`frontend ${name}`, formatBindTlsOptions(topology, layout, true)];
+    const rules = [...listConnectionLimitRules(proxy), ...listIdleClientRules(topology)];
+    if (tls === "" || !topology.dualModeProxyTls)
+      return [renderSection(head, [...listBindLines(proxy.bind, port, tls), ...rules, ...routes])];
+    // A listener is either TLS or plaintext. To accept both, route a client that starts with a TLS handshake
+    // (0x16) back to this frontend through a TLS Unix socket.
+    const socket = `unix@${layout.admissionSocket}.${name}`;
+    const bindLines = [...listBindLines(proxy.bind, port, ""), `bind ${socket} mode 600${tls}`];
+    const tlsRoute = `use_backend ${name}-tls if !{ ssl_fc } { req.payload(0,1) -m bin 16 }`;
+    return [
+      renderSection(head, [...bindLines, ...rules, tlsRoute, ...routes]),
+      renderSection(`backend ${name}-tls`, [`server itself ${socket} no-check`]),
+    ];
+  };
+  const renderStatsFrontend = (port: number) =>
+    renderSection("frontend stats", [
+      "mode http",
+      ...listBindLines([MONITORING_HOST], port, formatBindTlsOptions(topology, layout, false)),
+      "timeout client 30s",
+      "stats enable",
+      "stats uri /",
+      "stats refresh 5s",
+    ]);
+  const readRoutes = ["use_backend master if { nbsrv(replicas) eq 0 }", "default_backend replicas"];
+  return [
+    ...renderClientFrontend("write", writePort, ["default_backend master"]),
+    ...(readPort === null ? [] : renderClientFrontend("read", readPort, readRoutes)),
+    ...(statsPort === null ? [] : [renderStatsFrontend(statsPort)]),
+  ];
+}
+
+/**
+ * Returns the TLS options of a `bind` line. The proxy enforces the nodes' client certificate policy itself,
+ * because the nodes see only the proxy's certificate.
+ */
+function formatBindTlsOptions(topology: Topology, { tls }: ProxyLayout, isClientPort: boolean): string {
+  const settings = isClientPort ? getProxyTls(topology) : topology.security.tls;
+  if (tls === null || settings === null) return "";
+  const verifyMode = isClientPort ? settings.clients : "off";
+  const verify = verifyMode === "off" ? "" : ` ca-file ${quotePath(tls.ca)} verify ${verifyMode}`;
+  return ` ssl crt ${quotePath(tls.cert)}${verify}`;
+}
+
+function renderClientBackend(
+  name: "master" | "replicas",
+  rule: string,
+  topology: Topology,
+  layout: ProxyLayout,
+): string {
+  return renderSection(`backend ${name}`, [
+    "log global",
+    rule,
+    ...buildAdmissionCheck(layout.admissionSocket),
+    ...topology.redis.nodes.map((node) => formatServerLine(topology, node, layout)),
+  ]);
+}
+
+function renderProbeBackend(
+  topology: Topology,
+  { checkMs }: ProxySettings,
+  node: ClusterNode,
+  layout: ProxyLayout,
+  isAuthEnabled: boolean,
+): string {
+  return renderSection(`backend ${getProbeBackendName(node)}`, [
+    "log global",
+    ...buildProbeCheck(topology, node, isAuthEnabled),
+    // Recheck a down server sooner. Otherwise, one that starts just after a check would stay down for a full
+    // `proxy.check` interval, even as master.
+    `default-server downinter ${Math.min(500, checkMs)}ms`,
+    formatServerLine(topology, node, layout),
+  ]);
+}
+
+function renderWatchBackend(
+  topology: Topology,
+  node: ClusterNode,
+  layout: ProxyLayout,
+  isAuthEnabled: boolean,
+): string {
+  return renderSection(`backend ${getWatchBackendName(node)}`, [
+    ...buildWatchCheck(topology, node, isAuthEnabled),
+    formatServerLine(topology, node, layout),
+  ]);
+}
+
+function formatServerLine(topology: Topology, node: ClusterNode, { tls }: ProxyLayout): string {
+  const limit =
+    node.kind === "redis" ? ` maxconn ${Math.floor(getMaxClients(node) * PROXIED_CLIENT_RATIO)}` : "";
+  const tlsOptions =
+    tls === null || topology.security.tls === null
+      ? ""
+      : ` ssl verify required ca-file ${quotePath(tls.ca)} crt ${quotePath(tls.cert)}${formatVerifyHostOption(topology, node)}`;
+  return `server ${node.id} ${formatHostPort(node)}${limit}${tlsOptions}`;
+}
+
+function formatBindAddress(entry: string, port: number): string {
+  const address = parseBindEntry(entry);
+  if (!isWildcardAddress(address)) return formatHostPort({ host: address, port });
+  return address.includes(":") ? `:::${port}` : `*:${port}`;
+}
+
+function quotePath(path: string): string {
+  return `"${path.replaceAll(/["\\$]/g, String.raw`\$&`)}"`;
+}

@@ -1,0 +1,325 @@
+import { createHash } from "node:crypto";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { parse } from "yaml";
+import { renderComposeOverride } from "../../render/compose/compose-file.ts";
+import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
+import { ALERTMANAGER_SECRETS, EXPORTER_SECRET } from "../../render/compose/compose-monitoring.ts";
+import {
+  COMPOSE_CONFIG_DIR,
+  buildAccessFileEnv,
+  NODE_CREDENTIAL_FILES,
+} from "../../render/compose/compose-node-service.ts";
+import { formatConfLine } from "../../render/redis/conf-syntax.ts";
+import { renderDockerFiles } from "../../render/compose/docker-config-files.ts";
+import { renderPeerEnvFile } from "../../render/node-start-env.ts";
+import {
+  PROXY_AUTH_FILE,
+  PROXY_CONFIG_FILE,
+  renderProxyAuth,
+  withoutSentinelVotes,
+} from "../../render/proxy/proxy-files.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { listAllNodes, getProxyTls, type NodeId, type Topology } from "../../config/topology.ts";
+import { getTlsFiles, type TlsSettings } from "../../config/settings/security-settings.ts";
+import { renderAuthLines } from "../auth-config.ts";
+import {
+  createHttpProxyResolver,
+  getAlertmanagerPassword,
+  getGrafanaPassword,
+} from "../host/aux-service-secrets.ts";
+import type { Secrets } from "../credentials.ts";
+import {
+  createPrivateDir,
+  readJson,
+  readText,
+  replaceFile,
+  replaceJson,
+  replaceSharedFile,
+  replaceFileIfChanged,
+} from "../../state/state-files.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { withProxyOverrides } from "../host/proxy-overrides.ts";
+import { findClusterByPath } from "../host/other-clusters.ts";
+import { readStateMarker } from "../../state/state-marker.ts";
+import { createComposeServices } from "./compose-cli.ts";
+import type { DockerContainer } from "./container-status.ts";
+import { getHostAddressForContainers } from "../host-addresses.ts";
+import { toPlainObject } from "../../base/file-reads.ts";
+
+const COMPOSE_FILE = "docker-compose.yml";
+const COMPOSE_OVERRIDE_FILE = "docker-compose.vedette.yml";
+const GRAFANA_PASSWORD_FILE = "grafana-password";
+
+/**
+ * Mounted files are world-readable because containers run as their own users. The enclosing state directory
+ * is accessible only to its owner.
+ */
+const READABLE_DIR_MODE = 0o755;
+const READABLE_FILE_MODE = 0o644;
+/**
+ * World-writable, because the container's user writes its wait reason here and the directory's owner deletes
+ * it.
+ */
+const SHARED_DIR_MODE = 0o777;
+
+type SharedFile =
+  | "wait"
+  | "hold"
+  | "force"
+  | "clean-stop"
+  | "places"
+  | `rest${"" | ".next"}${"" | ".rendered"}`;
+
+/** The Compose project directory from which `vedette up` creates the containers. */
+export class ComposeProject {
+  readonly dir: string;
+
+  constructor(
+    private readonly topology: Topology,
+    private readonly paths: StatePaths,
+    private readonly secrets: Secrets,
+    private readonly socket: string,
+  ) {
+    this.dir = join(paths.root, "docker");
+  }
+
+  /**
+   * Returns the path of a file that a running node shares with the host, such as its wait reason, restart
+   * hold or a start instruction.
+   */
+  getSharedPath(node: NodeId, name: SharedFile): string {
+    return join(this.dir, "run", node, name);
+  }
+
+  /**
+   * Returns true if `vedette up` created the container from this state directory, even if the directory has
+   * moved since. Returns false if this directory is only a copy of that one.
+   */
+  isCreatedHere({ owner, projectDir }: DockerContainer): boolean {
+    if (projectDir === this.dir) return owner === null || owner === this.readOwnerId();
+    if (owner === null || projectDir === null) return false;
+    return owner === this.readOwnerId() && findClusterByPath(projectDir)?.marker.id !== owner;
+  }
+
+  /**
+   * Returns true if the container was created from this state directory, or by `docker compose up` next to
+   * `vedette.yaml`.
+   */
+  isManaged(container: DockerContainer): boolean {
+    const isFromPlainCompose = container.owner === null && container.projectDir === this.topology.baseDir;
+    return isFromPlainCompose || this.isCreatedHere(container);
+  }
+
+  private readOwnerId(): string | null {
+    return readStateMarker(this.paths)?.id ?? null;
+  }
+
+  /** Updates the project's files to match the topology. Running containers are not affected. */
+  async write(): Promise<void> {
+    const { topology, dir } = this;
+    this.writeSecrets();
+    for (const subdir of ["run", "tls"]) createDirWithMode(join(dir, subdir), READABLE_DIR_MODE);
+    const addressList = renderPeerEnvFile(topology, buildAccessFileEnv(topology));
+    for (const { id } of listAllNodes(topology)) {
+      createDirWithMode(join(dir, "run", id), SHARED_DIR_MODE);
+      createDirWithMode(join(dir, "tls", id), READABLE_DIR_MODE);
+      if (readText(this.getSharedPath(id, "places")) !== addressList)
+        replaceSharedFile(this.getSharedPath(id, "places"), addressList);
+    }
+    const files = await renderDockerFiles(withProxyOverrides(topology), {
+      script: readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8"),
+      passwordFile: this.secrets.passwords === null ? null : "./secret",
+      dir: ".",
+      supervisorHost: getHostAddressForContainers(topology.docker.subnet),
+      resolveHttpProxy: createHttpProxyResolver(true),
+      accessFromFiles: true,
+    });
+    const override = renderComposeOverride(
+      topology,
+      dir,
+      this.readOwnerId() ?? "",
+      join(dir, GRAFANA_PASSWORD_FILE),
+    );
+    for (const { path, content } of [...files, { path: COMPOSE_OVERRIDE_FILE, content: override }]) {
+      const file = join(dir, path);
+      this.createReadableDirs(dirname(path));
+      replaceFileIfChanged(file, content);
+      chmodSync(file, READABLE_FILE_MODE);
+    }
+  }
+
+  /**
+   * Returns the `nodes` whose container is missing, or must be recreated because the topology has changed.
+   */
+  findOutdated(nodes: readonly NodeId[], existing: ReadonlySet<NodeId>): NodeId[] {
+    const createdHashes = this.readCreatedHashes();
+    const hashes = this.computeServiceHashes();
+    return nodes.filter((node) => !existing.has(node) || createdHashes[node] !== hashes[node]);
+  }
+
+  /** Creates the containers of the stopped `nodes`, and the resources that they need, through Compose. */
+  async create(nodes: readonly NodeId[]): Promise<void> {
+    const project = {
+      name: getComposeProjectName(this.topology.name),
+      dir: this.dir,
+      files: [COMPOSE_FILE, COMPOSE_OVERRIDE_FILE],
+    };
+    await createComposeServices(this.socket, project, nodes);
+    const hashes = this.computeServiceHashes();
+    replaceJson(this.getCreatedHashesPath(), {
+      ...this.readCreatedHashes(),
+      ...Object.fromEntries(nodes.map((node) => [node, hashes[node]])),
+    });
+  }
+
+  /** Writes the passwords and certificates that the containers mount. */
+  writeSecrets(): void {
+    const { topology } = this;
+    const { passwords } = this.secrets;
+    createDirWithMode(this.dir, READABLE_DIR_MODE);
+    const tls = getProxyTls(withProxyOverrides(topology));
+    if (tls !== null) this.writeCertificates(tls);
+    if (topology.monitoring?.alertmanager != null) {
+      const password = getAlertmanagerPassword(topology.stateDir);
+      this.writeMountedSecret(ALERTMANAGER_SECRETS.password.sourceFile, password);
+      this.writeMountedSecret(ALERTMANAGER_SECRETS.web.sourceFile, renderAlertmanagerWebConfig(password));
+    }
+    if (topology.proxy !== null) {
+      this.createReadableDirs(join("tls", PROXY_ID));
+      this.writeMountedSecret(join("tls", PROXY_ID, PROXY_AUTH_FILE), renderProxyAuth(topology, passwords));
+    }
+    if (passwords === null) return;
+    this.writeMountedSecret("secret", passwords.operator);
+    const hasUsers = topology.security.auth === "acl";
+    if (hasUsers) this.writeMountedSecret(EXPORTER_SECRET.sourceFile, passwords.exporter);
+    for (const node of listAllNodes(topology)) {
+      this.createReadableDirs(join("tls", node.id));
+      this.writeMountedSecret(join("tls", node.id, NODE_CREDENTIAL_FILES.password), passwords.operator);
+      if (!hasUsers) continue;
+      const lines = renderAuthLines(topology, node, this.secrets).map(formatConfLine);
+      this.writeMountedSecret(join("tls", node.id, NODE_CREDENTIAL_FILES.users), `${lines.join("\n")}\n`);
+    }
+  }
+
+  /**
+   * Returns the absolute path of the certificate directory of a node or of `client`. Returns null without
+   * TLS.
+   */
+  getCertificateDir(owner: NodeId): string | null {
+    return this.topology.security.tls === null ? null : join(this.dir, "tls", owner);
+  }
+
+  /**
+   * Copies the certificates to one directory per container, so that no container can read another's private
+   * key.
+   */
+  private writeCertificates(tls: TlsSettings): void {
+    createDirWithMode(join(this.dir, "tls"), READABLE_DIR_MODE);
+    const proxy = this.topology.proxy === null ? [] : [PROXY_ID];
+    for (const owner of [...listAllNodes(this.topology).map(({ id }) => id), ...proxy, "client"]) {
+      createDirWithMode(join(this.dir, "tls", owner), READABLE_DIR_MODE);
+      const { ca, cert, key } = getTlsFiles(tls, owner);
+      const copies = { "ca.crt": ca, "tls.crt": cert, "tls.key": key };
+      for (const [name, file] of Object.entries(copies)) {
+        const text = readText(file);
+        if (text !== null) this.writeMountedSecret(join("tls", owner, name), text);
+      }
+    }
+  }
+
+  /**
+   * Rewrites the proxy's configuration so that, after a reload, it routes to any node that reports itself as
+   * master.
+   */
+  disableProxyQuorumCheck(): void {
+    const file = join(this.dir, COMPOSE_CONFIG_DIR, "proxy", PROXY_CONFIG_FILE);
+    const config = readText(file);
+    if (config === null) return;
+    replaceFile(file, withoutSentinelVotes(config));
+    chmodSync(file, READABLE_FILE_MODE);
+  }
+
+  /**
+   * Writes the password file that the Grafana container reads. This is separate from `write`, which runs at
+   * every node start, so that a missing Grafana file cannot prevent Redis from starting.
+   */
+  writeGrafanaPassword(): void {
+    const grafana = this.topology.monitoring?.grafana ?? null;
+    if (grafana !== null)
+      this.writeMountedSecret(GRAFANA_PASSWORD_FILE, getGrafanaPassword(grafana, this.topology.stateDir));
+  }
+
+  /**
+   * Writes a secret in place. Replacing a file that a container has mounted would leave the container with an
+   * empty one.
+   */
+  private writeMountedSecret(name: string, secret: string): void {
+    const file = join(this.dir, name);
+    const old = readText(file);
+    if (old === secret) return;
+    if (old === null) replaceFile(file, secret);
+    else {
+      chmodSync(file, 0o600);
+      writeFileSync(file, secret);
+    }
+    chmodSync(file, 0o444);
+  }
+
+  /** Creates a subdirectory of the project and its parents, all world-readable. */
+  private createReadableDirs(subdir: string): void {
+    const segments = subdir.split("/").filter((each) => each !== ".");
+    segments.forEach((_, i) =>
+      createDirWithMode(join(this.dir, ...segments.slice(0, i + 1)), READABLE_DIR_MODE),
+    );
+  }
+
+  /**
+   * Returns a hash of each service's definition. It includes the project directory, because the mounts are
+   * below it and it may move.
+   */
+  private computeServiceHashes(): Record<NodeId, string> {
+    const [base, override] = [COMPOSE_FILE, COMPOSE_OVERRIDE_FILE].map((file) =>
+      readComposeServices(join(this.dir, file)),
+    );
+    return Object.fromEntries(
+      Object.entries(base ?? {}).map(([node, service]) => [
+        node,
+        createHash("sha256")
+          .update(JSON.stringify([service, override?.[node] ?? null, this.dir]))
+          .digest("hex")
+          .slice(0, 16),
+      ]),
+    );
+  }
+
+  private readCreatedHashes(): Record<NodeId, unknown> {
+    return toPlainObject(readJson(this.getCreatedHashesPath()));
+  }
+
+  private getCreatedHashesPath(): string {
+    return join(this.dir, "made.json");
+  }
+}
+
+/**
+ * Returns a cluster's Compose project name, which may contain only lowercase letters, digits, dashes and
+ * underscores. A name that must be altered gets a hash of the original. It must be unique because Compose
+ * deletes a project's containers that its file does not list.
+ */
+export function getComposeProjectName(cluster: string): string {
+  const normalized = cluster.toLowerCase().replaceAll(/[^a-z0-9_-]/g, "-");
+  if (normalized === cluster && /^[a-z0-9]/.test(normalized)) return normalized;
+  return `c${normalized}-${createHash("sha256").update(cluster).digest("hex").slice(0, 8)}`;
+}
+
+function readComposeServices(file: string): Record<string, unknown> {
+  const value: unknown = parse(readText(file) ?? "", { version: "1.1", merge: true });
+  return toPlainObject(toPlainObject(value)["services"]);
+}
+
+function createDirWithMode(dir: string, mode: number): void {
+  createPrivateDir(dir);
+  chmodSync(dir, mode);
+}

@@ -1,0 +1,56 @@
+import { getDockerNetworkName } from "../../config/settings/docker-settings.ts";
+import { buildRedisCliTlsArgs, getEngineBinaryName } from "../../render/node-start-env.ts";
+import { CONTAINER_TLS_DIR, CONTAINER_TLS_FILES } from "../../config/container-view.ts";
+import { usesBridgeNetwork, type Topology } from "../../config/topology.ts";
+import type { BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
+import { requireBinary } from "../host/binaries.ts";
+import type { DockerEngine } from "./docker-engine.ts";
+
+/**
+ * Returns the command that runs a Redis binary in its own container, attached to the nodes' network if the
+ * binary connects to them. The binary thus matches the servers' version and needs no local Redis
+ * installation. The command uses the `docker` CLI, which forwards the terminal and signals.
+ */
+export async function buildContainerInvocation(
+  engine: DockerEngine,
+  topology: Topology,
+  name: RedisBinaryName,
+  /** `tls` is the directory with Vedette's client certificate, or null without TLS. */
+  { terminal = false, dir, expendable = false, tls }: BinaryRunOptions & { tls: string | null },
+): Promise<BinaryInvocation> {
+  const docker = requireBinary("docker", process.env);
+  // Only these binaries connect to nodes. The others must work without the network, which a stopped cluster
+  // may have lost (`docker compose down`, `docker network prune`).
+  const needsNetwork = name === "redis-cli" || name === "redis-benchmark";
+  const network = !needsNetwork
+    ? "none"
+    : usesBridgeNetwork(topology)
+      ? getDockerNetworkName(topology.name)
+      : "host";
+  const tty = terminal ? ["--tty"] : [];
+  const mountArgs =
+    dir === undefined ? [] : ["--volume", `${dir}:${dir}`, "--user", await getContainerUser(engine)];
+  const args = ["run", "--rm", "--init", "--interactive", ...tty, "--read-only", "--log-driver", "none"];
+  args.push("--network", network, "--env", "REDISCLI_AUTH", ...mountArgs);
+  if (expendable) args.push("--oom-score-adj", "1000");
+  if (tls !== null) args.push("--volume", `${tls}:${CONTAINER_TLS_DIR}:ro,z`);
+  args.push("--entrypoint", getEngineBinaryName(topology.docker.engine, name), topology.docker.images.redis);
+  return {
+    path: docker,
+    args,
+    tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(CONTAINER_TLS_FILES),
+    getAddress: ({ host, port }) => ({ host, port }),
+  };
+}
+
+/**
+ * Returns the `uid:gid` under which the container must run for its files to belong to the current user. With
+ * a rootless engine, that is root.
+ */
+async function getContainerUser(engine: DockerEngine): Promise<string> {
+  const info = (await engine.json("GET", "/info", { action: "asking Docker how it runs" })) as {
+    SecurityOptions?: string[];
+  };
+  const rootless = info.SecurityOptions?.some((option) => option.includes("name=rootless")) ?? false;
+  return rootless ? "0:0" : `${process.getuid?.() ?? 0}:${process.getgid?.() ?? 0}`;
+}

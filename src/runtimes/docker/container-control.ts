@@ -1,0 +1,145 @@
+import { VedetteError } from "../../base/errors.ts";
+import { DockerEngineError, type DockerEngine } from "./docker-engine.ts";
+import { getContainerName } from "../../config/settings/docker-settings.ts";
+import type { ClusterNode, Topology, NodeId } from "../../config/topology.ts";
+import { createUnsavedDataError, type ProcessFault, type StopMode, type StopResult } from "../node-host.ts";
+import { disconnectContainer, reconnectContainer } from "./docker-network.ts";
+import { pollUntil, type Clock } from "../../base/clock.ts";
+import { readProcessProgress } from "../process-progress.ts";
+import type { DockerContainer } from "./container-status.ts";
+
+/**
+ * Sends a signal to a container's process. It is not an error if the process has already exited. The engine
+ * does not restart a container that exits because of this signal.
+ */
+export async function signalContainer(
+  engine: DockerEngine,
+  container: string,
+  signal: "SIGKILL" | "SIGTERM" | "SIGHUP" | "SIGUSR1" | "SIGUSR2",
+): Promise<void> {
+  await ignoreIfNotRunning(
+    engine.json("POST", `/containers/${container}/kill`, {
+      action: `sending ${signal} to ${container}`,
+      query: { signal },
+    }),
+  );
+}
+
+/** Unpauses a container. Does nothing if it is not paused. */
+async function unpauseContainer(engine: DockerEngine, container: string): Promise<void> {
+  const action = `letting ${container} go on`;
+  await ignoreIfNotRunning(engine.json("POST", `/containers/${container}/unpause`, { action }));
+}
+
+/** Starts a container, and adds a remediation hint to known errors. */
+export async function startContainer(engine: DockerEngine, container: string): Promise<void> {
+  try {
+    await engine.json("POST", `/containers/${container}/start`, { action: `starting ${container}` });
+  } catch (error) {
+    if (!(error instanceof DockerEngineError)) throw error;
+    const next = START_ERROR_HINTS.find(([pattern]) => pattern.test(error.message))?.[1];
+    throw next === undefined ? error : new VedetteError(error.message, { next });
+  }
+}
+
+/**
+ * Ignores the errors for a container that is not running (409), does not exist (404), or exited during the
+ * request (500).
+ */
+async function ignoreIfNotRunning(request: Promise<unknown>): Promise<void> {
+  try {
+    await request;
+  } catch (error) {
+    if (!(error instanceof DockerEngineError)) throw error;
+    const isNotRunning =
+      error.status === 409 || error.status === 404 || /not (running|paused)/i.test(error.message);
+    if (!isNotRunning) throw error;
+  }
+}
+
+const START_ERROR_HINTS: [RegExp, string][] = [
+  [
+    /port is already allocated|address already in use/i,
+    "stop what has the port, or give the node another in vedette.yaml",
+  ],
+  [/cannot assign requested address/i, "bind an address that this machine has"],
+  [/mounts denied|invalid mount|no such file or directory/i, "type `vedette up`, which makes its files anew"],
+  [/no space left on device/i, "make room where Docker keeps its data: `docker system df`"],
+];
+
+/** Injects a fault into a node's container, or removes it. */
+export async function injectContainerFault(
+  engine: DockerEngine,
+  topology: Topology,
+  node: ClusterNode,
+  fault: ProcessFault,
+): Promise<void> {
+  const name = getContainerName(topology.name, node.id);
+  if (fault === "disconnect") return disconnectContainer(engine, topology, name);
+  if (fault === "reconnect") return reconnectContainer(engine, topology, node, name);
+  if (fault === "continue") return unpauseContainer(engine, name);
+  if (fault !== "hang") return signalContainer(engine, name, fault === "kill" ? "SIGKILL" : "SIGTERM");
+  // Freeze all of the container's processes with the cgroup freezer.
+  await engine.json("POST", `/containers/${name}/pause`, { action: `freezing ${name}` });
+}
+
+export interface ContainerStopTarget {
+  node: NodeId;
+  name: string;
+  /** Returns the PID of the container's process, or null once it has exited. */
+  getPid: () => Promise<number | null>;
+  /** True if killing the node would lose unsaved data. */
+  killLosesData: boolean;
+}
+
+/**
+ * Stops a node's container and returns whether it exited gracefully or was killed. The timeout restarts
+ * whenever the node makes progress saving its data.
+ */
+export async function stopContainer(
+  engine: DockerEngine,
+  { node, name, getPid, killLosesData }: ContainerStopTarget,
+  mode: StopMode,
+  { timeoutMs, clock }: { timeoutMs: number; clock: Clock },
+): Promise<StopResult["outcome"]> {
+  const progress = async () => {
+    const currentPid = await getPid();
+    return currentPid === null ? null : readProcessProgress(currentPid)?.done;
+  };
+  const waitForExit = () =>
+    pollUntil(async () => (await getPid()) === null, { timeoutMs, intervalMs: 20, clock, progress });
+  if (mode !== "kill") {
+    await signalContainer(engine, name, "SIGTERM");
+    await unpauseContainer(engine, name); // a paused container receives the signal only after it is unpaused
+    if (await waitForExit()) return "graceful";
+    if (killLosesData) throw createUnsavedDataError(node, timeoutMs);
+  }
+  await signalContainer(engine, name, "SIGKILL");
+  if (await waitForExit()) return "killed";
+  throw new VedetteError(`stopping ${node}: its container survived SIGKILL for ${timeoutMs} ms`, {
+    next: "a process that cannot be killed waits for a disk or a network file system: look at `dmesg`",
+  });
+}
+
+/**
+ * Stops the engine from restarting a crash-looping container. This also works between two restart attempts.
+ */
+export async function stopRestartLoop(
+  engine: DockerEngine,
+  name: string,
+  getContainer: () => Promise<DockerContainer | null>,
+  clock: Clock,
+): Promise<void> {
+  const isRestarting = async () => (await getContainer())?.state === "restarting";
+  if (!(await isRestarting())) return;
+  await signalContainer(engine, name, "SIGKILL");
+  const stopped = await pollUntil(async () => !(await isRestarting()), {
+    timeoutMs: 10_000,
+    intervalMs: 20,
+    clock,
+  });
+  if (stopped) return;
+  throw new VedetteError(`stopping ${name}: the engine goes on starting this container again`, {
+    next: `docker rm --force ${name}, then vedette up`,
+  });
+}

@@ -1,0 +1,171 @@
+import { existsSync } from "node:fs";
+import { describeError, VedetteError } from "../../base/errors.ts";
+import { getContainerName } from "../../config/settings/docker-settings.ts";
+import { listAllNodes, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
+import type { ContainerAuxService } from "../../config/aux-services.ts";
+import { findClusterByPath, formatClusterSuffix, type OtherCluster } from "../host/other-clusters.ts";
+import { describePortHolder, findPortConflicts, describePortConflict } from "../host/port-probes.ts";
+import { findNetworkBlockers, findSubnetConflicts } from "./docker-network.ts";
+import type { ContainerCache } from "./container-cache.ts";
+import { inspectContainer, type DockerContainer } from "./container-status.ts";
+import type { DockerEngine } from "./docker-engine.ts";
+import { ensureImage, getImageId } from "./docker-images.ts";
+import type { ComposeProject } from "./compose-project.ts";
+
+/** Creates missing and outdated containers through Compose. Never changes a running container. */
+export class ContainerProvisioner {
+  constructor(
+    private readonly engine: DockerEngine,
+    private readonly topology: Topology,
+    private readonly table: ContainerCache,
+    private readonly project: ComposeProject,
+    private readonly report: (line: string) => void,
+  ) {}
+
+  async provisionNodes(ids: readonly NodeId[]): Promise<void> {
+    const outdated = [
+      ...new Set([...(await this.findOutdated(ids)), ...(await this.findWithOutdatedImage(ids))]),
+    ];
+    if (outdated.length === 0) return;
+    await this.assertNoNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
+    await ensureImage(this.engine, this.topology.docker.images.redis, this.report);
+    await this.create(outdated);
+  }
+
+  /**
+   * Creates the missing and outdated containers of auxiliary services. Skips and reports those whose image is
+   * unavailable.
+   */
+  async provisionAuxServices(services: readonly ContainerAuxService[]): Promise<void> {
+    const outdated = await this.findOutdated(services.map(({ id }) => id));
+    // Write the password only for Grafana, so that an unreadable password does not block the exporters.
+    if (services.some(({ kind }) => kind === "grafana")) this.project.writeGrafanaPassword();
+    const available = await this.ensureImages(services.filter(({ id }) => outdated.includes(id)));
+    if (available.length === 0) return;
+    await this.assertNoNameConflicts(available);
+    await this.create(available);
+  }
+
+  /**
+   * Returns the `ids` that are not running and whose container is missing or was created from an earlier
+   * topology.
+   */
+  private async findOutdated(ids: readonly NodeId[]): Promise<NodeId[]> {
+    const containers = await this.table.getAll();
+    await this.project.write();
+    const stopped = ids.filter((id) => containers.find(({ node }) => node === id)?.pid == null);
+    return this.project.findOutdated(stopped, new Set(containers.map(({ node }) => node)));
+  }
+
+  /**
+   * Returns the stopped nodes whose container was created before its image tag was pulled again. The Compose
+   * file does not reveal this.
+   */
+  private async findWithOutdatedImage(ids: readonly NodeId[]): Promise<NodeId[]> {
+    const stopped = (await this.table.getAll()).filter(({ node, pid }) => pid === null && ids.includes(node));
+    const currentImageId =
+      stopped.length === 0 ? null : await getImageId(this.engine, this.topology.docker.images.redis);
+    return stopped
+      .filter((each) => currentImageId !== null && each.imageId !== currentImageId)
+      .map(({ node }) => node);
+  }
+
+  private async ensureImages(services: readonly ContainerAuxService[]): Promise<NodeId[]> {
+    const available: NodeId[] = [];
+    const failedImages = new Set<string>();
+    for (const { id, kind } of services) {
+      const image = this.topology.docker.images[kind];
+      if (failedImages.has(image)) continue;
+      try {
+        await ensureImage(this.engine, image, this.report);
+        available.push(id);
+      } catch (error) {
+        failedImages.add(image);
+        this.report(`${id} cannot be made: ${describeError(error)}`);
+      }
+    }
+    return available;
+  }
+
+  private async create(ids: readonly NodeId[]): Promise<void> {
+    this.report(`making the containers ${ids.join(", ")} ...`);
+    await this.project.create(ids);
+  }
+
+  /** Returns one sentence for each foreign container that has the name of a managed container. */
+  async findNameConflicts(ids: readonly NodeId[]): Promise<string[]> {
+    const { name } = this.topology;
+    const containers = await Promise.all(
+      ids.map((id) => inspectContainer(this.engine, getContainerName(name, id))),
+    );
+    return containers.flatMap((container) => {
+      if (container === null || this.project.isCreatedHere(container)) return [];
+      return [describeNameConflict(container)];
+    });
+  }
+
+  /** Returns one sentence for each problem that prevents the nodes from starting. */
+  async findStartBlockers(nodes: readonly ClusterNode[]): Promise<string[]> {
+    const foreign = await this.findNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
+    const networkBlockers = await findNetworkBlockers(this.engine, this.topology, await this.table.getAll());
+    const [ports, subnets] = await Promise.all([
+      findPortConflicts(nodes),
+      findSubnetConflicts(this.engine, this.topology),
+    ]);
+    // A foreign container with the same name also holds the ports, so do not report them separately.
+    return [
+      ...networkBlockers,
+      ...foreign,
+      ...subnets,
+      ...(foreign.length > 0 ? [] : ports.map(describePortConflict)),
+    ];
+  }
+
+  /** Describes the container or process that uses the port of a node that is not running. */
+  async describePortOwner({ id, port }: ClusterNode): Promise<string> {
+    const container = await inspectContainer(this.engine, getContainerName(this.topology.name, id));
+    if (container !== null && !this.project.isManaged(container))
+      return `container ${container.name}${describeContainerOwner(container)}`;
+    return describePortHolder(port) ?? "another process";
+  }
+
+  /**
+   * Throws if a foreign container has a managed name. Compose would treat containers with the same project
+   * name as its own and recreate them.
+   */
+  private async assertNoNameConflicts(ids: readonly NodeId[]): Promise<void> {
+    const [first] = await this.findNameConflicts(ids);
+    if (first !== undefined) throw new VedetteError(`making containers of ${this.topology.name}: ${first}`);
+  }
+}
+
+/**
+ * Describes who created a container, as a sentence suffix. For a Vedette container it is
+ * ` of cluster NAME in DIRECTORY`.
+ */
+export function describeContainerOwner(container: DockerContainer): string {
+  const cluster = findOwningCluster(container);
+  if (cluster !== null) return formatClusterSuffix(cluster);
+  return container.projectDir === null
+    ? ", not made by Compose"
+    : `, made by Compose in ${container.projectDir}`;
+}
+
+/**
+ * Returns the cluster that created a container. Returns null if there is none, or if its directory now holds
+ * a different cluster.
+ */
+function findOwningCluster({ projectDir, owner }: DockerContainer): OtherCluster | null {
+  const cluster = projectDir === null ? null : findClusterByPath(projectDir);
+  return cluster?.marker.id === owner ? cluster : null;
+}
+
+function describeNameConflict(container: DockerContainer): string {
+  const isProjectDeleted = container.projectDir !== null && !existsSync(container.projectDir);
+  const remediation = isProjectDeleted
+    ? `that directory is no more: take the container away (docker rm --force ${container.name}), its data stays in its volume, which \`vedette up\` goes on with`
+    : findOwningCluster(container) === null
+      ? "take it down there (`docker compose down` keeps the data in its volumes, which `vedette up` goes on with)"
+      : "give this cluster another `name` and other ports";
+  return `there is a container ${container.name} already${describeContainerOwner(container)}: ${remediation}`;
+}

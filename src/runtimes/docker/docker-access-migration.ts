@@ -1,0 +1,51 @@
+import { CONTAINER_TLS_DIR } from "../../config/container-view.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { AccessMigrationHost } from "../runtime.ts";
+import { explainProxyBindChange } from "../host/address-changes.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { readStateMarker } from "../../state/state-marker.ts";
+import { withPrecomputedSettings, startRecoveryProcess } from "../host/access-migration-helpers.ts";
+import type { ContainerCache } from "./container-cache.ts";
+import type { ComposeProject } from "./compose-project.ts";
+
+/** The cluster and the Compose project that the containers belong to. */
+interface ContainerSetup {
+  topology: Topology;
+  paths: StatePaths;
+  cache: Pick<ContainerCache, "getAll">;
+  project: Pick<ComposeProject, "write" | "writeSecrets">;
+}
+
+/**
+ * Creates the access migration support for Docker. A containerized server applies new users, passwords and
+ * TLS settings like any other. Its next start reads them from the certificate directory, which is mounted
+ * when the container is created.
+ */
+export function createDockerAccessMigration(
+  setup: ContainerSetup,
+  {
+    getPendingMigration,
+    markApplied,
+    finish,
+  }: Pick<AccessMigrationHost, "getPendingMigration" | "markApplied" | "finish">,
+): AccessMigrationHost {
+  const { topology, paths, cache, project } = setup;
+  return {
+    startRecoveryProcess: (options) => startRecoveryProcess(topology, paths, options),
+    findBlocker: async () => {
+      const ids = topology.redis.nodes.map(({ id }) => id);
+      const running = (await cache.getAll()).filter(({ node, pid }) => pid !== null && ids.includes(node));
+      const withoutTlsMount = running.find(({ mounts }) => !mounts.includes(CONTAINER_TLS_DIR));
+      return withoutTlsMount === undefined
+        ? explainProxyBindChange(topology, readStateMarker(paths))
+        : `an earlier version made the container of ${withoutTlsMount.node}, without a place for passwords and certificates`;
+    },
+    ...withPrecomputedSettings(getPendingMigration),
+    begin: async () => project.writeSecrets(),
+    markApplied,
+    finish: async () => {
+      await finish();
+      await project.write();
+    },
+  };
+}

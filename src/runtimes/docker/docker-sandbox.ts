@@ -1,0 +1,50 @@
+import { readFileSync } from "node:fs";
+import { VedetteError } from "../../base/errors.ts";
+import { getEngineBinaryName } from "../../render/node-start-env.ts";
+import { toContainerView } from "../../config/container-view.ts";
+import type { Topology } from "../../config/topology.ts";
+import { validationCache, type ValidationSandbox } from "../validation-sandbox.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
+import type { DockerEngine } from "./docker-engine.ts";
+import { getImageId } from "./docker-images.ts";
+import { runScriptWithFiles } from "./docker-volumes.ts";
+
+/** The working directory in the temporary container. Every image has `/tmp`. */
+const SANDBOX_DIR = "/tmp/vedette-try";
+
+/**
+ * Returns a validation sandbox that runs the nodes' image in a container without a network. Throws if the
+ * image is not available locally.
+ */
+export async function createDockerSandbox(
+  engine: DockerEngine,
+  topology: Topology,
+): Promise<ValidationSandbox> {
+  const { images, engine: kind } = topology.docker;
+  const serverBuildId = await getImageId(engine, images.redis);
+  if (serverBuildId === null) {
+    throw new VedetteError(`looking for the image ${images.redis}: it is not here`, {
+      next: `docker pull ${images.redis}`,
+    });
+  }
+  return {
+    view: toContainerView(topology),
+    serverBuildId,
+    ...validationCache,
+    async run(files) {
+      const script = readFileSync(resolvePackageFile("assets/rehearse.sh"), "utf8");
+      const args = [
+        getEngineBinaryName(kind, "redis-server"),
+        getEngineBinaryName(kind, "redis-cli"),
+        SANDBOX_DIR,
+      ];
+      const action = `trying the configuration in the image ${images.redis}`;
+      return runScriptWithFiles(
+        { engine, image: images.redis },
+        action,
+        { dir: SANDBOX_DIR, files: new Map(files) },
+        { script, args },
+      );
+    },
+  };
+}

@@ -1,0 +1,74 @@
+import type { NodeId, Topology } from "../../config/topology.ts";
+import type { AccessMigrationHost, RecoveryProcess, PendingMigration } from "../runtime.ts";
+import { getSupervisorEnv } from "./child-environment.ts";
+import { resolvePackageFile } from "./package-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { spawnLogged } from "./detached-process.ts";
+
+// The parts of `AccessMigrationHost` that all runtimes share.
+
+/**
+ * Wraps `toTake` with a cache that can be filled before the Sentinels are stopped, to keep their downtime
+ * short.
+ *
+ * Rendering the new settings for four nodes takes about 0.1 s, and reading from containers takes longer.
+ */
+export function withPrecomputedSettings(
+  toTake: AccessMigrationHost["getPendingMigration"],
+): Pick<AccessMigrationHost, "prefetch" | "getPendingMigration"> {
+  let cache = new Map<NodeId, PendingMigration>();
+  return {
+    prefetch: async (ids) => {
+      const entries = ids.map(async (id) => [id, await toTake(id)] as const);
+      cache = new Map(await Promise.all(entries));
+    },
+    getPendingMigration: async (id) => cache.get(id) ?? toTake(id),
+  };
+}
+
+/**
+ * Shell script that exits if it reads a line, and otherwise runs its arguments. The pipe closes however its
+ * writer exits, including by SIGKILL, which no signal handler sees.
+ */
+const RUN_UNLESS_DISMISSED = 'read -r _ || exec "$@"';
+
+/**
+ * Starts the recovery process for `AccessMigrationHost.startRecoveryProcess`: a shell that waits and, unless
+ * dismissed, executes `vedette up`. Its output goes to `stand-in.log`.
+ */
+export function startRecoveryProcess(
+  topology: Topology,
+  paths: StatePaths,
+  { steward: supervisor, finish = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
+): RecoveryProcess {
+  const log = paths.log("stand-in");
+  const clusterArgs = [
+    ...(topology.file === null ? [] : ["-f", topology.file]),
+    "--runtime",
+    topology.runtime,
+  ];
+  const upArgs = [
+    "up",
+    "--stand-in",
+    "--yes",
+    ...(supervisor ? [] : ["--no-steward"]),
+    ...(finish ? ["--finish"] : []),
+  ];
+  const command = [process.execPath, resolvePackageFile("dist/vedette.js"), ...upArgs, ...clusterArgs];
+  const child = spawnLogged("sh", ["-c", RUN_UNLESS_DISMISSED, "stand-in", ...command], {
+    cwd: topology.baseDir,
+    log,
+    stdin: "pipe",
+    env: getSupervisorEnv(topology),
+  });
+  // The migration can proceed without a recovery process. If it is then interrupted, the next `up` resumes
+  // it.
+  child.on("error", () => {});
+  child.stdin?.on("error", () => {});
+  const closeStdin = (line: string) => {
+    const isWaiting = child.pid !== undefined && child.stdin?.writable === true;
+    if (isWaiting) child.stdin?.end(line);
+    return isWaiting;
+  };
+  return { dismiss: () => void closeStdin("done\n"), trigger: () => (closeStdin("") ? log : null) };
+}

@@ -1,0 +1,118 @@
+import { randomBytes } from "node:crypto";
+import { accessSync, constants, existsSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { VedetteError } from "../../base/errors.ts";
+import type { NodeId } from "../../config/topology.ts";
+import type { GrafanaSettings } from "../../config/settings/monitoring-settings.ts";
+import { replaceFile } from "../../state/state-files.ts";
+import { tryReadText } from "../../base/file-reads.ts";
+import type { HttpProxyResolver } from "../../render/monitoring/alertmanager-config.ts";
+import { isLoopback } from "../../config/names-and-addresses.ts";
+import { getProxyForUrl } from "../../config/http-proxy-env.ts";
+
+/**
+ * Throws if a file that a service needs is unreadable. Alertmanager would start without it and only fail at
+ * the first alert.
+ */
+export function assertServiceFilesReadable(id: NodeId, files: readonly string[]): void {
+  for (const file of files) {
+    try {
+      accessSync(file, constants.R_OK);
+    } catch (cause) {
+      throw new VedetteError(`starting ${id}: it needs ${file}`, {
+        cause,
+        next: "make that file, then vedette up",
+      });
+    }
+  }
+}
+
+/**
+ * Returns the trimmed contents of a secret file, or "" if it is unreadable; `assertServiceFilesReadable`
+ * reports that case.
+ */
+export function readSecretOrEmpty(file: string): string {
+  return tryReadText(file)?.trim() ?? "";
+}
+
+/**
+ * Returns the Grafana admin password from the configured `passwordFile`, or else a password that is generated
+ * once and stored.
+ */
+export function getGrafanaPassword({ passwordFile }: GrafanaSettings, stateDir: string): string {
+  return passwordFile === null
+    ? readOrGeneratePassword(getGrafanaPasswordFile(stateDir))
+    : readGrafanaPassword(passwordFile);
+}
+
+/**
+ * Returns the password with which users and Prometheus authenticate to Alertmanager. It is generated once and
+ * stored.
+ */
+export function getAlertmanagerPassword(stateDir: string): string {
+  return readOrGeneratePassword(getAlertmanagerPasswordFile(stateDir));
+}
+
+/** Returns the path of the generated Alertmanager password. */
+export function getAlertmanagerPasswordFile(stateDir: string): string {
+  return join(stateDir, "alertmanager", "password");
+}
+
+/**
+ * Returns the password required to run jobs in the web console. It is generated once and stored until it is
+ * reset.
+ */
+export function getConsolePassword(stateDir: string): string {
+  return readOrGeneratePassword(getConsolePasswordFile(stateDir));
+}
+
+/** Deletes the stored console password, so that a new one is generated on next use. */
+export function resetConsolePassword(stateDir: string): void {
+  rmSync(getConsolePasswordFile(stateDir), { force: true });
+}
+
+function getConsolePasswordFile(stateDir: string): string {
+  return join(stateDir, "console", "password");
+}
+
+function readOrGeneratePassword(file: string): string {
+  const stored = existsSync(file) ? readFileSync(file, "utf8").trim() : "";
+  if (stored !== "") return stored;
+  const generated = randomBytes(18).toString("base64url");
+  replaceFile(file, `${generated}\n`);
+  return generated;
+}
+
+/** Returns the path of the generated Grafana admin password, where users can look it up. */
+export function getGrafanaPasswordFile(stateDir: string): string {
+  return join(stateDir, "grafana", "admin-password");
+}
+
+function readGrafanaPassword(file: string): string {
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch (cause) {
+    throw new VedetteError(`reading Grafana's password from ${file}`, {
+      cause,
+      next: "make that file, or leave monitoring.grafana.passwordFile out: one is generated then",
+    });
+  }
+}
+
+/**
+ * Returns a function that derives an Alertmanager receiver's HTTP proxy settings from this process's
+ * environment.
+ *
+ * Alertmanager can read proxy variables itself only since 0.26, and older versions fail to start with that
+ * option.
+ *
+ * @param inContainer true if Alertmanager runs in a container, which cannot reach a proxy on the host's
+ *   loopback interface
+ */
+export function createHttpProxyResolver(inContainer: boolean): HttpProxyResolver {
+  return (target) => {
+    const proxy = getProxyForUrl("url" in target ? target.url : readSecretOrEmpty(target.file), process.env);
+    if (proxy === null || (inContainer && isLoopback(new URL(proxy).hostname))) return {};
+    return { http_config: { proxy_url: proxy } };
+  };
+}

@@ -1,0 +1,80 @@
+import { constants, fstatSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { getLogDir } from "../../state/state-paths.ts";
+import { isStateMarker, resolveRealPath, type StateMarker } from "../../state/state-marker.ts";
+import { tryReadLink, tryParseJson, withOpenFile } from "../../base/file-reads.ts";
+import { tryOrNull } from "../../base/errors.ts";
+
+/** A Vedette cluster on this host. */
+export interface OtherCluster {
+  /** The cluster's state directory. */
+  root: string;
+  marker: StateMarker;
+}
+
+const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants;
+/** Maximum size of a state marker, in bytes. Real markers are a few kilobytes. */
+const MAX_MARKER_BYTES = 1024 * 1024;
+
+/** Returns the cluster whose state directory contains `path`, or null. */
+export function findClusterByPath(path: string): OtherCluster | null {
+  const marker = readUntrustedMarker(join(path, "cluster.json"));
+  if (isStateMarker(marker)) return { root: path, marker };
+  return path === dirname(path) ? null : findClusterByPath(dirname(path));
+}
+
+/**
+ * Reads a marker's JSON, accepting only a small regular file.
+ *
+ * The path comes from another process's stdout, so another user may control it. A FIFO or an endless file
+ * would block the supervisor forever.
+ */
+function readUntrustedMarker(file: string): unknown {
+  const read = (fd: number) => {
+    const stats = fstatSync(fd);
+    return stats.isFile() && stats.size <= MAX_MARKER_BYTES ? readFileSync(fd, "utf8") : null;
+  };
+  return tryParseJson(tryOrNull(() => withOpenFile(file, read, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)));
+}
+
+/**
+ * Formats a cluster as `NAME in DIRECTORY` for messages. Another user may have written the marker, so never
+ * load the configuration file that it names.
+ */
+export function formatClusterLocation({ root, marker }: OtherCluster): string {
+  return `${marker.name} in ${dirname(join(root, marker.topology))}`;
+}
+
+/** Returns the message suffix " of cluster NAME in DIRECTORY", or "" if `cluster` is null. */
+export function formatClusterSuffix(cluster: OtherCluster | null): string {
+  return cluster === null ? "" : ` of cluster ${formatClusterLocation(cluster)}`;
+}
+
+/**
+ * Returns the cluster that a process belongs to, or null for unrelated processes and on systems without
+ * /proc.
+ *
+ * Nodes and supervisors send stdout to a log in their state directory, and /proc shows that file's current
+ * path.
+ */
+export function findClusterByPid(pid: number): OtherCluster | null {
+  const log = getStdoutPath(pid);
+  return log === null ? null : findClusterByPath(dirname(log));
+}
+
+/** Returns the path of a process's stdout, or null if the process has exited or belongs to another user. */
+function getStdoutPath(pid: number): string | null {
+  return tryReadLink(`/proc/${pid}/fd/1`);
+}
+
+/**
+ * Returns true if a process recorded in the state directory `root` belongs to another cluster, which happens
+ * when `root` is a copy of that cluster's directory.
+ */
+export function isProcessOfOriginalCluster(pid: number, root: string): boolean {
+  const [log, realRoot] = [getStdoutPath(pid), resolveRealPath(root)];
+  // Fast path that reads no marker, because every observation runs this check for every process.
+  if (log === null || dirname(log) === getLogDir(realRoot)) return false;
+  const cluster = findClusterByPath(dirname(log));
+  return cluster !== null && cluster.root !== realRoot;
+}

@@ -1,0 +1,22 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { VedetteError } from "../../base/errors.ts";
+
+/**
+ * Returns the absolute path of a file in the Vedette package, whether running from `src/` or from the bundle
+ * in `dist/`.
+ */
+export function resolvePackageFile(relative: string): string {
+  let dir = dirname(fileURLToPath(import.meta.url));
+  for (;;) {
+    const candidate = join(dir, relative);
+    if (existsSync(join(dir, "package.json")) && existsSync(candidate)) return candidate;
+    const parent = dirname(dir);
+    if (parent === dir) break;
+    dir = parent;
+  }
+  throw new VedetteError(`looking for ${relative} in the vedette package: it is not there`, {
+    next: "reinstall vedette",
+  });
+}

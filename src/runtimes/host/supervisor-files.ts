@@ -1,0 +1,68 @@
+import { listAllNodes, type NodeId, type Topology } from "../../config/topology.ts";
+import { listAuxServices } from "../../config/aux-services.ts";
+import type { ReplicationPositions } from "../node-records.ts";
+import { getLockHolder } from "../../state/file-locks.ts";
+import { replaceAdvisoryJson, replaceJson } from "../../state/state-files.ts";
+import { rotateLog } from "../../state/log-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import {
+  readReplicationPositions,
+  clearRestartState,
+  readRestartState,
+  SUPERVISOR_RECORD_KEY,
+} from "./supervisor-records.ts";
+
+/**
+ * Size at which the history file is rotated, in bytes. Holds tens of thousands of events; one rotated file is
+ * kept.
+ */
+const HISTORY_MAX_BYTES = 10_000_000;
+
+/** What the supervisor needs from a runtime in addition to the `Runtime` interface. */
+export interface SupervisorRuntimeInfo {
+  readonly paths: StatePaths;
+  /** Describes how the node's last process exited, or returns null if the runtime does not know. */
+  getExitReason(node: NodeId, pid: number | null): string | null;
+}
+
+/**
+ * Returns the supervisor's accessors for the files that later commands and supervisors read. State is written
+ * only while `token` still holds the supervisor lock.
+ */
+export function createSupervisorFiles(topology: Topology, runtime: SupervisorRuntimeInfo, token: number) {
+  const { paths } = runtime;
+  const holdsLock = () => getLockHolder(paths.lockDir("steward"))?.token === token;
+  return {
+    holdsLock,
+    describeExit: (node: NodeId, pid: number | null) => runtime.getExitReason(node, pid),
+    readPositions: () => readReplicationPositions(paths),
+    writePositions: (positions: ReplicationPositions) => {
+      if (holdsLock()) replaceAdvisoryJson(paths.positions, positions);
+    },
+    recordCrashLoop: (node: NodeId, reason: string, nextRetryAt: number | null) => {
+      if (!holdsLock()) return;
+      const record = { isCrashLooping: true, reason, nextRetryAt };
+      replaceJson(paths.restartState, { ...readRestartState(paths), [node]: record });
+    },
+    clearCrashLoop: (node: NodeId) => {
+      if (holdsLock()) clearRestartState(node, paths);
+    },
+    /** Records why the supervisor's metrics endpoint is unavailable; null clears the record. */
+    noteUnserved: (reason: string | null) => {
+      if (!holdsLock()) return;
+      if (reason === null) return clearRestartState(SUPERVISOR_RECORD_KEY, paths);
+      replaceJson(paths.restartState, {
+        ...readRestartState(paths),
+        [SUPERVISOR_RECORD_KEY]: { isCrashLooping: false, reason },
+      });
+    },
+    rotateLogs: () => {
+      const all = [...listAllNodes(topology), ...listAuxServices(topology)];
+      const logs = [...all.map(({ id }) => paths.log(id)), `${paths.logs}/steward.log`];
+      for (const log of logs) rotateLog(log, topology.logs.maxBytes, topology.logs.keep);
+      // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
+      // file that the first just renamed.
+      rotateLog(paths.history, HISTORY_MAX_BYTES, 1);
+    },
+  };
+}

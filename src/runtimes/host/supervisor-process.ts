@@ -1,0 +1,137 @@
+import { createHash } from "node:crypto";
+import { pollUntil } from "../../base/clock.ts";
+import { VedetteError, getErrorCode, tryOrNull } from "../../base/errors.ts";
+import type { Topology } from "../../config/topology.ts";
+import type { Secrets } from "../credentials.ts";
+import { getLockHolder, releaseLock, type LockRecord } from "../../state/file-locks.ts";
+import { findOnPath, getEnvWithBinariesPath } from "./binaries.ts";
+import { getRestartSensitiveEnv, getOutboundEnv, getSupervisorEnv } from "./child-environment.ts";
+import { readText } from "../../state/state-files.ts";
+import { isProcessOfOriginalCluster } from "./other-clusters.ts";
+import { resolvePackageFile } from "./package-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { spawnLogged, describeProcessExit } from "./detached-process.ts";
+
+const START_TIMEOUT_MS = 10_000;
+
+/**
+ * Limits the V8 heap and semi-space. The supervisor holds only a few kilobytes of data, and V8 would
+ * otherwise retain unused memory.
+ */
+const NODE_FLAGS = ["--max-old-space-size=48", "--max-semi-space-size=1"];
+
+const SUPERVISOR_BUNDLE = "dist/steward.js";
+
+/**
+ * Returns the name under which the supervisor holds its lock. It includes a hash of the topology, the
+ * secrets, the binaries, and the S3 and Docker environment.
+ *
+ * `up` compares this name and replaces a supervisor that has an outdated topology, passwords, Vedette version
+ * or S3 key, or whose Node.js binary was moved by an upgrade.
+ */
+export function getSupervisorLockName(topology: Topology, secrets: Secrets): string {
+  const entryPoint = readText(resolvePackageFile(SUPERVISOR_BUNDLE)); // contains the hash of the bundle
+  const binaries = [
+    process.execPath,
+    tryOrNull(() => findOnPath("redis-server", getEnvWithBinariesPath(topology))),
+    findOnPath("docker", process.env),
+  ];
+  const env = {
+    ...getRestartSensitiveEnv(topology.runtime === "docker"),
+    ...getOutboundEnv(topology),
+  };
+  const sorted = Object.entries(env).toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const fingerprint = JSON.stringify([topology, secrets, entryPoint, binaries, sorted]);
+  return `steward ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
+}
+
+/**
+ * Returns the lock record of this state directory's supervisor, or null. Ignores a lock that was copied along
+ * with another cluster's directory.
+ */
+export function getSupervisorLock(paths: StatePaths): LockRecord | null {
+  const lock = getLockHolder(paths.lockDir("steward"));
+  return lock !== null && isProcessOfOriginalCluster(lock.pid, paths.root) ? null : lock;
+}
+
+/**
+ * Starts the supervisor unless an up-to-date one is running. Replaces a supervisor with outdated settings.
+ */
+export async function startSupervisorProcess(
+  topology: Topology,
+  secrets: Secrets,
+  paths: StatePaths,
+): Promise<{ pid: number; alreadyRunning: boolean }> {
+  const lock = getSupervisorLock(paths);
+  if (lock !== null && lock.name === getSupervisorLockName(topology, secrets))
+    return { pid: lock.pid, alreadyRunning: true };
+  if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
+  // In a copied state directory, the lock of the original's supervisor would block the new one.
+  const copied = getLockHolder(paths.lockDir("steward"));
+  if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
+    releaseLock(paths.lockDir("steward"), copied);
+  const exit = spawnSupervisor(topology, paths);
+  const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
+    timeoutMs: START_TIMEOUT_MS,
+    intervalMs: 20,
+  });
+  if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
+  const log = (readText(`${paths.logs}/steward.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
+  throw new VedetteError(
+    `starting Vedette's supervisor (steward): ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,
+    {
+      next: `look at ${paths.logs}/steward.log; the cluster itself runs without a steward`,
+    },
+  );
+}
+
+/**
+ * Stops the supervisor with SIGTERM, then with SIGKILL after the timeout. Throws if it is still running after
+ * a second timeout.
+ */
+export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number): Promise<void> {
+  const lock = getSupervisorLock(paths);
+  if (lock === null) return;
+  const hasExited = async () => getSupervisorLock(paths) === null;
+  sendSignal(lock.pid, "SIGTERM");
+  if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
+  sendSignal(lock.pid, "SIGKILL");
+  if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
+  throw new VedetteError(`stopping the steward: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
+}
+
+/** Kills the supervisor with SIGKILL, as in a crash, and waits until it has exited. */
+export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
+  const lock = getSupervisorLock(paths);
+  if (lock === null) return;
+  sendSignal(lock.pid, "SIGKILL");
+  const hasExited = async () => getSupervisorLock(paths) === null;
+  if (await pollUntil(hasExited, { timeoutMs: START_TIMEOUT_MS, intervalMs: 5 })) return;
+  throw new VedetteError(`killing the steward: pid ${lock.pid} survived SIGKILL for ${START_TIMEOUT_MS} ms`);
+}
+
+function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string | null } {
+  const file = topology.file === null ? [] : ["-f", topology.file];
+  const args = [...file, "--runtime", topology.runtime];
+  const child = spawnLogged(
+    process.execPath,
+    [...NODE_FLAGS, resolvePackageFile(SUPERVISOR_BUNDLE), ...args],
+    {
+      cwd: topology.baseDir,
+      log: paths.log("steward"),
+      env: getSupervisorEnv(topology),
+    },
+  );
+  const exit: { text: string | null } = { text: null };
+  child.once("error", (error) => (exit.text = error.message));
+  child.once("exit", (code, signal) => (exit.text = describeProcessExit(code, signal)));
+  return exit;
+}
+
+function sendSignal(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal);
+  } catch (error) {
+    if (getErrorCode(error) !== "ESRCH") throw error;
+  }
+}

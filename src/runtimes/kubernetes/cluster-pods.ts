@@ -1,0 +1,259 @@
+import type { Pod } from "kubernetes-types/core/v1.d.ts";
+import type { NodeProcess, Snapshot } from "../../cluster/snapshot.ts";
+import { getErrorCode } from "../../base/errors.ts";
+import {
+  ROLE_LABEL,
+  getUsersSecretName,
+  formatLabelSelector,
+} from "../../render/kubernetes/object-helpers.ts";
+import { SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import { listAllNodes, findNode, type NodeId, type Topology } from "../../config/topology.ts";
+import { KubernetesApi, type PodShell } from "./kubernetes-api.ts";
+import { getPodProcessStatus } from "./pod-process.ts";
+import { probeConnect } from "../host/port-probes.ts";
+
+/** Observes and manages the pods of a cluster's nodes through the Kubernetes API. */
+export class ClusterPods {
+  private readonly api: KubernetesApi;
+  /** The current role label of each node's pod. A new pod has none. */
+  private readonly roleLabels = new Map<NodeId, string | null>();
+
+  /**
+   * How often each node's server was observed to exit while its container kept running. The count
+   * distinguishes successive processes in one container.
+   */
+  private readonly exitCounts = new Map<NodeId, number>();
+  /** The nodes whose server was running at the last observation. */
+  private readonly serving = new Set<NodeId>();
+  /** When each node's server was last observed to have exited (Unix ms). */
+  private readonly exitedAt = new Map<NodeId, number>();
+  /** Caches the pod list, with its time (monotonic ms), until the next watch event. Null without a watch. */
+  private listCache: { listed?: { pods: Map<string | undefined, Pod>; at: number } } | null = null;
+
+  constructor(
+    private readonly topology: Topology,
+    namespace: string,
+  ) {
+    this.api = new KubernetesApi(namespace);
+  }
+
+  getPodName(id: NodeId): string {
+    return getKubernetesObjectName(this.topology.name, id);
+  }
+
+  /**
+   * Calls `onChange` for each change to the cluster's pods, until `signal` aborts or Kubernetes closes the
+   * watch.
+   */
+  async watch(signal: AbortSignal, onChange: () => void): Promise<void> {
+    const action = `watching the pods of ${this.topology.name}`;
+    // the API server's cache is enough, because events are only hints
+    const query = { labelSelector: formatLabelSelector(this.topology), watch: "true", resourceVersion: "0" };
+    try {
+      for await (const _ of await this.api.stream("pods", { action, query, signal })) {
+        this.listCache = {};
+        onChange();
+      }
+    } finally {
+      this.listCache = null;
+    }
+  }
+
+  /**
+   * Returns the process status of every node.
+   *
+   * @param desired whether each node should be running; nodes without an entry should be
+   */
+  async inspect(desired: Record<NodeId, boolean>): Promise<NodeProcess[]> {
+    const pods = await this.listPods();
+    return Promise.all(
+      listAllNodes(this.topology).map(async ({ id, port }) => {
+        const pod = pods.get(this.getPodName(id)) ?? null;
+        this.roleLabels.set(id, pod?.metadata?.labels?.[ROLE_LABEL] ?? null);
+        const container = { ...getPodProcessStatus(id, pod), shouldRun: desired[id] !== false };
+        if (container.pid === null) return container;
+        // A terminating pod loses its network before Kubernetes reports it, and then no longer refuses
+        // connections.
+        const hasLeft =
+          pod?.metadata?.deletionTimestamp !== undefined && this.exitedAt.has(id) && !this.serving.has(id);
+        const isGone = hasLeft || (await isConnectionRefused(pod?.status?.podIP ?? "", port));
+        const status = { ...container, pid: container.pid + this.trackExits(id, isGone) };
+        if (!isGone) return status;
+        const stopped = { ...status, state: "stopped", pid: null } as const;
+        if (!status.shouldRun) return { ...stopped, reason: null };
+        // Skip reading the log right after an exit: the node is not waiting yet, and its clients need a new
+        // master quickly.
+        const hasJustExited = Date.now() - (this.exitedAt.get(id) ?? 0) < RECENT_EXIT_MS;
+        const waitReason = hasJustExited ? null : await this.readWaitReason(id);
+        if (waitReason === null && status.state !== "waiting")
+          return { ...stopped, reason: "its server has ended" };
+        return { ...status, state: "waiting", reason: waitReason };
+      }),
+    );
+  }
+
+  private trackExits(id: NodeId, isGone: boolean): number {
+    const before = this.exitCounts.get(id) ?? 0;
+    const hasExited = isGone && this.serving.delete(id);
+    const exitCount = hasExited ? before + 1 : before;
+    if (hasExited) this.exitedAt.set(id, Date.now());
+    if (!isGone) this.serving.add(id);
+    this.exitCounts.set(id, exitCount);
+    return exitCount;
+  }
+
+  /** Returns the image of a node's pod, or null if it has no pod. */
+  async getImage(id: NodeId): Promise<string | null> {
+    const spec = (await this.listPods()).get(this.getPodName(id))?.spec;
+    return spec?.containers.find(({ name }) => name === this.getContainerName(id))?.image ?? null;
+  }
+
+  /** Returns the data nodes that run on the same Kubernetes node as the supervisor. */
+  async listNodesOnSupervisorHost(): Promise<NodeId[]> {
+    const pods = await this.listPods();
+    const getHost = (id: NodeId) => pods.get(this.getPodName(id))?.spec?.nodeName;
+    return this.topology.redis.nodes
+      .map(({ id }) => id)
+      .filter((id) => getHost(id) === getHost(`${SUPERVISOR_COMPONENT}-0`));
+  }
+
+  private async listPods(): Promise<Map<string | undefined, Pod>> {
+    const [cache, at] = [this.listCache ?? {}, performance.now()];
+    if (cache.listed !== undefined && at - cache.listed.at < POD_LIST_TTL_MS) return cache.listed.pods;
+    const action = `looking at the pods of ${this.topology.name}`;
+    const query = { labelSelector: formatLabelSelector(this.topology) };
+    const { items } = (await this.api.json("pods", { action, query })) as { items: Pod[] };
+    cache.listed = { pods: new Map(items.map((pod) => [pod.metadata?.name, pod])), at };
+    return cache.listed.pods;
+  }
+
+  /** Returns the start script's wait reason from the pod's last log line, or null if that line has none. */
+  private async readWaitReason(id: NodeId): Promise<string | null> {
+    const query = { container: this.getContainerName(id), tailLines: "1" };
+    const action = `reading the log of ${id}`;
+    // the pod may be gone
+    const lastLine = await this.api
+      .text(`pods/${this.getPodName(id)}/log`, { action, query })
+      .catch(() => "");
+    return /(?<=: waits: ).*$/m.exec(lastLine)?.[0] ?? null;
+  }
+
+  /**
+   * Updates the role labels so that the Services `NAME-master` and `NAME-replicas` route to the right pods.
+   * Clients of these Services find a new master a few hundred milliseconds later than Sentinel clients.
+   */
+  async labelRoles(snapshot: Snapshot): Promise<void> {
+    for (const [node, role] of computeRoleLabels(snapshot)) {
+      if (this.roleLabels.get(node) === role) continue;
+      const action = `labelling the pod of ${node}`;
+      const body = { metadata: { labels: { [ROLE_LABEL]: role } } };
+      await this.api.text(`pods/${this.getPodName(node)}`, { method: "PATCH", body, action });
+      this.roleLabels.set(node, role);
+    }
+  }
+
+  /**
+   * Reloads the pods' role labels and then updates them. Use it if the caller does not otherwise inspect the
+   * pods.
+   */
+  async syncRoleLabels(snapshot: Snapshot): Promise<void> {
+    const pods = await this.listPods();
+    for (const { node } of snapshot.nodes)
+      this.roleLabels.set(node, pods.get(this.getPodName(node))?.metadata?.labels?.[ROLE_LABEL] ?? null);
+    await this.labelRoles(snapshot);
+  }
+
+  /** Deletes a node's pod, as a drain would. Kubernetes creates a replacement. */
+  async replace(id: NodeId): Promise<void> {
+    await this.api.text(`pods/${this.getPodName(id)}`, {
+      method: "DELETE",
+      action: `ending the pod of ${id}`,
+    });
+  }
+
+  /**
+   * Updates the password Secret that new pods start with. `files` maps file names to their content, or to
+   * null to delete the file.
+   */
+  async updatePasswordSecret(files: Readonly<Record<string, string | null>>): Promise<void> {
+    const data = Object.entries(files).map(([name, content]) => [
+      name,
+      content === null ? null : Buffer.from(content).toString("base64"),
+    ]);
+    await this.api.text(`secrets/${getUsersSecretName(this.topology)}`, {
+      method: "PATCH",
+      body: { data: Object.fromEntries(data) as object },
+      action: `keeping passwords of ${this.topology.name}`,
+    });
+  }
+
+  /**
+   * Returns the server's log. The first read also includes the previous container's log, which may show why
+   * it exited.
+   */
+  async readLog(id: NodeId, pod: string, since: string): Promise<string | null> {
+    const action = `reading the log of ${id}`;
+    const query = {
+      container: this.getContainerName(id),
+      timestamps: "true",
+      ...(since !== "" && { sinceTime: since }),
+    };
+    const read = (extraQuery: Record<string, string>) =>
+      this.api
+        .text(`pods/${pod}/log`, {
+          action,
+          query: { ...query, ...extraQuery },
+          timeoutMs: LOG_READ_TIMEOUT_MS,
+        })
+        .catch(() => null); // no such log exists
+    const previous = since === "" ? await read({ previous: "true" }) : null;
+    const current = await read({});
+    return previous === null ? current : `${previous}${current ?? ""}`;
+  }
+
+  /** Returns a shell in the container of a node's server. */
+  createShell(id: NodeId): PodShell {
+    return this.api.createShell(this.getPodName(id), this.getContainerName(id));
+  }
+
+  private getContainerName(id: NodeId): string {
+    return findNode(this.topology, id)?.kind ?? "";
+  }
+}
+
+/**
+ * Returns the desired role label of each node's pod. The master comes last, so that the old master loses its
+ * label first and clients never reach two masters.
+ */
+export function computeRoleLabels({ master, nodes }: Snapshot): [NodeId, "master" | "replica" | null][] {
+  const roles = nodes.map(({ node, state, role, link }): [NodeId, "master" | "replica" | null] => {
+    if (node === master?.node) return [node, role === "master" && state === "up" ? "master" : null];
+    return [node, role === "replica" && link === "up" ? "replica" : null];
+  });
+  return roles.toSorted(([, a], [, b]) => Number(a === "master") - Number(b === "master"));
+}
+
+/**
+ * Returns true if the pod's kernel refuses a connection. That means its server has exited, which the kubelet
+ * notices only a second or two later. A hung or unreachable server does not refuse connections.
+ */
+export async function isConnectionRefused(host: string, port: number): Promise<boolean> {
+  return (
+    getErrorCode(await probeConnect({ host, port, timeout: CONNECT_PROBE_TIMEOUT_MS })) === "ECONNREFUSED"
+  );
+}
+
+/** The timeout for reading a pod's log, which is stored on a host that may be unreachable. */
+const LOG_READ_TIMEOUT_MS = 2_000;
+
+/**
+ * The maximum age of the cached pod list, in ms. It is needed because a broken watch looks the same as one
+ * without events.
+ */
+const POD_LIST_TTL_MS = 10_000;
+
+const CONNECT_PROBE_TIMEOUT_MS = 300;
+
+/** How long an exit counts as recent. Kubernetes takes at least a second to restart a container. */
+const RECENT_EXIT_MS = 1_000;

@@ -1,0 +1,185 @@
+import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
+import { tryOrNull, createRefusalError, VedetteError } from "../../base/errors.ts";
+import { POD_STATE_DIR, TOPOLOGY_FILE } from "../../render/kubernetes/pod-paths.ts";
+import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import type { Topology } from "../../config/topology.ts";
+import { Kubectl, KubectlOperation } from "./kubectl.ts";
+import { computeRolloutStatus } from "./rollout.ts";
+
+/**
+ * Returns the StatefulSet of the data nodes, or null if there is none. Throws if a Helm release manages the
+ * cluster, because Helm and Vedette would undo each other's changes.
+ *
+ * @param next the next step to suggest in that error
+ */
+export async function getNonHelmStatefulSet(
+  operation: KubectlOperation,
+  next: string,
+): Promise<StatefulSet | null> {
+  const name = getKubernetesObjectName(operation.topology.name, "redis");
+  const set = (await operation.find("statefulset", name)) as StatefulSet | null;
+  if (set?.metadata?.labels?.["app.kubernetes.io/managed-by"] !== "Helm") return set;
+  throw new VedetteError(`${operation.action}: it belongs to a release of Helm`, { next });
+}
+
+/** Returns the configuration file that a cluster's pods use, or "" if none is deployed. */
+export function readDeployedConfig(kubectl: Kubectl, name: string): Promise<string> {
+  const path = `jsonpath={.data.${TOPOLOGY_FILE.replace(".", "\\.")}}`;
+  const args = [
+    "get",
+    "configmap",
+    getKubernetesObjectName(name, "topology"),
+    "--ignore-not-found",
+    "-o",
+    path,
+  ];
+  return kubectl.run(`reading how ${name} is made`, args);
+}
+
+/**
+ * Checks that the deployed cluster can be changed to this topology.
+ *
+ * @param podCount the number of data nodes, or null if their StatefulSet does not exist
+ * @throws if the change cannot be applied as a rolling update
+ */
+export async function assertChangeAllowed(topology: Topology, podCount: number | null): Promise<void> {
+  const [kubectl, action] = [new Kubectl(topology.kubernetes), `bringing cluster ${topology.name} up`];
+  const text = await readDeployedConfig(kubectl, topology.name);
+  const deployed = text === "" ? null : tryParseDeployedConfig(text);
+  if (deployed === null) return;
+  // Pods outlive a StatefulSet that was deleted to change its storage settings.
+  const getFirstPodArgs = [
+    "get",
+    "pod",
+    getKubernetesObjectName(topology.name, "redis-0"),
+    "--ignore-not-found",
+    "-o",
+    "name",
+  ];
+  const isRunning = podCount === null ? (await kubectl.run(action, getFirstPodArgs)) !== "" : podCount > 0;
+  const refusal =
+    (podCount === null ? null : findStorageChangeBlocker(deployed, topology)) ??
+    findRollingUpdateBlocker(deployed, topology, isRunning);
+  if (refusal === null) return;
+  const [reason, next] = refusal;
+  throw createRefusalError(`${action}: ${reason}`, next);
+}
+
+/**
+ * Parses the deployed configuration, or returns null if it is invalid. A file from another Vedette version
+ * that this one rejects must not block a valid one.
+ */
+function tryParseDeployedConfig(text: string): Topology | null {
+  const file = `${POD_STATE_DIR}/${TOPOLOGY_FILE}`;
+  return tryOrNull(() => parseTopology(text, file, TOPOLOGY_FILE, "kubernetes").topology);
+}
+
+/**
+ * Returns the reason and the remediation if a change cannot be applied as a rolling update, or null if it
+ * can. Pods with new access settings could not communicate with the others.
+ */
+export function findRollingUpdateBlocker(
+  deployed: Topology,
+  desired: Topology,
+  isRunning: boolean,
+): [string, string] | null {
+  const formatPorts = ({ redis, sentinel }: Topology) =>
+    `${redis.nodes[0].port} and ${sentinel.nodes[0].port}`;
+  if (formatPorts(deployed) !== formatPorts(desired))
+    return [
+      `its nodes remember one another at the ports ${formatPorts(deployed)}`,
+      "leave them: each node has an address of its own. Or have a cluster in another namespace adopt this one",
+    ];
+  if (!isRunning) return findScaleDownBlocker(deployed, desired);
+  const next = "vedette down, then vedette up: nobody reads or writes for about a minute, and all data stays";
+  const { tls, auth } = deployed.security;
+  if ((tls === null) !== (desired.security.tls === null))
+    return [`it runs ${tls === null ? "without" : "with"} TLS, and cannot change that as it runs`, next];
+  if (auth === desired.security.auth) return null;
+  return [`it runs with security.auth: ${auth}, and cannot change that as it runs`, next];
+}
+
+const STORAGE_KEYS = ["storage", "storageClass", "stewardStorage"] as const;
+
+/**
+ * Returns the reason and the remediation if a storage setting has changed, which a StatefulSet does not
+ * allow. Otherwise returns null.
+ */
+export function findStorageChangeBlocker(deployed: Topology, desired: Topology): [string, string] | null {
+  const changedKey = STORAGE_KEYS.find((key) => deployed.kubernetes[key] !== desired.kubernetes[key]);
+  if (changedKey === undefined) return null;
+  return [
+    `its disks were made with kubernetes.${changedKey}: ${deployed.kubernetes[changedKey] ?? "none"}, and Kubernetes changes that of no StatefulSet`,
+    `put it back; a disk grows by its PersistentVolumeClaim (kubectl edit pvc). For those to come: kubectl delete statefulset --cascade=orphan -l app.kubernetes.io/instance=${deployed.name}, which leaves all pods, then vedette up with no other change`,
+  ];
+}
+
+/**
+ * Refuses to remove nodes from a stopped cluster. If the master were among them, the Sentinels would find no
+ * synchronized replica to promote.
+ */
+function findScaleDownBlocker({ redis: { nodes } }: Topology, desired: Topology): [string, string] | null {
+  if (desired.redis.nodes.length >= nodes.length) return null;
+  return [
+    "it is down, and its master may be one of the nodes that would leave",
+    `vedette up with redis.replicas: ${nodes.length - 1} first, then with fewer`,
+  ];
+}
+
+/** Deletes the data node pods that are no longer in the topology, and waits until they are gone. */
+export async function removeSurplusPods(
+  { name, kubernetes, redis }: Topology,
+  podCount: number,
+): Promise<void> {
+  const [kubectl, action] = [new Kubectl(kubernetes), `ending the pods that ${name} no longer has`];
+  const set = getKubernetesObjectName(name, "redis");
+  await kubectl.run(action, ["scale", `--replicas=${redis.nodes.length}`, `statefulset/${set}`]);
+  const surplusPods = Array.from({ length: podCount }, (_, index) => `${set}-${index}`).slice(
+    redis.nodes.length,
+  );
+  // In kubectl 1.20, `kubectl wait --for=delete` fails for a pod that is already gone.
+  await kubectl.run(action, ["delete", "pod", "--ignore-not-found", "--timeout=5m", ...surplusPods]);
+}
+
+export interface DeployedImages {
+  /** The image that new pods are created with. */
+  current: string;
+  /** The image before the last upgrade, or null if there was no upgrade. */
+  previous: string | null;
+  /** The desired number of data nodes. */
+  podCount: number;
+  /** True if there are pods and all of them are ready with the current image. */
+  isRolledOut: boolean;
+}
+
+/**
+ * The annotation with the previous image. It is on the StatefulSet rather than in a state record, because the
+ * supervisor's pod uses the nodes' image and does not start with a broken one.
+ */
+const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/ran-before";
+
+/**
+ * Returns the current and previous image of the data nodes, or null if they are not deployed.
+ *
+ * @throws if a Helm release manages the cluster
+ */
+export async function getDeployedImages(topology: Topology): Promise<DeployedImages | null> {
+  const operation = new KubectlOperation(topology, `bringing cluster ${topology.name} up`);
+  const set = await getNonHelmStatefulSet(operation, `change it there: helm upgrade ${topology.name} CHART`);
+  if (set === null) return null;
+  const { done, desired } = computeRolloutStatus([set]);
+  return {
+    current: set.spec?.template.spec?.containers[0]?.image ?? "",
+    previous: set.metadata?.annotations?.[PREVIOUS_IMAGE_ANNOTATION] ?? null,
+    podCount: desired,
+    isRolledOut: done && desired > 0,
+  };
+}
+
+/** Records the image to roll back to as an annotation on the data nodes' StatefulSet. */
+export async function recordRollbackImage({ name, kubernetes }: Topology, image: string): Promise<void> {
+  const set = `statefulset/${getKubernetesObjectName(name, "redis")}`;
+  const args = ["annotate", "--overwrite", set, `${PREVIOUS_IMAGE_ANNOTATION}=${image}`];
+  await new Kubectl(kubernetes).run(`noting what ${name} runs`, args);
+}

@@ -1,0 +1,23 @@
+import { afterEach, expect, it, vi } from "vitest";
+import { systemClock } from "../../base/clock.ts";
+import { parseTopology } from "../../config/load-topology.ts";
+import { NO_SECRETS } from "../credentials.ts";
+import { getPodProcessStatus } from "./pod-process.ts";
+import { KubernetesRuntime } from "./kubernetes-runtime.ts";
+import { ClusterPods } from "./cluster-pods.ts";
+
+afterEach(() => vi.restoreAllMocks());
+
+it("times out a hold on a pod whose host is unresponsive while Kubernetes reports it as running", async () => {
+  const { topology } = parseTopology("runtime: kubernetes", "/srv/vedette.yaml", "vedette.yaml");
+  const running = { ...getPodProcessStatus("redis-0", null), state: "running" as const, pid: 7 };
+  vi.spyOn(ClusterPods.prototype, "inspect").mockResolvedValue([running]);
+  vi.spyOn(ClusterPods.prototype, "createShell").mockReturnValue(() => new Promise(() => {}));
+  vi.spyOn(systemClock, "sleep").mockResolvedValue();
+  const holdAttempt = new KubernetesRuntime(topology, NO_SECRETS, "data").hold(
+    "redis-0",
+    Date.now() + 60_000,
+    "a test",
+  );
+  await expect(holdAttempt).rejects.toThrow("holding redis-0 back: its pod has not answered");
+});

@@ -1,0 +1,56 @@
+import { existsSync } from "node:fs";
+import { readdir, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { describeError } from "../../base/errors.ts";
+import {
+  POD_LIVENESS_FILE,
+  POD_SECRET_UPLOADS_DIR,
+  POD_UPLOADS_DIR,
+} from "../../render/kubernetes/pod-paths.ts";
+
+/** The heartbeat interval in ms. Several heartbeats fit between two liveness probes. */
+const HEARTBEAT_INTERVAL_MS = 5_000;
+const CLEANUP_INTERVAL_MS = 10 * 60_000;
+/**
+ * How long the files of a command are kept, in ms. This exceeds any command's duration, because an
+ * interrupted restore reads its file again and a report may be downloaded later.
+ */
+const UPLOAD_RETENTION_MS = 24 * 3_600_000;
+
+/**
+ * Starts the housekeeping of the supervisor's pod, which runs until the process exits. It answers the
+ * liveness probe and deletes files that commands have left behind.
+ */
+export function startPodHousekeeping(log: (line: string) => void): void {
+  runPeriodically(HEARTBEAT_INTERVAL_MS, () => writeFile(POD_LIVENESS_FILE, ""), log);
+  for (const dir of [POD_UPLOADS_DIR, POD_SECRET_UPLOADS_DIR])
+    runPeriodically(CLEANUP_INTERVAL_MS, () => deleteOldUploads(dir, Date.now() - UPLOAD_RETENTION_MS), log);
+}
+
+/**
+ * Runs `work` now and then at every interval. A failure, such as a full disk, is logged once and retried at
+ * the next interval.
+ */
+function runPeriodically(intervalMs: number, work: () => Promise<void>, log: (line: string) => void): void {
+  let lastError = "";
+  const attempt = () =>
+    void work().then(
+      () => (lastError = ""),
+      (error: unknown) => {
+        if (describeError(error) === lastError) return;
+        lastError = describeError(error);
+        log(
+          `housekeeping has failed, and is tried again: ${lastError}; see whether a disk of this pod is full`,
+        );
+      },
+    );
+  attempt();
+  setInterval(attempt, intervalMs).unref();
+}
+
+/** Deletes the entries of `dir` that were last modified before `before` (Unix ms). */
+export async function deleteOldUploads(dir: string, before: number): Promise<void> {
+  if (!existsSync(dir)) return; // no command has uploaded a file yet
+  for (const entry of (await readdir(dir)).map((name) => join(dir, name)))
+    if ((await stat(entry)).mtimeMs < before) await rm(entry, { recursive: true, force: true });
+}

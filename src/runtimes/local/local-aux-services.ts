@@ -1,0 +1,313 @@
+import { existsSync, renameSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { AuxServiceStatus } from "../../cluster/snapshot.ts";
+import { VedetteError } from "../../base/errors.ts";
+import { renderAlertmanagerWebConfig } from "../../render/monitoring/alertmanager-config.ts";
+import {
+  buildMonitoringServiceArgs,
+  EXPORTER_ADDRESS_ENV,
+  formatExporterRedisUrl,
+  getExporterUserName,
+} from "../../render/monitoring/monitoring-args.ts";
+import {
+  renderMonitoringServiceFiles,
+  getLocalGrafanaLayout,
+  type RenderedFile,
+} from "../../render/monitoring/monitoring-files.ts";
+import { LOCAL_PROMETHEUS_TARGETS } from "../../render/monitoring/prometheus-config.ts";
+import { HAPROXY_HARD_STOP } from "../../render/proxy/haproxy-config.ts";
+import { buildHaproxyArgs, PROXY_AUTH_FILE, PROXY_CONFIG_FILE } from "../../render/proxy/proxy-files.ts";
+import type { NodeId, Topology } from "../../config/topology.ts";
+import { listAlertmanagerSecretFiles } from "../../config/settings/monitoring-settings.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import {
+  listAuxServices,
+  MONITORING_HOST,
+  isMonitoringService,
+  requireMonitoring,
+  requireAuxService,
+  getAuxServiceUrl,
+  type AuxService,
+} from "../../config/aux-services.ts";
+import { NO_AUX_SERVICES, type AuxServiceChange, type AuxServiceHost } from "../aux-service-host.ts";
+import {
+  getAlertmanagerPassword,
+  assertServiceFilesReadable,
+  getConsolePassword,
+  readSecretOrEmpty,
+  getGrafanaPassword,
+  getGrafanaPasswordFile,
+  createHttpProxyResolver,
+} from "../host/aux-service-secrets.ts";
+import { acquireLock } from "../../state/file-locks.ts";
+import type { Secrets } from "../credentials.ts";
+import {
+  getAuxServiceChange,
+  computeAuxServiceFingerprint,
+  saveAuxServiceFingerprint,
+  getAuxServiceStatuses,
+  type AuxServiceFingerprint,
+} from "../host/aux-service-fingerprints.ts";
+import { AuxServicePortChecker } from "../host/aux-service-ports.ts";
+import { createPrivateDir, readText, replaceFileIfChanged } from "../../state/state-files.ts";
+import { resolvePackageFile } from "../host/package-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { getSupervisorLockName } from "../host/supervisor-process.ts";
+import { clearRestartState, readRestartState, readDesiredState } from "../host/supervisor-records.ts";
+import { findAuxServiceBinary, type FoundBinary } from "./aux-service-binaries.ts";
+import { disownProcess, findLiveProcess, getLocalProcessStatus, signalProcess } from "./pid-files.ts";
+import { renderLocalProxyFiles } from "./local-proxy-files.ts";
+import { formatLogTail, spawnStartScript } from "./spawn-start-script.ts";
+import { getSupervisorEnv } from "../host/child-environment.ts";
+
+/** Creates the host that runs a cluster's auxiliary services as local processes. */
+export function createLocalAuxServices(
+  topology: Topology,
+  paths: StatePaths,
+  secrets: Secrets,
+  onExit: (id: NodeId, exitReason: string) => void,
+): AuxServiceHost {
+  return listAuxServices(topology).length === 0
+    ? NO_AUX_SERVICES
+    : new LocalAuxServices(topology, paths, secrets, onExit);
+}
+
+/** Alertmanager's web configuration file, next to its main configuration. */
+const WEB_CONFIG_FILE = "web.yml";
+
+/** How long to wait for the proxy's start lock, in ms. Must exceed the timeout of `spawnStartScript`. */
+const START_LOCK_TIMEOUT_MS = 15_000;
+
+class LocalAuxServices implements AuxServiceHost {
+  private readonly ports: AuxServicePortChecker;
+
+  constructor(
+    private readonly topology: Topology,
+    private readonly paths: StatePaths,
+    private readonly secrets: Secrets,
+    private readonly onExit: (id: NodeId, exitReason: string) => void,
+  ) {
+    this.ports = new AuxServicePortChecker(topology, paths.root);
+  }
+
+  async inspect(): Promise<AuxServiceStatus[]> {
+    const [desired, restartState] = [readDesiredState(this.paths), readRestartState(this.paths)];
+    const statuses = listAuxServices(this.topology).map((auxService) => {
+      const process = getLocalProcessStatus(auxService, this.paths, desired, restartState);
+      const binary = process.pid === null ? this.findServiceBinary(auxService) : null;
+      const missing = binary !== null && "missing" in binary ? binary.missing : null;
+      return { auxService, process, missing };
+    });
+    return getAuxServiceStatuses(this.topology, this.paths, this.ports, statuses);
+  }
+
+  async getPendingChanges(): Promise<AuxServiceChange[]> {
+    const running = listAuxServices(this.topology).filter(
+      ({ id }) => findLiveProcess(id, this.paths) !== null,
+    );
+    const changes = running.map(async (each) =>
+      getAuxServiceChange(this.paths, each.id, await this.computeFingerprint(each)),
+    );
+    const pendingChanges = (await Promise.all(changes)).filter((each) => each !== null);
+    const restarting = running.filter(({ id }) =>
+      pendingChanges.some((each) => each.id === id && each.action === "restart"),
+    );
+    const blocked = await this.ports.findConflicts(restarting, performance.now());
+    return pendingChanges.map((change) => {
+      const reason = blocked.get(change.id);
+      return reason === undefined ? change : { ...change, blockedReason: reason };
+    });
+  }
+
+  async prepare(): Promise<void> {
+    for (const auxService of listAuxServices(this.topology)) {
+      if ("missing" in this.findServiceBinary(auxService)) continue;
+      createPrivateDir(this.getServiceDir(auxService));
+      for (const { path, content } of await this.renderFiles(auxService))
+        replaceFileIfChanged(join(this.getServiceDir(auxService), path), content);
+    }
+    if (this.topology.console !== null) getConsolePassword(this.paths.root);
+    const grafana = this.topology.monitoring?.grafana ?? null;
+    if (grafana !== null && !("missing" in findAuxServiceBinary("grafana", process.env)))
+      getGrafanaPassword(grafana, this.paths.root);
+  }
+
+  async start(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
+    if (id !== PROXY_ID) return this.startUnlessRunning(id);
+    // HAProxy shares its ports (`SO_REUSEPORT`). If a command and the supervisor started it concurrently, two
+    // instances would run, and the one missing from the PID file would route clients with its initial
+    // configuration forever.
+    const startLock = await acquireLock(this.paths.lockDir("proxy"), `start ${id}`, START_LOCK_TIMEOUT_MS);
+    if (startLock === null)
+      throw new VedetteError(`starting ${id}: somebody else is at it`, { next: "vedette up" });
+    return this.startUnlessRunning(id).finally(() => startLock.release());
+  }
+
+  private async startUnlessRunning(id: NodeId): Promise<{ pid: number; alreadyRunning: boolean }> {
+    const auxService = requireAuxService(this.topology, id);
+    const running = findLiveProcess(id, this.paths);
+    if (running !== null) return { pid: running.pid, alreadyRunning: true };
+    const binary = this.findServiceBinary(auxService);
+    if ("missing" in binary)
+      throw new VedetteError(`starting ${id}: ${binary.missing}`, { next: "install it, then vedette up" });
+    if (auxService.kind === "alertmanager")
+      assertServiceFilesReadable(id, listAlertmanagerSecretFiles(requireMonitoring(this.topology)));
+    clearRestartState(id, this.paths);
+    saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
+    const command = [binary.path, ...binary.args, ...this.buildArgs(auxService)];
+    const script = [resolvePackageFile("assets/companion-start.sh"), this.paths.pid(id), ...command];
+    const pid = await spawnStartScript(
+      { id, script, dir: this.getServiceDir(auxService), env: this.buildEnv(auxService) },
+      this.paths,
+      (exitReason) => this.onExit(id, exitReason),
+    );
+    if (pid !== null) return { pid, alreadyRunning: false };
+    throw new VedetteError(`starting ${id}: it ended at once${formatLogTail(id, this.paths)}`, {
+      next: `look at \`vedette logs ${id}\``,
+    });
+  }
+
+  async reload(id: NodeId): Promise<void> {
+    const auxService = requireAuxService(this.topology, id);
+    const running = findLiveProcess(id, this.paths);
+    if (running === null) return;
+    saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
+    signalProcess(running.pid, "SIGHUP");
+  }
+
+  getRenewalAction(): AuxServiceChange["action"] {
+    return "restart";
+  }
+
+  async drainProxy(): Promise<void> {
+    const running = findLiveProcess(PROXY_ID, this.paths);
+    // A proxy configured by an older version would never finish draining.
+    const conf = readText(join(this.paths.root, "proxy", PROXY_CONFIG_FILE)) ?? "";
+    if (running === null || !conf.includes(HAPROXY_HARD_STOP)) return;
+    signalProcess(running.pid, "SIGUSR1");
+    disownProcess(PROXY_ID, this.paths);
+  }
+
+  async holdProxy(): Promise<void> {
+    await this.drainProxy();
+  }
+
+  async setAside(id: NodeId, part: string): Promise<string | null> {
+    const dir = this.getServiceDir(requireAuxService(this.topology, id));
+    const from = join(dir, "data", part);
+    if (findLiveProcess(id, this.paths) !== null || !existsSync(from)) return null;
+    const to = join(dir, "aside", `${Date.now()}-${part}`);
+    createPrivateDir(dirname(to));
+    renameSync(from, to);
+    return to;
+  }
+
+  /** Finds a service's binary. The lookup is not cached, because the binary may be installed later. */
+  private findServiceBinary({ kind }: AuxService): FoundBinary | { missing: string } {
+    return kind === "console" ? getConsoleCommand(this.topology) : findAuxServiceBinary(kind, process.env);
+  }
+
+  private async computeFingerprint(auxService: AuxService): Promise<AuxServiceFingerprint> {
+    // The console depends on the same settings and secrets as the supervisor.
+    if (auxService.kind === "console")
+      return computeAuxServiceFingerprint(
+        getAuxServiceUrl(this.topology, auxService),
+        getSupervisorLockName(this.topology, this.secrets),
+        [],
+      );
+    const files = await this.renderFiles(auxService);
+    // Only these services can reload their configuration.
+    const canReload = auxService.kind === "prometheus" || auxService.kind === "alertmanager";
+    const content = files.map((each) => each.content);
+    return computeAuxServiceFingerprint(
+      getAuxServiceUrl(this.topology, auxService),
+      [this.buildArgs(auxService), this.buildEnv(auxService), canReload ? [] : content],
+      canReload ? content : [],
+    );
+  }
+
+  private buildArgs(auxService: AuxService): string[] {
+    const dir = this.getServiceDir(auxService);
+    const { topology, secrets } = this;
+    if (auxService.kind === "console") return [];
+    if (!isMonitoringService(auxService))
+      return buildHaproxyArgs(dir, secrets.passwords === null ? null : join(dir, PROXY_AUTH_FILE));
+    return buildMonitoringServiceArgs(topology, requireMonitoring(topology), auxService, {
+      listen: `${MONITORING_HOST}:${auxService.port}`,
+      configDir: dir,
+      dataDir: join(dir, "data"),
+      webConfigFile: join(dir, WEB_CONFIG_FILE),
+      tls: secrets.tls?.files ?? null,
+    });
+  }
+
+  /**
+   * Builds a service's environment variables. Unlike arguments, they are not visible to other users of the
+   * host.
+   */
+  private buildEnv({ target, kind }: AuxService): Record<string, string> {
+    // The commands that the console starts may need the supervisor's full environment.
+    if (kind === "console") return getSupervisorEnv(this.topology);
+    const { passwords, tls } = this.secrets;
+    if (target === null || this.topology.security.auth === "off") return {};
+    const login =
+      passwords && `${getExporterUserName(this.topology)}:${encodeURIComponent(passwords.exporter)}`;
+    return { [EXPORTER_ADDRESS_ENV]: formatExporterRedisUrl(target, tls !== null, login) };
+  }
+
+  private async renderFiles(auxService: AuxService): Promise<RenderedFile[]> {
+    const { topology, secrets } = this;
+    if (auxService.kind === "console") return [];
+    if (!isMonitoringService(auxService))
+      return renderLocalProxyFiles(topology, secrets, this.getServiceDir(auxService));
+    const monitoring = requireMonitoring(topology);
+    const passwordFile = monitoring.grafana?.passwordFile ?? getGrafanaPasswordFile(this.paths.root);
+    const view = {
+      targets: LOCAL_PROMETHEUS_TARGETS,
+      resolveSecretPath: (file: string) => file,
+      resolveSecretUrl: (file: string) => ({ url: readSecretOrEmpty(file) }),
+      resolveHttpProxy: createHttpProxyResolver(false),
+      grafana: getLocalGrafanaLayout(monitoring, join(this.paths.root, "grafana"), passwordFile),
+    };
+    const files = await renderMonitoringServiceFiles(topology, monitoring, auxService.kind, view);
+    return [...files, ...this.renderAlertmanagerAuthFiles(auxService.kind)];
+  }
+
+  /**
+   * Renders the files for Alertmanager authentication: the user list for Alertmanager, and the password for
+   * Prometheus.
+   */
+  private renderAlertmanagerAuthFiles(kind: AuxService["kind"]): RenderedFile[] {
+    if (requireMonitoring(this.topology).alertmanager === null) return [];
+    const getPassword = () => getAlertmanagerPassword(this.paths.root);
+    if (kind === "alertmanager")
+      return [{ path: WEB_CONFIG_FILE, content: renderAlertmanagerWebConfig(getPassword()) }];
+    return kind === "prometheus"
+      ? [{ path: LOCAL_PROMETHEUS_TARGETS.alertmanagerPasswordFile, content: getPassword() }]
+      : [];
+  }
+
+  private getServiceDir({ kind }: AuxService): string {
+    return join(this.paths.root, kind);
+  }
+}
+
+/**
+ * Limits the console's memory use. Its pages are small, but V8 would keep as much memory as it can.
+ * Optimizing code that runs once a second costs more than it saves.
+ */
+const CONSOLE_NODE_FLAGS = [
+  "--max-old-space-size=64",
+  "--max-semi-space-size=1",
+  "--optimize-for-size",
+  "--no-opt",
+];
+
+/** Returns the command that runs the console, which is part of Vedette, with the current Node.js binary. */
+function getConsoleCommand({ file, baseDir }: Topology): { path: string; args: string[] } {
+  const fileArgs = file === null ? [] : ["-f", file];
+  return {
+    path: process.execPath,
+    args: [...CONSOLE_NODE_FLAGS, resolvePackageFile("dist/console.js"), "--dir", baseDir, ...fileArgs],
+  };
+}

@@ -1,0 +1,110 @@
+import { execFile } from "node:child_process";
+import { createHash } from "node:crypto";
+import {
+  existsSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join } from "node:path";
+import { tryOrNull } from "../../base/errors.ts";
+import { buildRedisCliTlsArgs } from "../../render/node-start-env.ts";
+import type { Topology } from "../../config/topology.ts";
+import { listContainerAuxServices } from "../../config/aux-services.ts";
+import type { BinaryInfo, BinaryInvocation, BinaryRunOptions, RedisBinaryName } from "../runtime.ts";
+import { requireBinary, findOnPath, getEnvWithBinariesPath } from "../host/binaries.ts";
+import type { Secrets } from "../credentials.ts";
+import { createPrivateDir } from "../../state/state-files.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { findAuxServiceBinary, AUX_SERVICE_BINARIES } from "./aux-service-binaries.ts";
+
+/** The timeout for a version query, in ms, so that a hung binary cannot block the result. */
+const VERSION_TIMEOUT_MS = 2_000;
+
+/**
+ * A wrapper that raises its OOM score and then execs the given command. `oom_score_adj` exists only on Linux.
+ * The wrapper also kills the command when standard input closes, so that no orphaned server remains if the
+ * parent is killed.
+ */
+const EXPENDABLE_WRAPPER_SCRIPT = `{ echo 1000 >/proc/self/oom_score_adj; } 2>/dev/null
+exec 3<&0
+( (cat <&3; kill -KILL $$) >/dev/null 2>&1 & )
+exec "$0" "$@" 3<&- </dev/null`;
+
+/** Returns the command that runs a Redis binary on this host. */
+export function buildLocalInvocation(
+  topology: Topology,
+  { tls }: Secrets,
+  name: RedisBinaryName,
+  { expendable = false }: BinaryRunOptions,
+): BinaryInvocation {
+  const path = requireBinary(name, getEnvWithBinariesPath(topology));
+  return {
+    // Set the OOM score before the exec: loading allocates memory immediately, and Redis sets its own score
+    // only afterwards.
+    ...(expendable ? { path: "/bin/sh", args: ["-c", EXPENDABLE_WRAPPER_SCRIPT, path] } : { path, args: [] }),
+    tlsArgs: tls === null ? [] : buildRedisCliTlsArgs(tls.files),
+    getAddress: ({ connectAddress }) => connectAddress,
+  };
+}
+
+/**
+ * Returns the directory of the server binary that a process runs, or null if `/proc` does not show it. If a
+ * package upgrade has replaced the binary, saves the running process's copy to the state directory and
+ * returns that location.
+ */
+export function preserveRunningBinary(pid: number, { replacedBinaries }: StatePaths): string | null {
+  const exe = `/proc/${pid}/exe`;
+  if (!existsSync(exe)) return null;
+  const path = readlinkSync(exe);
+  if (!path.endsWith(" (deleted)")) return dirname(path);
+  const binary = readFileSync(exe);
+  const dir = join(replacedBinaries, createHash("sha256").update(binary).digest("hex").slice(0, 12));
+  const server = join(dir, "redis-server");
+  if (existsSync(server)) return dir;
+  rmSync(dir, { recursive: true, force: true }); // remove a partial copy from an interrupted call
+  createPrivateDir(dir);
+  // These are the same binary, which chooses its mode from the name that it is invoked with.
+  for (const name of ["redis-check-rdb", "redis-check-aof"]) symlinkSync("redis-server", join(dir, name));
+  writeFileSync(`${server}.new`, binary, { mode: 0o700 });
+  renameSync(`${server}.new`, server);
+  return dir;
+}
+
+/** Returns the local binaries that a cluster uses, with their versions. Never throws. */
+export async function collectLocalBinaryInfo(topology: Topology): Promise<BinaryInfo[]> {
+  const redis = ["redis-server", "redis-cli"].map((name) => ({
+    name,
+    path: tryOrNull(() => findOnPath(name, getEnvWithBinariesPath(topology))),
+    versionFlag: "--version",
+  }));
+  const kinds = [...new Set(listContainerAuxServices(topology).map(({ kind }) => kind))];
+  const auxBinaries = kinds.map((kind) => {
+    const found = findAuxServiceBinary(kind, process.env);
+    return {
+      name: kind,
+      path: "path" in found ? found.path : null,
+      versionFlag: AUX_SERVICE_BINARIES[kind].versionFlag ?? "--version",
+    };
+  });
+  return Promise.all(
+    [...redis, ...auxBinaries].map(async ({ name, path, versionFlag }) => ({
+      name,
+      path,
+      version: path === null ? null : await readVersionLine(path, versionFlag),
+    })),
+  );
+}
+
+function readVersionLine(path: string, versionFlag: string): Promise<string | null> {
+  return new Promise((resolve) => {
+    execFile(path, [versionFlag], { timeout: VERSION_TIMEOUT_MS }, (_, stdout, stderr) => {
+      // The exporter prints its version among its log lines.
+      const lines = `${stdout}\n${stderr}`.split("\n").filter((line) => /\d+\.\d+/.test(line));
+      resolve(lines[0]?.trim().slice(0, 200) ?? null);
+    });
+  });
+}

@@ -1,0 +1,136 @@
+import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
+import type { NodeProcess } from "../../cluster/snapshot.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
+import { readText } from "../../state/state-files.ts";
+import { isProcessAlive, type ProcessIdentity } from "../../state/process-identity.ts";
+import { isProcessOfOriginalCluster } from "../host/other-clusters.ts";
+import type { StatePaths } from "../../state/state-paths.ts";
+import { getCrashLoopStatus, type RestartState } from "../host/supervisor-records.ts";
+import type { Clock } from "../../base/clock.ts";
+import { getErrorCode, VedetteError } from "../../base/errors.ts";
+
+/** Caches the last live process of each PID file. The file cannot change while its process is alive. */
+const liveProcessCache = new Map<string, ProcessIdentity>();
+
+/**
+ * Returns the process in a node's PID file. Returns null if it has exited, its PID was reused, or the file
+ * was copied here from another cluster's directory.
+ */
+export function findLiveProcess(node: NodeId, paths: StatePaths): ProcessIdentity | null {
+  const file = paths.pid(node);
+  const cached = liveProcessCache.get(file);
+  if (cached !== undefined && isProcessAlive(cached)) return cached;
+  const identity = readLiveProcess(file);
+  if (identity === null || isProcessOfOriginalCluster(identity.pid, paths.root)) {
+    liveProcessCache.delete(file);
+    return null;
+  }
+  // Do not cache the proxy: a draining proxy stays alive next to its successor, and another process may have
+  // disowned it.
+  if (node !== PROXY_ID) liveProcessCache.set(file, identity);
+  return identity;
+}
+
+/** Deletes the PID file of a process that will exit by itself, so that its replacement can start first. */
+export function disownProcess(id: NodeId, paths: StatePaths): void {
+  rmSync(paths.pid(id), { force: true });
+  liveProcessCache.delete(paths.pid(id));
+}
+
+/**
+ * Deletes a PID file that was copied from another cluster's directory. The start script would mistake that
+ * process for this node.
+ */
+export function removeCopiedPidFile(node: NodeId, paths: StatePaths): void {
+  const file = paths.pid(node);
+  const identity = readLiveProcess(file);
+  if (identity !== null && isProcessOfOriginalCluster(identity.pid, paths.root))
+    rmSync(file, { force: true });
+}
+
+function readLiveProcess(file: string): ProcessIdentity | null {
+  const identity = readPidFile(file);
+  return identity !== null && isProcessAlive(identity) ? identity : null;
+}
+
+/**
+ * Returns the process identity in a PID file, whether or not the process is alive. Returns null if the file
+ * is missing or invalid.
+ */
+export function readPidFile(file: string): ProcessIdentity | null {
+  const [pid, start, boot] = (readText(file) ?? "").trim().split(" ");
+  const identity = { pid: Number(pid), start: start ?? "", boot: boot ?? "" };
+  return Number.isInteger(identity.pid) && identity.pid > 1 ? identity : null;
+}
+
+/** Returns the nodes that have a PID file, including those that are no longer in the topology. */
+export function listNodesWithPidFile(paths: StatePaths): NodeId[] {
+  if (!existsSync(paths.run)) return [];
+  return readdirSync(paths.run).flatMap((name) =>
+    name.endsWith(".pid") ? [name.slice(0, -".pid".length)] : [],
+  );
+}
+
+/** Derives the status of a node's local process from its files, without querying Redis. */
+export function getLocalProcessStatus(
+  node: { id: NodeId },
+  paths: StatePaths,
+  desired: Record<NodeId, boolean>,
+  restartState: RestartState,
+): NodeProcess {
+  const process = findLiveProcess(node.id, paths);
+  const waitReason = process === null ? null : readText(paths.wait(node.id));
+  const nodeRestartState = restartState[node.id];
+  return {
+    node: node.id,
+    state: process === null ? "stopped" : waitReason === null ? "running" : "waiting",
+    pid: process?.pid ?? null,
+    startedAt: process === null ? null : getModifiedTime(paths.pid(node.id)),
+    reason: waitReason?.trim() ?? nodeRestartState?.reason ?? null,
+    shouldRun: desired[node.id] === true,
+    ...getCrashLoopStatus(nodeRestartState, process?.pid ?? null),
+    serverPid: process?.pid ?? null, // the start script execs the server, so they share the PID
+  };
+}
+
+function getModifiedTime(path: string): number | null {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? null;
+}
+
+export const FAULT_SIGNALS = {
+  kill: "SIGKILL",
+  stop: "SIGTERM",
+  hang: "SIGSTOP",
+  continue: "SIGCONT",
+} as const;
+
+const SIGTERM_REPEAT_INTERVAL_MS = 1_000;
+
+/**
+ * Returns a function that resends SIGTERM at most once a second. Call it repeatedly until the process exits.
+ * A replica that is writing its first AOF, for example after a full resync, refuses to shut down and discards
+ * the request (`prepareForShutdown`).
+ */
+export function createSigtermRepeater(pid: number, clock: Clock): () => void {
+  let lastSentAt = clock.monotonic();
+  return () => {
+    if (clock.monotonic() - lastSentAt < SIGTERM_REPEAT_INTERVAL_MS) return;
+    lastSentAt = clock.monotonic();
+    signalProcess(pid, "SIGTERM");
+  };
+}
+
+/** Sends a signal to a process. It is not an error if the process has already exited. */
+export function signalProcess(pid: number, name: NodeJS.Signals): void {
+  try {
+    process.kill(pid, name);
+  } catch (error) {
+    if (getErrorCode(error) === "ESRCH") return;
+    if (getErrorCode(error) !== "EPERM") throw error;
+    throw new VedetteError(`sending ${name} to pid ${pid}: it belongs to another user`, {
+      cause: error,
+      next: "type the command again as the user who started the cluster",
+    });
+  }
+}

@@ -1,0 +1,197 @@
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { VedetteError } from "../base/errors.ts";
+import { CONTAINER_DATA_DIR } from "../config/container-view.ts";
+import type { NodeId } from "../config/topology.ts";
+import { getPinnedFilesDir, type DataFile, type DataDiskUsage, type PinningTask } from "./node-data.ts";
+
+/**
+ * Runs a shell script in a node's container as the server's user and streams its stdout. If the script fails,
+ * the stream ends with a `VedetteError` that contains its stderr.
+ *
+ * @param action the action, for error messages, such as `reading dump.rdb`
+ */
+export type ContainerShell = (action: string, script: string, args: readonly string[]) => Promise<Readable>;
+
+/** A volume, with a function that runs a shell script on it and returns the output. */
+export interface ShellVolume {
+  name: string;
+  run: (action: string, script: string, args: readonly string[]) => Promise<string>;
+}
+
+/**
+ * The part of `NodeData` that containers and pods share. It inspects and moves data with a shell that has the
+ * data at `/data`. The node's records in `/data/vedette` are not data and are never moved.
+ */
+export abstract class ShellNodeData {
+  /** Returns a shell in the container of a running server. */
+  protected abstract getShell(id: NodeId): ContainerShell;
+  /** Returns the node's volume, which is also accessible while the server is stopped. */
+  protected abstract getVolume(id: NodeId): ShellVolume;
+  protected abstract isRunning(id: NodeId, action: string): Promise<boolean>;
+
+  async getDiskUsage(id: NodeId): Promise<DataDiskUsage> {
+    const volume = this.getVolume(id);
+    const action = `measuring volume ${volume.name}`;
+    const output = await volume.run(action, DISK_USAGE_SCRIPT, []);
+    const [disk = "", free, used, ...aside] = output.trim().split("\n");
+    const kilobytes = [free, used].map(Number);
+    if (kilobytes.some((each) => !Number.isFinite(each)))
+      throw new VedetteError(`${action}: it says ${output.trim()}`);
+    const [freeKb = 0, usedKb = 0] = kilobytes;
+    return {
+      disk,
+      freeBytes: freeKb * 1024,
+      bytes: usedKb * 1024,
+      asideLocations: aside.map((dir) => describeVolumePath(volume, dir)),
+    };
+  }
+
+  async setAside(id: NodeId, stamp: number): Promise<string> {
+    const volume = await this.requireStoppedVolume(id, "setting aside the data of");
+    await volume.run(`setting the data in volume ${volume.name} aside`, SET_ASIDE_SCRIPT, [String(stamp)]);
+    return describeVolumePath(volume, `/data/aside-${stamp}`);
+  }
+
+  async linkAside(id: NodeId, stamp: number): Promise<string | null> {
+    const volume = this.getVolume(id);
+    const output = await volume.run(`keeping the data in volume ${volume.name}`, LINK_ASIDE_SCRIPT, [
+      String(stamp),
+    ]);
+    return output.trim() === "" ? null : describeVolumePath(volume, `/data/aside-${stamp}`);
+  }
+
+  async restoreAside(id: NodeId, stamp: number, merge: boolean): Promise<void> {
+    const volume = await this.requireStoppedVolume(id, "taking back the data of");
+    const args = [String(stamp), String(merge)];
+    await volume.run(`taking back old data in volume ${volume.name}`, RESTORE_ASIDE_SCRIPT, args);
+  }
+
+  async deleteAside(id: NodeId): Promise<void> {
+    const volume = this.getVolume(id);
+    await volume.run(`deleting old data in volume ${volume.name}`, DELETE_ASIDE_SCRIPT, []);
+  }
+
+  async list(id: NodeId, dir: string): Promise<DataFile[]> {
+    // Print the name last, because it may contain any character except a newline. Files that disappear
+    // meanwhile are skipped.
+    const script =
+      'cd "$1" 2>/dev/null || exit 0; for f in *; do [ -f "$f" ] && stat -c "%s %Y %n" "$f" || :; done';
+    const output = await text(
+      await this.getShell(id)(`listing ${dir}`, script, [`${CONTAINER_DATA_DIR}/${dir}`]),
+    );
+    return output.split("\n").flatMap((line) => {
+      const [, bytes, seconds, name] = /^(\d+) (\d+) (.+)$/.exec(line) ?? [];
+      if (name === undefined) return [];
+      return [{ name, bytes: Number(bytes), modifiedAtMs: Number(seconds) * 1000 }];
+    });
+  }
+
+  async read(id: NodeId, path: string, start: number, end?: number): Promise<Readable> {
+    if (end !== undefined && end <= start) return Readable.from([]);
+    const tailCommand = `tail -c +${start + 1} "$1"`;
+    // A pipeline returns only its last exit code, so check first that the file exists.
+    const script = end === undefined ? tailCommand : `: < "$1" && ${tailCommand} | head -c ${end - start}`;
+    return this.getShell(id)(`reading ${path}`, script, [`${CONTAINER_DATA_DIR}/${path}`]);
+  }
+
+  async pinFile(id: NodeId, task: PinningTask, path: string): Promise<void> {
+    const script = 'mkdir -p -m 700 "$2" && { [ -e "$2/${1##*/}" ] || ln "$1" "$2/"; }';
+    const paths = [`${CONTAINER_DATA_DIR}/${path}`, `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`];
+    await text(await this.getShell(id)(`holding ${path}`, script, paths));
+  }
+
+  async pinAofFiles(id: NodeId, task: PinningTask, from: string, prefix: string): Promise<void> {
+    const paths = [
+      `${CONTAINER_DATA_DIR}/${from}`,
+      `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`,
+      prefix,
+    ];
+    await text(await this.getShell(id)(`holding ${from}`, PIN_AOF_FILES_SCRIPT, paths));
+  }
+
+  async unpinFiles(id: NodeId, task: PinningTask, names: readonly string[] | null): Promise<void> {
+    const dir = `${CONTAINER_DATA_DIR}/${getPinnedFilesDir(task)}`;
+    const paths = names === null ? [dir] : names.map((name) => `${dir}/${name}`);
+    if (paths.length === 0) return;
+    await text(await this.getShell(id)("releasing files", 'rm -rf -- "$@"', paths));
+  }
+
+  /** Throws if the node is running or has files that would be mixed with new data. */
+  protected async assertEmpty(id: NodeId): Promise<void> {
+    const volume = await this.requireStoppedVolume(id, "putting data into");
+    const action = `putting data into volume ${volume.name}`;
+    const existingFiles = (await volume.run(action, LIST_DATA_SCRIPT, [])).trim();
+    if (existingFiles !== "")
+      throw new VedetteError(`${action}: it holds ${existingFiles.replaceAll("\n", ", ")}`);
+  }
+
+  private async requireStoppedVolume(id: NodeId, action: string): Promise<ShellVolume> {
+    if (await this.isRunning(id, `${action} ${id}`)) throw new VedetteError(`${action} ${id}: it runs`);
+    return this.getVolume(id);
+  }
+}
+
+function describeVolumePath({ name }: ShellVolume, path: string): string {
+  return `${path.replace("/data/", "")} of volume ${name}`;
+}
+
+const DISK_USAGE_SCRIPT = `
+df -Pk /data | awk 'NR == 2 { print $1; print $4 }'
+du -sk /data/* /data/.[!.]* 2>/dev/null | awk '$2 !~ "^/data/(aside-[0-9]+|vedette)$" { sum += $1 } END { print sum + 0 }'
+for dir in /data/aside-*; do [ ! -d "$dir" ] || echo "$dir"; done
+`;
+
+/** Builds a shell loop that runs `command` for each `$file` of the node's data. */
+const buildDataLoop = (command: string) => `for file in /data/* /data/.[!.]*; do
+  [ -e "$file" ] || continue
+  case $file in /data/aside-* | /data/vedette) ;; *) ${command} ;; esac
+done`;
+
+const SET_ASIDE_SCRIPT = `mkdir -p "/data/aside-$1" && ${buildDataLoop('mv "$file" "/data/aside-$1/" || exit 1')}`;
+
+const LINK_ASIDE_SCRIPT = `
+${buildDataLoop('mkdir -p "/data/aside-$1" && cp -al "$file" "/data/aside-$1/" || exit 1')}
+[ ! -d "/data/aside-$1" ] || echo kept
+`;
+
+/**
+ * Moves set-aside data back. The `.returning` marker records that the newer data has been deleted, so that a
+ * retry does not delete files that are already restored.
+ */
+const RESTORE_ASIDE_SCRIPT = `
+from="/data/aside-$1"
+[ -d "$from" ] || exit 0
+if [ "$2" = false ] && [ ! -e "$from/.returning" ]; then
+  ${buildDataLoop('rm -rf "$file" || exit 1')}
+  : >"$from/.returning" || exit 1
+fi
+for file in "$from"/* "$from"/.[!.]*; do
+  [ -e "$file" ] && [ "$file" != "$from/.returning" ] || continue
+  mv "$file" /data/ || exit 1
+done
+rm -rf "$from"
+`;
+
+const DELETE_ASIDE_SCRIPT = `
+for dir in /data/aside-*; do
+  case $dir in *[!0-9] | *-) ;; *) rm -rf "$dir" || exit 1 ;; esac
+done
+`;
+
+const LIST_DATA_SCRIPT = buildDataLoop('echo "$file"');
+
+/**
+ * Hard-links the files of an AOF directory. The manifest is linked last, because readers take it as a sign
+ * that the other files are complete. If the manifest changed meanwhile, it lists files that were not linked,
+ * so the script tries again.
+ */
+const PIN_AOF_FILES_SCRIPT = `
+mkdir -p -m 700 "$2"
+second() { ln -f "$1" "$2/$3\${1##*/}" || [ ! -e "$1" ]; }
+for try in 1 2 3 4 5; do
+  was=$(cat "$1"/*.manifest 2>/dev/null)
+  for f in "$1"/*; do case $f in *.manifest) ;; *) second "$f" "$2" "$3" || exit 1 ;; esac; done
+  for f in "$1"/*.manifest; do [ ! -e "$f" ] || second "$f" "$2" "$3" || exit 1; done
+  [ "$was" != "$(cat "$2/$3"*.manifest 2>/dev/null)" ] || exit 0
+done`;

@@ -1,0 +1,55 @@
+import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import type { Topology } from "../config/topology.ts";
+import { replaceFile } from "../state/state-files.ts";
+import { tryOrNull } from "../base/errors.ts";
+
+/** File contents by relative path. */
+export type SandboxFiles = ReadonlyMap<string, string>;
+
+/**
+ * A sandbox for testing configurations. It runs the nodes' own server binary without their ports, network or
+ * data.
+ */
+export interface ValidationSandbox {
+  /** The topology as processes in the sandbox see it. */
+  view: Topology;
+  /** Uniquely identifies the server build. */
+  serverBuildId: string;
+  /** Returns the result that any process of this user has cached under the key, or null. */
+  readCache(key: string): string | null;
+  /** Caches a successful result. The key must cover everything that the result depends on. */
+  writeCache(key: string, result: string): void;
+  /**
+   * Runs assets/rehearse.sh on `files` in a temporary directory and returns its output.
+   *
+   * @throws {VedetteError} if the script cannot be run
+   */
+  run(files: SandboxFiles): Promise<string>;
+}
+
+/** The cache is cleared when it reaches this many entries. */
+const MAX_CACHE_ENTRIES = 1_000;
+
+/**
+ * The cache of successful results, shared by all clusters of this user. It has one file per key in the XDG
+ * cache directory and can be deleted at any time.
+ */
+export const validationCache: Pick<ValidationSandbox, "readCache" | "writeCache"> = {
+  readCache: (key) => tryOrNull(() => readFileSync(join(getCacheDir(), key), "utf8")),
+  writeCache(key, result) {
+    const dir = getCacheDir();
+    try {
+      if (existsSync(dir) && readdirSync(dir).length >= MAX_CACHE_ENTRIES)
+        rmSync(dir, { recursive: true, force: true });
+      replaceFile(join(dir, key), result);
+    } catch {
+      // Without a writable home directory, nothing is cached and every validation runs again.
+    }
+  },
+};
+
+function getCacheDir(): string {
+  return join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "vedette", "tried");
+}

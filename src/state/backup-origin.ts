@@ -1,0 +1,39 @@
+import * as z from "zod";
+import { toSingleLine } from "../base/errors.ts";
+
+/**
+ * Identifies the cluster that created a backup. The cluster name is not enough: every directory without a
+ * `vedette.yaml` uses `mymaster`.
+ */
+export const BackupOrigin = z.object({
+  /**
+   * The ID of the cluster's state directory. It is generated once and moves with the directory. The format is
+   * restricted because the ID appears in commands suggested to the operator.
+   */
+  id: z.string().regex(/^[\w-]{1,64}$/),
+  /** The cluster's location when the origin was recorded. For display only. */
+  host: z.string().transform(toSingleLine),
+  directory: z.string().transform(toSingleLine),
+});
+export type BackupOrigin = z.infer<typeof BackupOrigin>;
+
+export interface ClusterOrigin extends BackupOrigin {
+  /**
+   * False if the state directory is a copy of another cluster's. Its history then describes the original
+   * cluster.
+   */
+  hasOwnHistory: boolean;
+}
+
+/** Another cluster whose backups an operator has assigned to this cluster. */
+export const AdoptedOrigin = z.object({
+  cluster: z.string(),
+  /** The origin ID. Null stands for backups without an origin, as older versions wrote them. */
+  id: z.string().nullable(),
+  /**
+   * When the backups were adopted (Unix ms). Later backups without an origin are not covered, because any
+   * cluster may have created them.
+   */
+  at: z.number(),
+});
+export type AdoptedOrigin = z.infer<typeof AdoptedOrigin>;

@@ -1,0 +1,117 @@
+import type * as z from "zod";
+import type { HistoryEvent } from "./history-file.ts";
+import type { OperationKind, OperationStatus } from "../cluster/snapshot.ts";
+
+/** An exclusive lock on the cluster. `token` increases with every acquisition. */
+export interface Lock {
+  readonly token: number;
+  release(): Promise<void>;
+}
+
+/** The operation lease, which its holder needs to change the cluster. */
+export interface Lease extends Lock {
+  /**
+   * Runs `work`, which must only wait for the cluster and not change it. Meanwhile the supervisor may repair
+   * the cluster. Resolves after `work` and any such repair have finished.
+   */
+  whileWaiting<T>(work: () => Promise<T>): Promise<T>;
+}
+
+/** Options for waiting until the operation lease is free. */
+export interface LeaseWaitOptions {
+  /** Called once if the wait is not brief, with a description of the lease holder and its operation. */
+  onWait?: (holder: string) => void;
+  /** Aborts the wait with the signal's reason. */
+  signal?: AbortSignal;
+}
+
+/** Tasks that run independently of the operation lease. Only one task of each kind may run at a time. */
+export type ExclusiveTask = "backup" | "archive" | "benchmark" | "lost-writes";
+
+/**
+ * Describes a piece of state that is persisted for the next process that works on the cluster. The module
+ * that owns the state declares it.
+ */
+export interface StateRecord<T> {
+  /** The record's path relative to the state directory, without `.json`. */
+  name: string;
+  schema: z.ZodType<T>;
+  /**
+   * Set for a record that protects data: reading it throws if it is corrupt, with this description and
+   * suggested next step. Any other corrupt record is treated as missing.
+   */
+  critical?: { description: string; next: string };
+}
+
+/**
+ * Binary data that is too large for a state record and may contain user data, such as the writes lost in a
+ * failover.
+ */
+export interface StoredBlob {
+  exists(): Promise<boolean>;
+  /** Streams the content. Fails if the blob does not exist. */
+  read(): AsyncIterable<Buffer>;
+  /**
+   * Replaces the content atomically once `chunks` ends. If `chunks` throws, the old content remains. With
+   * `synced`, the write survives a power failure.
+   */
+  write(chunks: AsyncIterable<Buffer>, options?: { synced: boolean }): Promise<void>;
+  delete(): Promise<void>;
+}
+
+/**
+ * The state shared by all processes that work on a cluster, regardless of the runtime: the lease, locks, and
+ * records of work in progress. State records are JSON, so any backend can store them.
+ */
+export interface ClusterStore {
+  /**
+   * Acquires the cluster's operation lease, or throws an error that names the holder. Waits for holders that
+   * finish by themselves: the supervisor's repairs and an access migration (`new-way`).
+   */
+  acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
+  /** Returns the operation that currently holds the lease, or null. */
+  getOperation(): Promise<OperationStatus | null>;
+  /**
+   * Acquires the lock of a task that runs alongside operations, or throws an error that names the holder.
+   * Such tasks do not take the lease, because a long backup must not prevent the supervisor from restarting
+   * nodes.
+   */
+  acquireLock(task: ExclusiveTask): Promise<Lock>;
+  /** Returns the value of a state record, or null if it does not exist. */
+  read<T>(record: StateRecord<T>): Promise<T | null>;
+  /**
+   * Writes a state record, or deletes it if `value` is null. With `synced` (the default), the write survives
+   * an immediate power failure.
+   */
+  write<T>(record: StateRecord<T>, value: T | null, options?: { synced: boolean }): Promise<void>;
+  /**
+   * Atomically replaces a state record with the result of the callback. Use it for records that several
+   * processes may update concurrently.
+   */
+  update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void>;
+  /** Returns the names of the state records in a folder, without the folder prefix. */
+  listRecords(folder: string): Promise<string[]>;
+  /**
+   * Returns a handle to a blob.
+   *
+   * @param name the blob's path relative to the state directory
+   */
+  getBlob(name: string): StoredBlob;
+  /** Appends an event to the history. */
+  appendEvent(event: HistoryEvent): Promise<void>;
+  /** Returns the full history, oldest first. */
+  readHistory(): Promise<HistoryEvent[]>;
+  /**
+   * Returns a reader for interfaces that follow new events and should not load the full history, which may be
+   * long.
+   */
+  followHistory(): HistoryReader;
+}
+
+/** A cursor into the history. Returns events from all writers, oldest first. */
+export interface HistoryReader {
+  /** Returns up to `count` of the latest events and moves the cursor to the end of the history. */
+  tail(count: number): Promise<HistoryEvent[]>;
+  /** Returns the events appended since the last call to either method. */
+  readNew(): Promise<HistoryEvent[]>;
+}

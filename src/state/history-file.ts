@@ -1,0 +1,140 @@
+import { appendFileSync, mkdirSync, readFileSync, statSync } from "node:fs";
+import { dirname } from "node:path";
+import { getErrorCode } from "../base/errors.ts";
+import type { NodeId } from "../config/topology.ts";
+import { tryParseJson, withOpenFile, readBytesAt } from "../base/file-reads.ts";
+
+/** A replica that Sentinel could promote, as last observed before the selection. Unknown values are null. */
+export interface HistoryCandidate {
+  node: NodeId;
+  /**
+   * The `replica-priority`. Sentinel prefers the lowest value above 0 and never promotes a replica with 0.
+   */
+  priority: number | null;
+  /** The replication offset, in bytes. */
+  offset: number | null;
+  runId: string | null;
+  /** True if the replication link to the old master was up. */
+  linked: boolean | null;
+  /**
+   * The approximate lag behind the old master, in bytes. The old master's offset was observed up to 2 s
+   * before it failed, so later writes are not counted.
+   */
+  lagBytes: number | null;
+}
+
+/** One line of `history.jsonl`: what happened to the cluster, when, and who initiated it. */
+export interface HistoryEvent {
+  /** The time of the event (Unix ms). */
+  time: number;
+  kind:
+    | "steward"
+    | "node-down"
+    | "node-up"
+    | "gave-up"
+    | "failover"
+    | "lost-writes"
+    | "writes-stopped"
+    | "writes-again"
+    | "switchover"
+    | "drill"
+    | "backup"
+    | "restore"
+    | "config"
+    | "flush"
+    | "pause"
+    | "resume"
+    | "operation";
+  node?: NodeId;
+  from?: NodeId | null;
+  to?: NodeId | null;
+  epoch?: number | null;
+  /** The reason for the event, as a sentence. */
+  cause?: string;
+  /**
+   * For a failover, the time of each phase in ms since `HistoryEvent.faultAt`, or since
+   * `HistoryEvent.requestedAt` if no fault was injected.
+   */
+  durationsMs?: Record<string, number>;
+  /** When a test or drill injected the fault (Unix ms). */
+  faultAt?: number;
+  /** When a failover was requested from a Sentinel (Unix ms). */
+  requestedAt?: number;
+  /** The replicas that could be promoted, as last observed before the promotion. */
+  candidates?: HistoryCandidate[];
+  /** For a failover, set if an operator had explicitly stopped the old master. */
+  onRequest?: true;
+  /** The initiator, such as `vedette up` or `steward`. */
+  by: string;
+}
+
+/**
+ * Appends an event to a history file as one line. Appends smaller than a page are atomic even with concurrent
+ * writers.
+ */
+export function appendToHistoryFile(file: string, event: HistoryEvent): void {
+  mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  // A power failure can leave a partial last line. Start a new line so that this event stays readable.
+  const prefix = endsMidLine(file) ? "\n" : "";
+  appendFileSync(file, `${prefix}${JSON.stringify(event)}\n`, { mode: 0o600 });
+}
+
+function endsMidLine(file: string): boolean {
+  const size = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+  return size > 0 && withOpenFile(file, (fd) => readBytesAt(fd, size - 1, 1)).toString() !== "\n";
+}
+
+/**
+ * Returns the rotated and the current history file, in that order. The supervisor rotates the file when it is
+ * full.
+ */
+export function listHistoryFiles(file: string): string[] {
+  return [`${file}.1`, file];
+}
+
+/** Reads all events, oldest first. Skips corrupt lines, such as a last line truncated by a power failure. */
+export function readHistoryFile(file: string): HistoryEvent[] {
+  return listHistoryFiles(file)
+    .flatMap((each) => readTextOrEmpty(each).split("\n"))
+    .flatMap((line) => parseHistoryLine(line) ?? []);
+}
+
+/** Parses a line of the history file. Returns null if it is not a valid event. */
+export function parseHistoryLine(line: string): HistoryEvent | null {
+  const event = line === "" ? null : tryParseJson(line);
+  return isEvent(event) ? event : null;
+}
+
+function readTextOrEmpty(file: string): string {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    if (getErrorCode(error) === "ENOENT") return "";
+    throw error;
+  }
+}
+
+function isEvent(value: unknown): value is HistoryEvent {
+  return typeof value === "object" && value !== null && "time" in value && "kind" in value && "by" in value;
+}
+
+/** The user on whose behalf this process was started, and the reason. The console sets both for its jobs. */
+export interface Attribution {
+  user: string | null;
+  reason: string | null;
+}
+
+/** Reads the attribution from the `VEDETTE_FOR` and `VEDETTE_REASON` environment variables. */
+export function readAttribution({
+  VEDETTE_FOR: user,
+  VEDETTE_REASON: reason,
+}: NodeJS.ProcessEnv): Attribution {
+  return { user: user || null, reason: reason || null };
+}
+
+/** Returns the event with the user and reason added, as in `by vedette restart for Anna`. */
+export function withAttribution(event: HistoryEvent, { user, reason }: Attribution): HistoryEvent {
+  if (user === null) return event;
+  const cause = [event.cause, reason].filter((part) => part != null).join("; ");
+  return { ...event, by: `${event.by} for ${user}`, ...(cause !== "" && { cause }) };
+}

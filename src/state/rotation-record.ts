@@ -1,0 +1,34 @@
+import * as z from "zod";
+import { ACL_USERS } from "../config/acl-users.ts";
+import type { StateRecord } from "./cluster-store.ts";
+
+/**
+ * The phases of a password rotation. Each phase is recorded before its work starts.
+ *
+ * - `accept`: nodes and Sentinels accept the new passwords in addition to the old ones
+ * - `use`: the new passwords become current, and all Vedette components switch to them
+ * - `retire`: the old passwords are removed as soon as no client needs them
+ */
+export const ROTATION_PHASES = ["accept", "use", "retire"] as const;
+
+const rotationRecordSchema = z.object({
+  schema: z.literal(1),
+  users: z.array(z.enum(ACL_USERS)),
+  phase: z.enum(ROTATION_PHASES),
+  /** When the new passwords became current (Unix ms), or null until then. */
+  since: z.number().nullable(),
+  /** Set if the rotation revokes the access of an adopted server, whose sessions must be closed too. */
+  endsAdoption: z.literal(true).optional(),
+});
+
+export type RotationRecord = z.infer<typeof rotationRecordSchema>;
+
+/** The password rotation that is in progress. */
+export const ROTATION_RECORD: StateRecord<RotationRecord> = {
+  name: "rotation",
+  schema: rotationRecordSchema,
+  critical: {
+    description: "how far a rotation of passwords is",
+    next: "*.next and *.previous in secrets/ are the other passwords: look before you delete that file",
+  },
+};

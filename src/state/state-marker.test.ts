@@ -1,0 +1,163 @@
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { beforeEach, describe, expect, it } from "vitest";
+import { buildDefaultCluster } from "../../test/support/cluster-builder.ts";
+import { UsageError } from "../base/errors.ts";
+import type { Topology } from "../config/topology.ts";
+import { getStatePaths } from "./state-paths.ts";
+import {
+  assertStateDirUsable,
+  getPreviousStateDir,
+  listChangedAddresses,
+  getBackupOrigin,
+  writeStateMarker,
+} from "./state-marker.ts";
+
+let base: string;
+beforeEach(() => {
+  base = join(mkdtempSync(join(tmpdir(), "vedette-state-")), "my app");
+  mkdirSync(base);
+});
+
+function createTopology(file: string | null = null, dir = base): Topology {
+  return {
+    ...buildDefaultCluster().topology,
+    baseDir: dir,
+    file: file && join(dir, file),
+    stateDir: join(dir, ".vedette", "m"),
+  };
+}
+
+function openState(topology: Topology): void {
+  assertStateDirUsable(topology, getStatePaths(topology));
+}
+
+describe("a state directory", () => {
+  it("accepts any configuration file until it is claimed, and is created by the claim", () => {
+    expect(() => openState(createTopology("a.yaml"))).not.toThrow();
+    expect(existsSync(createTopology().stateDir)).toBe(false);
+    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    expect(() => openState(createTopology("a.yaml"))).not.toThrow();
+  });
+
+  it("treats vedette.yml and vedette.yaml as the same file", () => {
+    writeStateMarker(createTopology("vedette.yml"), getStatePaths(createTopology()));
+    expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
+  });
+
+  it("rejects another configuration file and names both files", () => {
+    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    expect(() => openState(createTopology("b.yaml"))).toThrow(UsageError);
+    expect(() => openState(createTopology("b.yaml"))).toThrow(
+      `belongs to the file ${base}/a.yaml, not to ${base}/b.yaml`,
+    );
+  });
+
+  it("treats the built-in defaults as the file that `init` would write", () => {
+    writeStateMarker(createTopology(null), getStatePaths(createTopology()));
+    expect(() => openState(createTopology("vedette.yaml"))).not.toThrow();
+    expect(() => openState(createTopology("other.yaml"))).toThrow(`${base}/vedette.yaml`);
+  });
+
+  it("can be moved together with its configuration file", () => {
+    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    renameSync(base, `${base} 2`);
+    expect(() => openState(createTopology("a.yaml", `${base} 2`))).not.toThrow();
+  });
+
+  it("still accepts its configuration file if only that file is moved or reached through a symlink", () => {
+    const withExternalState = (dir: string) => ({
+      ...createTopology("a.yaml", dir),
+      stateDir: `${base} state`,
+    });
+    writeStateMarker(withExternalState(base), getStatePaths(withExternalState(base)));
+    symlinkSync(base, `${base} link`);
+    expect(() => openState(withExternalState(`${base} link`))).not.toThrow();
+    mkdirSync(`${base} other`);
+    expect(() => openState(withExternalState(`${base} other`))).toThrow(UsageError);
+    renameSync(base, `${base} 2`);
+    expect(() => openState(withExternalState(`${base} 2`))).not.toThrow();
+  });
+
+  it("reports its previous path after a move", () => {
+    writeStateMarker(createTopology(), getStatePaths(createTopology()));
+    expect(getPreviousStateDir(getStatePaths(createTopology()))).toBeNull();
+    renameSync(base, `${base} 2`);
+    expect(getPreviousStateDir(getStatePaths(createTopology(null, `${base} 2`)))).toBe(
+      createTopology().stateDir,
+    );
+  });
+
+  it("keeps its ID when moved, while a copy gets a new ID", () => {
+    const getId = (dir: string) =>
+      getBackupOrigin(createTopology(null, dir), getStatePaths(createTopology(null, dir)))?.id;
+    expect(getId(base)).toBeUndefined();
+    writeStateMarker(createTopology(), getStatePaths(createTopology()));
+    const id = getId(base);
+    expect(id).toMatch(/^[0-9a-f-]{36}$/);
+    const [moved, copy] = [`${base} 2`, `${base} 3`];
+    renameSync(base, moved);
+    expect(getId(moved)).toBe(id);
+    writeStateMarker(createTopology(null, moved), getStatePaths(createTopology(null, moved)));
+    cpSync(moved, copy, { recursive: true });
+    expect([getId(moved), getId(copy)]).toEqual([id, undefined]);
+    for (const dir of [copy, moved, copy])
+      writeStateMarker(createTopology(null, dir), getStatePaths(createTopology(null, dir)));
+    const copyId = getId(copy);
+    expect([getId(moved), copyId]).toEqual([id, expect.not.stringMatching(id ?? "")]);
+    rmSync(moved, { recursive: true });
+    expect(getId(copy)).toBe(copyId);
+  });
+
+  it("accepts any configuration file if the marker is corrupt", () => {
+    writeStateMarker(createTopology("a.yaml"), getStatePaths(createTopology()));
+    writeFileSync(getStatePaths(createTopology()).marker, "{");
+    expect(() => openState(createTopology("b.yaml"))).not.toThrow();
+  });
+});
+
+describe("changed addresses", () => {
+  it("lists nodes whose address differs from the one that the Sentinels learned", () => {
+    const before = createTopology();
+    expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
+    writeStateMarker(before, getStatePaths(before));
+    expect(listChangedAddresses(before, getStatePaths(before))).toEqual([]);
+    const after = createTopology();
+    after.redis.nodes[1]!.port = 7000;
+    after.sentinel.nodes[0].host = "10.0.0.1";
+    expect(listChangedAddresses(after, getStatePaths(after))).toEqual([
+      "redis-slave-1 6380 → 7000",
+      "redis-sentinel-1 127.0.0.1:26379 → 10.0.0.1:26379",
+    ]);
+  });
+
+  it("lists the subnet if only the subnet has grown", () => {
+    const withSubnet = (subnet: string) => {
+      const plain = createTopology();
+      return { ...plain, runtime: "docker" as const, docker: { ...plain.docker, subnet } };
+    };
+    writeStateMarker(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()));
+    expect(listChangedAddresses(withSubnet("172.28.0.0/24"), getStatePaths(createTopology()))).toEqual([]);
+    expect(listChangedAddresses(withSubnet("172.28.0.0/20"), getStatePaths(createTopology()))).toEqual([
+      "docker.subnet 172.28.0.0/24 → 172.28.0.0/20",
+    ]);
+  });
+
+  it("ignores nodes that were added or removed", () => {
+    const before = createTopology();
+    writeStateMarker(before, getStatePaths(before));
+    const after = createTopology();
+    after.redis.nodes[3]!.id = "redis-slave-4";
+    expect(listChangedAddresses(after, getStatePaths(after))).toEqual([]);
+  });
+});

@@ -1,0 +1,268 @@
+import { randomUUID } from "node:crypto";
+import { existsSync, realpathSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { basename, dirname, join, relative } from "node:path";
+import * as z from "zod";
+import { UsageError } from "../base/errors.ts";
+import { listAllNodes, usesBridgeNetwork, type Topology } from "../config/topology.ts";
+import type { ClusterOrigin } from "./backup-origin.ts";
+import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
+import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
+import type { StatePaths } from "./state-paths.ts";
+
+/**
+ * The contents of `cluster.json`, which ties a state directory to one configuration file and records how the
+ * cluster was started.
+ *
+ * The file's path is stored relative to the directory, so both can be moved together. The built-in defaults
+ * count as the `vedette.yaml` that `vedette init` would write.
+ */
+export interface StateMarker {
+  schema: 1;
+  /** Unique cluster ID, independent of the name and location. Absent in older markers. */
+  id?: string;
+  /**
+   * Set if this directory started as a copy of another cluster's. Replaces `id` for data stored elsewhere,
+   * such as backups.
+   */
+  copyId?: string;
+  name: string;
+  topology: string;
+  /** The path of the state directory at the last `up`. */
+  root?: string;
+  runtime: string;
+  /**
+   * The node addresses that the Sentinels have learned. Editing the configuration is not enough to change
+   * them.
+   */
+  nodes: {
+    id: string;
+    host: string;
+    port: number;
+    connectAddress?: { host: string; port: number };
+    bind?: string[];
+  }[];
+  /** `proxy.bind`; empty without a proxy. Older markers have neither this nor a node's `bind`. */
+  proxyBind?: string[];
+  /** The subnet of the containers' private network. Absent in older markers. */
+  subnet?: string;
+  /** The authentication and TLS settings, as text for messages. Absent in older markers. */
+  security?: string;
+  /** The TLS files that Vedette connects to the nodes with; null for plaintext. Absent in older markers. */
+  tls?: TlsFiles | null;
+}
+
+/** Reads the state marker (`cluster.json`). Returns null if it is missing or invalid. */
+export function readStateMarker(paths: StatePaths): StateMarker | null {
+  const value = readJson(paths.marker);
+  return isStateMarker(value) ? value : null;
+}
+
+/**
+ * Records the cluster's identity, addresses and access settings in the state marker.
+ * @param mayBeCopy true if the runtime has its own evidence that the directory may be a copy
+ */
+export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCopy = false): void {
+  createPrivateDir(paths.root);
+  const before = readStateMarker(paths);
+  const copyId = mayBeCopy || isCopy(before, paths) ? randomUUID() : before?.copyId;
+  const nodes = listAllNodes(topology).map(({ id, host, port, connectAddress, bind }) => ({
+    id,
+    host,
+    port,
+    connectAddress,
+    bind,
+  }));
+  replaceJson(paths.marker, {
+    schema: 1,
+    id: before?.id ?? randomUUID(),
+    ...(copyId !== undefined && { copyId }),
+    name: topology.name,
+    topology: getRelativeConfigFile(topology, paths),
+    root: resolveRealPath(paths.root),
+    runtime: topology.runtime,
+    nodes,
+    proxyBind: topology.proxy?.bind ?? [],
+    ...(usesBridgeNetwork(topology) && { subnet: topology.docker.subnet }),
+    security: formatAccessSettings(topology),
+    tls: topology.security.tls && getTlsFiles(topology.security.tls, "client"),
+  } satisfies StateMarker);
+}
+
+/**
+ * Returns the identity under which this cluster's backups are stored. Null until the first `up`, which also
+ * applies to a copied state directory.
+ */
+export function getBackupOrigin({ baseDir }: Topology, paths: StatePaths): ClusterOrigin | null {
+  const marker = readStateMarker(paths);
+  const id = marker?.copyId ?? marker?.id;
+  if (id === undefined || isCopy(marker, paths)) return null;
+  return {
+    id,
+    host: hostname(),
+    directory: resolveRealPath(baseDir),
+    hasOwnHistory: marker?.copyId === undefined,
+  };
+}
+
+/** Returns true if this state directory is a copy of one that still exists. */
+function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
+  if (marker?.root === undefined || marker.root === resolveRealPath(paths.root)) return false;
+  const other = { ...paths, marker: join(marker.root, "cluster.json") };
+  const original = readStateMarker(other);
+  if (original === null || original.id !== marker.id || original.copyId !== marker.copyId) return false;
+  // The same directory may be mounted at two paths.
+  const [here, there] = [statSync(paths.marker), statSync(other.marker)];
+  return here.ino !== there.ino || here.dev !== there.dev;
+}
+
+/**
+ * Throws if the state directory belongs to another configuration file, records different node names, or is
+ * writable by other users.
+ */
+export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
+  assertNotWritableByOthers(paths.root);
+  const marker = readStateMarker(paths);
+  if (marker !== null) assertSameNodeNames(topology, marker);
+  if (marker === null || marker.topology === getRelativeConfigFile(topology, paths)) return;
+  const owner = join(resolveRealPath(paths.root), marker.topology);
+  // If the project directory is gone, assume that it was moved and left its external state directory in
+  // place.
+  if (!existsSync(dirname(owner))) return;
+  throw new UsageError(
+    `opening ${paths.root}: it belongs to the file ${owner}, not to ${getConfigFile(topology)}`,
+    {
+      next: "give this cluster another `name` or `stateDir`, or point -f at the file that the state belongs to",
+    },
+  );
+}
+
+/** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */
+function assertSameNodeNames({ redis, name }: Topology, { nodes }: StateMarker): void {
+  if (nodes.length === 0 || nodes.some(({ id }) => redis.nodes.some((node) => node.id === id))) return;
+  const recordedNames = nodes.map(({ id }) => id).join(", ");
+  throw new UsageError(
+    `opening cluster ${name}: its nodes are ${recordedNames}, and vedette.yaml calls them otherwise`,
+    {
+      next: "put `naming` back; other names are for a new cluster, which vedette backup and vedette restore fill",
+    },
+  );
+}
+
+/**
+ * Throws if other users can write to the directory. They could replace a file with a symlink and have secrets
+ * written to its target.
+ */
+function assertNotWritableByOthers(dir: string): void {
+  const mode = statSync(dir, { throwIfNoEntry: false })?.mode ?? 0;
+  if ((mode & 0o022) === 0) return;
+  throw new UsageError(
+    `opening ${dir}: others than its owner may write to it, and it holds passwords and data`,
+    {
+      next: `look whether anything in it is not yours, then chmod go-w ${dir}`,
+    },
+  );
+}
+
+/**
+ * Returns the default state directory if the cluster was started there before `stateDir` was set, so that its
+ * data would be left behind. Otherwise returns null.
+ */
+export function findAbandonedStateDir(topology: Topology, paths: StatePaths): string | null {
+  const defaultDir = join(topology.baseDir, ".vedette", topology.name);
+  if (readStateMarker(paths) !== null || defaultDir === paths.root) return null;
+  const marker = readStateMarker({ ...paths, marker: join(defaultDir, "cluster.json") });
+  if (marker === null) return null;
+  const file = join(resolveRealPath(defaultDir), marker.topology);
+  return file === normalizeYamlExtension(resolveRealPath(getConfigFile(topology))) ? defaultDir : null;
+}
+
+/** Returns the path of the state directory at the last `up` if it has moved since; otherwise null. */
+export function getPreviousStateDir(paths: StatePaths): string | null {
+  const root = readStateMarker(paths)?.root;
+  return root === undefined || root === resolveRealPath(paths.root) ? null : root;
+}
+
+/**
+ * Resolves symbolic links in the existing part of a path, so that different paths to the same directory
+ * compare equal.
+ */
+export function resolveRealPath(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return path === dirname(path) ? path : join(resolveRealPath(dirname(path)), basename(path));
+  }
+}
+
+/** Returns true if `path` is inside `dir`, after resolving symbolic links. False for `dir` itself. */
+export function isInsideDir(path: string, dir: string): boolean {
+  const relativePath = relative(resolveRealPath(dir), resolveRealPath(path));
+  return relativePath !== "" && !relativePath.startsWith("..");
+}
+
+/**
+ * Lists the nodes whose configured address differs from the one they were started with, as in
+ * `redis-master 6379 → 7000`. If there are none, lists a changed Docker subnet.
+ *
+ * A subnet cannot grow while the cluster runs, because Compose stops every container in a network whose
+ * definition has changed.
+ */
+export function listChangedAddresses(topology: Topology, paths: StatePaths): string[] {
+  const marker = readStateMarker(paths);
+  const known = new Map((marker?.nodes ?? []).map((node) => [node.id, node]));
+  const nodes = listAllNodes(topology).flatMap((node) => {
+    const before = known.get(node.id);
+    if (before === undefined || (before.host === node.host && before.port === node.port)) return [];
+    return [
+      before.host === node.host
+        ? `${node.id} ${before.port} → ${node.port}`
+        : `${node.id} ${before.host}:${before.port} → ${node.host}:${node.port}`,
+    ];
+  });
+  const { subnet } = topology.docker;
+  const subnetChanged = usesBridgeNetwork(topology) && ![undefined, subnet].includes(marker?.subnet);
+  return nodes.length === 0 && subnetChanged ? [`docker.subnet ${marker?.subnet} → ${subnet}`] : nodes;
+}
+
+/**
+ * Describes how the running nodes' authentication and TLS settings differ from `vedette.yaml`; null if they
+ * match.
+ */
+export function describeSecurityDrift(topology: Topology, paths: StatePaths): string | null {
+  const [recorded, configured] = [
+    readStateMarker(paths)?.security ?? formatAccessSettings(topology),
+    formatAccessSettings(topology),
+  ];
+  return recorded === configured
+    ? null
+    : `it runs with ${recorded}, and vedette.yaml has ${configured} by now`;
+}
+
+function formatAccessSettings({ security: { auth, tls } }: Topology): string {
+  return `security.auth ${auth} and tls ${tls === null ? "off" : "on"}`;
+}
+
+function getConfigFile(topology: Topology): string {
+  return topology.file ?? join(topology.baseDir, "vedette.yaml");
+}
+
+/** Treats `vedette.yml` and `vedette.yaml` as the same cluster's configuration file. */
+function normalizeYamlExtension(file: string): string {
+  return file.replace(/\.yml$/, ".yaml");
+}
+
+function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
+  return relative(
+    resolveRealPath(paths.root),
+    normalizeYamlExtension(resolveRealPath(getConfigFile(topology))),
+  );
+}
+
+/** The fields that markers of every Vedette version have. */
+const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });
+
+/** Returns true if `value` has the minimal fields of a state marker. */
+export function isStateMarker(value: unknown): value is StateMarker {
+  return minimalMarkerSchema.safeParse(value).success;
+}

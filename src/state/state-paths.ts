@@ -1,0 +1,43 @@
+import { join } from "node:path";
+import type { NodeId, Topology, ClusterNode } from "../config/topology.ts";
+import type { ExclusiveTask } from "./cluster-store.ts";
+
+/** The absolute paths of a cluster's state files on this host. */
+export type StatePaths = ReturnType<typeof getStatePaths>;
+
+/** Returns the log directory within the state directory `root`. */
+export const getLogDir = (root: string): string => join(root, "log");
+
+/** Returns the paths of the files in a cluster's state directory. */
+export function getStatePaths(topology: Topology) {
+  const root = topology.stateDir;
+  const run = join(root, "run");
+  return {
+    root,
+    run,
+    logs: getLogDir(root),
+    history: join(root, "history.jsonl"),
+    startScript: join(root, "bin", "node-start.sh"),
+    /** Server binaries that a package upgrade replaced, kept for rollback. */
+    replacedBinaries: join(root, "bin", "replaced"),
+    positions: join(run, "positions.json"),
+    pause: join(run, "pause.json"),
+    /** Exists while a password rotation is in progress; see state/rotation-record.ts. */
+    rotation: join(root, "rotation.json"),
+    desiredState: join(run, "wanted.json"),
+    restartState: join(run, "supervision.json"),
+    marker: join(root, "cluster.json"),
+    lockDir: (name: "operation" | "repair" | "steward" | "notes" | "proxy" | ExclusiveTask) =>
+      join(run, "claims", name),
+    pid: (node: NodeId) => join(run, `${node}.pid`),
+    wait: (node: NodeId) => join(run, `${node}.wait`),
+    hold: (node: NodeId) => join(run, `${node}.hold`),
+    force: (node: NodeId) => join(run, `${node}.force`),
+    log: (node: NodeId) => join(root, "log", `${node}.log`),
+    redis: (node: NodeId) => join(root, "redis", node),
+    sentinel: (node: NodeId) => join(root, "sentinel", node),
+    /** The node's own directory, for either a Redis node or a Sentinel. */
+    nodeDir: ({ kind, id }: ClusterNode) => join(root, kind, id),
+    conf: ({ kind, id }: ClusterNode) => join(root, kind, id, `${kind}.conf`),
+  };
+}

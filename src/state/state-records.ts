@@ -1,0 +1,293 @@
+import * as z from "zod";
+import type {
+  FindingDismissal,
+  KeyCountBaseline,
+  OverloadEvent,
+  ScheduledTaskStatus,
+  ScriptBlockStatus,
+  AlertDeliveryFailures,
+} from "../cluster/maintenance-status.ts";
+import type { StateRecord } from "./cluster-store.ts";
+import { AdoptedOrigin } from "./backup-origin.ts";
+
+/**
+ * A pause of automatic failover. It is recorded before the first Sentinel is changed and kept until the last
+ * one is restored. Times are in Unix ms.
+ */
+const pauseRecordSchema = z.object({
+  /** Distinguishes this pause from a later one. */
+  id: z.string(),
+  by: z.string(),
+  /** Empty if no reason was given. */
+  reason: z.string(),
+  since: z.number(),
+  until: z.number(),
+  /** Each Sentinel's `down-after-milliseconds` before the pause, or null if it was unknown. */
+  previousDownAfterMs: z.record(z.string(), z.number().nullable()),
+  /** True if the pause was ended early on request, by lowering `until`. */
+  endedEarly: z.boolean().optional(),
+});
+export type PauseRecord = z.infer<typeof pauseRecordSchema>;
+
+/** The current pause. An expired pause stays recorded until its changes are reverted. */
+export const PAUSE_RECORD: StateRecord<PauseRecord> = { name: "run/pause", schema: pauseRecordSchema };
+
+const sentinelBlockSchema = z.object({
+  /** When the block began (Unix ms). */
+  since: z.number(),
+  /** The Sentinels on which the application user may be disabled. */
+  sentinels: z.array(z.string()),
+});
+export type SentinelBlock = z.infer<typeof sentinelBlockSchema>;
+
+/**
+ * Records that the application user is temporarily blocked on the Sentinels. It is written before the first
+ * Sentinel is changed, so that the next supervisor can lift the block if this one dies.
+ */
+export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
+  name: "run/shut-out",
+  schema: sentinelBlockSchema,
+};
+
+const dataNodeBlockSchema = z.object({
+  /** When the block began (Unix ms). */
+  since: z.number(),
+  /** The data nodes on which the application user may be disabled. */
+  nodes: z.array(z.string()),
+});
+export type DataNodeBlock = z.infer<typeof dataNodeBlockSchema>;
+
+/**
+ * Records that the application user is temporarily blocked on data nodes that were killed because the
+ * application made all of them unresponsive. It is written before the first node is killed.
+ */
+export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
+  name: "run/kept-out",
+  schema: dataNodeBlockSchema,
+};
+
+/**
+ * Records that scripting was disabled for the application user after repeated endless scripts: since when
+ * (Unix ms), and how many scripts were killed. Only an operator enables it again.
+ */
+export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
+  name: "run/scripts-refused",
+  schema: z.object({ since: z.number(), killedScripts: z.number() }),
+};
+
+/** The latest overload of each cause and node that the supervisor reported without restricting the application. */
+export const APPLICATION_OVERLOAD_RECORD: StateRecord<OverloadEvent[]> = {
+  name: "run/overloads",
+  schema: z.array(
+    z.object({
+      cause: z.enum(["endless-scripts", "blocked-nodes", "sentinel-memory"]),
+      node: z.string().nullable(),
+      at: z.number(),
+    }),
+  ),
+};
+
+/**
+ * The access that was granted on an external server so that the managed nodes and Sentinels can authenticate.
+ * Exactly this access is revoked later.
+ */
+const grantedAccessSchema = z.object({
+  /** The users that were created on the server. */
+  users: z.array(z.string()).default([]),
+  /** The server's existing users that were given Vedette's password in addition to their own. */
+  shared: z.array(z.string()).default([]),
+});
+export type GrantedAccess = z.infer<typeof grantedAccessSchema>;
+
+const errorCountersSchema = z.object({
+  runId: z.string(),
+  /** `unexpected_error_replies`: commands from a master that the server could not run. */
+  rejected: z.number(),
+  /** A call count that only CONFIG RESETSTAT lowers. */
+  markerCalls: z.number(),
+});
+export type ErrorCounters = z.infer<typeof errorCountersSchema>;
+
+/** A Sentinel or replica of the external master, as specified by the operator. */
+const PEER_FIELDS = {
+  host: z.string(),
+  port: z.number(),
+  /** The uid of its process, if it runs on this host. */
+  owner: z.number().nullish(),
+};
+
+const externalMasterSchema = grantedAccessSchema.extend({
+  host: z.string(),
+  port: z.number(),
+  /** When the adoption began (Unix ms). */
+  since: z.number(),
+  /** The external master's original `replica-priority`. */
+  priority: z.string(),
+  /**
+   * The uid of the local user that runs the server, or null for a remote server. It is recorded because any
+   * user can take over the port after the server exits.
+   */
+  owner: z.number().nullable(),
+  /**
+   * True once all nodes have completed a full resync from the external master. Until then, nothing has
+   * changed for clients.
+   */
+  isSynced: z.boolean(),
+  /**
+   * True once `adopt --back` has started to restore the server's original state. The managed users may no
+   * longer exist on it.
+   */
+  isRollingBack: z.boolean().optional(),
+  /** The external master's original Sentinels, which now vote together with the managed ones. */
+  sentinels: z.array(grantedAccessSchema.extend(PEER_FIELDS)).default([]),
+  /** The external master's own replicas, with their original `replica-priority` (null if unknown). */
+  replicas: z.array(z.object({ ...PEER_FIELDS, priority: z.number().nullable() })).optional(),
+  /** The external master's error counters when it was last the master. */
+  errorBaseline: errorCountersSchema.nullish(),
+});
+export type ExternalMaster = z.infer<typeof externalMasterSchema>;
+
+/** The server that is being adopted. The record is written before the server is changed. */
+export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
+  name: "guest",
+  schema: externalMasterSchema,
+};
+
+const externalMasterLoginSchema = z.object({
+  /** The user that the server originally used for replication, or "" if it had none. */
+  masteruser: z.string(),
+  masterauth: z.string(),
+  /**
+   * The credentials that its original Sentinels will use for it again. They are those that the operator
+   * supplied for the adoption.
+   */
+  username: z.string().nullable(),
+  password: z.string().nullable(),
+});
+
+/**
+ * The external master's original credentials, which must be restored later. They are stored with the secrets,
+ * because the other state records are not confidential.
+ */
+export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
+  name: "secrets/guest-login",
+  schema: externalMasterLoginSchema,
+};
+
+/** An ongoing write outage: when it began and when it was last observed (Unix ms). */
+const writeOutageSchema = z.object({ since: z.number(), observedAt: z.number() });
+export type WriteOutage = z.infer<typeof writeOutageSchema>;
+
+/**
+ * Exists during a write outage, so that a new supervisor knows when its predecessor last observed the outage.
+ */
+export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
+  name: "run/outage",
+  schema: writeOutageSchema,
+};
+
+/**
+ * The binary directory or image that the nodes ran before the last upgrade (see `NodeHost.getBinarySource`),
+ * and its version.
+ */
+export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
+  name: "ran-before",
+  schema: z.object({ by: z.string(), version: z.string().nullable() }),
+};
+
+/** The tasks that the supervisor runs on a schedule. */
+export type ScheduledTask = "backup" | "prune" | "drill";
+
+const scheduledRunSchema = z.object({
+  lastDueAt: z.number(),
+  at: z.number(),
+  running: z.boolean(),
+  attempts: z.number(),
+  error: z.string().nullable(),
+});
+
+/** Returns the state record with the outcome of a scheduled task's last run. */
+export const getScheduledRunRecord = (task: ScheduledTask): StateRecord<ScheduledTaskStatus> => ({
+  name: `run/${task}`,
+  schema: scheduledRunSchema,
+});
+
+/**
+ * A node's replication position, sampled at one instant. Comparing two samples detects a full resync, which
+ * bypasses the AOF: the node has then received more bytes than its offset has advanced.
+ */
+const archivePositionSchema = z.object({
+  replId: z.string().nullable(),
+  /** `total_net_repl_input_bytes` from `INFO`. */
+  receivedBytes: z.number(),
+  /** `slave_read_repl_offset`; null on a master. */
+  offset: z.number().nullable(),
+  /** For a promoted master, its previous replication ID and the offset up to which that ID is valid. */
+  before: z.object({ replId: z.string(), offset: z.number() }).nullable(),
+});
+export type ArchivePosition = z.infer<typeof archivePositionSchema>;
+
+const archiveStateSchema = z.object({
+  node: z.string().nullable(),
+  at: z.number(),
+  restorableUntil: z.number().nullable(),
+  error: z.string().nullable(),
+  /** The archive chain that is currently being extended. */
+  chain: z.string().nullable(),
+  /** The node's replication position when the record was written. */
+  position: archivePositionSchema.nullable(),
+});
+
+/**
+ * The progress of the AOF archive, written after every poll for new data. If the record is missing, a new
+ * chain starts.
+ */
+export const ARCHIVE_RECORD: StateRecord<z.infer<typeof archiveStateSchema>> = {
+  name: "run/archive",
+  schema: archiveStateSchema,
+};
+
+const keyCountsSchema = z.record(z.string(), z.number());
+
+/**
+ * The key counts of the last backup before a key-count drop, or of the latest backup if there was no drop.
+ */
+export const KEY_COUNTS_RECORD: StateRecord<KeyCountBaseline> = {
+  name: "run/keys",
+  schema: z.object({
+    id: z.string().nullable(),
+    location: z.string(),
+    time: z.number(),
+    keys: keyCountsSchema,
+    expires: keyCountsSchema,
+    sampledExpiryTimes: z.array(z.number()),
+    drop: z.object({ time: z.number(), keys: z.number() }).nullable(),
+  }),
+};
+
+/** The Alertmanager notification channels that the supervisor has observed failing. */
+export const FAILED_DELIVERIES_RECORD: StateRecord<AlertDeliveryFailures> = {
+  name: "run/undelivered",
+  schema: z.object({ receivers: z.array(z.object({ id: z.string(), reason: z.string().nullable() })) }),
+};
+
+/**
+ * A test alert for checking notification delivery. It fires while this record exists and `until` has not
+ * passed.
+ */
+export const TEST_ALERT_RECORD: StateRecord<{ id: string; until: number }> = {
+  name: "run/test-alert",
+  schema: z.object({ id: z.string(), until: z.number() }),
+};
+
+/** The suppressed informational findings, by finding code. */
+export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismissal>> = {
+  name: "dismissed",
+  schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
+};
+
+/** The other clusters whose backups this cluster has adopted. */
+export const ADOPTED_ORIGINS_RECORD: StateRecord<AdoptedOrigin[]> = {
+  name: "adopted",
+  schema: z.array(AdoptedOrigin),
+};

@@ -1,0 +1,176 @@
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { QUERY_TIMEOUT_MS, requireNode, type Context } from "../../engine/context.ts";
+import type { ConnectionPool } from "../../redis/connection-pool.ts";
+import { getConnectTarget, type NodeId } from "../../config/topology.ts";
+import type { AuthMode } from "../../config/settings/security-settings.ts";
+
+/** Delay between rounds of closing connections, in ms. */
+const ROUND_INTERVAL_MS = 500;
+/** Number of CLIENT KILL commands per batch. The server scans all clients for each one. */
+const KILL_BATCH_SIZE = 500;
+
+/**
+ * Closes unauthenticated connections before they use up the connection slots of a node or Sentinel, and
+ * application connections that take the last slots.
+ *
+ * An attacker needs no credentials to open connections, and a full node refuses replicas, Sentinels and
+ * operators. The guard therefore uses the supervisor's pooled connections.
+ *
+ * The application's connections are closed only with `supervise.restrictApplication: on`.
+ */
+export class ConnectionSlotGuard {
+  /** Nodes for which a cleanup is in progress. A cleanup can outlast an observation interval. */
+  private readonly inProgress = new Set<NodeId>();
+  /**
+   * Serializes CLIENT LIST calls. Each reply can be several megabytes, and those of all nodes together exceed
+   * the supervisor's heap.
+   */
+  private queue: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly pool: ConnectionPool,
+  ) {}
+
+  async onSnapshot({ nodes, sentinels, legacyAccess }: Snapshot): Promise<void> {
+    // With legacy access, or on a node that requires no password, an unauthenticated connection may be the application's.
+    if (this.ctx.topology.security.auth === "off" || legacyAccess) return;
+    const crowded = [...nodes, ...sentinels].filter(
+      (each) => !each.allowsAnonymous && areConnectionSlotsScarce(each) && !this.inProgress.has(each.node),
+    );
+    await Promise.all(crowded.map((each) => this.freeSlots(each.node, each)));
+  }
+
+  private async freeSlots(id: NodeId, slots: ConnectionSlots): Promise<void> {
+    const { clock, report } = this.ctx;
+    this.inProgress.add(id);
+    try {
+      let totalKilled = 0;
+      let current = slots;
+      // Clients that fill a node reconnect immediately, so repeat. Each round gives a replica or the proxy's
+      // health check a chance to get a slot.
+      for (;;) {
+        const before = this.queue;
+        const round = before.then(() => this.killExcessClients(id, current));
+        this.queue = round.catch(() => {});
+        const { clients, killed } = await round;
+        totalKilled += killed;
+        current = { ...slots, clients };
+        if (killed === 0 || !areSlotsNearlyFull(current)) break;
+        await clock.sleep(ROUND_INTERVAL_MS);
+      }
+      if (totalKilled > 0) report(`${id}: ended ${totalKilled} connections that took the places of others`);
+    } catch (error) {
+      report(`${id}: could not make room for clients: ${describeError(error)}`);
+    } finally {
+      this.inProgress.delete(id);
+    }
+  }
+
+  private async killExcessClients(
+    id: NodeId,
+    slots: ConnectionSlots,
+  ): Promise<{ clients: number; killed: number }> {
+    const { topology, access } = this.ctx;
+    const { auth, application } = topology.security;
+    const options = {
+      ...getConnectTarget(requireNode(topology, id)),
+      ...access,
+      timeoutMs: QUERY_TIMEOUT_MS,
+    };
+    const { connection } = await this.pool.get(options);
+    const list = String(await connection.call("CLIENT", "LIST"));
+    const ids = selectClientsToKill(
+      list,
+      auth,
+      topology.supervise.restrictApplication ? application.name : null,
+      slots,
+    );
+    for (let offset = 0; offset < ids.length; offset += KILL_BATCH_SIZE)
+      await connection.callPipelined(
+        ids.slice(offset, offset + KILL_BATCH_SIZE).map((each) => ["CLIENT", "KILL", "ID", each] as const),
+      );
+    return { clients: list.trim().split("\n").length, killed: ids.length };
+  }
+}
+
+/** A node's current number of clients and its `maxclients` limit. */
+export interface ConnectionSlots {
+  clients: number | null;
+  maxClients: number | null;
+}
+
+/**
+ * Fraction of `maxclients` above which the clients are listed. Below it, a CLIENT LIST of thousands costs the
+ * node more than the unauthenticated clients do.
+ */
+const INSPECT_THRESHOLD = 0.5;
+/** Fraction of `maxclients` above which the next replica, Sentinel or Vedette connection may be refused. */
+const NEARLY_FULL_THRESHOLD = 0.9;
+
+/**
+ * Above the first fraction of `maxclients`, application connections are closed until usage is down to the
+ * second.
+ */
+const FULL_THRESHOLD = 0.97;
+const TARGET_USAGE = 0.95;
+
+/** Matches one line of CLIENT LIST. No field before the captured ones can contain a space. */
+const CLIENT_LINE = /^id=(\d+) .*? age=(\d+) idle=(\d+) flags=(\S+) .*? cmd=(\S+) (?:.*? )?user=(\S*)/gm;
+
+/**
+ * How long a connection may stay unauthenticated, in whole seconds. A TLS handshake on a busy host can take
+ * several.
+ */
+const AUTH_GRACE_SECONDS = { scarce: 10, nearlyFull: 2 };
+
+/** Returns true if more than half of a node's connection slots are in use. */
+export function areConnectionSlotsScarce({ clients, maxClients }: ConnectionSlots): boolean {
+  return clients !== null && maxClients !== null && clients > INSPECT_THRESHOLD * maxClients;
+}
+
+function areSlotsNearlyFull({ clients, maxClients }: ConnectionSlots): boolean {
+  return clients !== null && maxClients !== null && clients > NEARLY_FULL_THRESHOLD * maxClients;
+}
+
+/**
+ * Returns the IDs of the clients in a `CLIENT LIST` reply that should be closed to keep slots free for the
+ * cluster's own connections.
+ *
+ * Unauthenticated clients come first. Redis does not report whether a client has authenticated
+ * (`catClientInfoString`). With ACLs, such a client is still the disabled `default` user. With a shared
+ * password, every client is `default`, so only one that has never sent a command counts.
+ *
+ * If the node is still full, the application's longest-idle clients follow, since they are affected least. An
+ * application that leaks connections would otherwise prevent Sentinels and replicas from reconnecting.
+ *
+ * @param application the application's user name, or null if its connections must stay open
+ */
+export function selectClientsToKill(
+  list: string,
+  auth: AuthMode,
+  application: string | null,
+  slots: ConnectionSlots,
+): string[] {
+  if (auth === "off") return [];
+  const graceSeconds = areSlotsNearlyFull(slots) ? AUTH_GRACE_SECONDS.nearlyFull : AUTH_GRACE_SECONDS.scarce;
+  const unauthenticated: string[] = [];
+  const applicationClients: { id: string; idle: number }[] = [];
+  let count = 0;
+  for (const [, id = "", age, idle, flags = "", cmd, user] of list.matchAll(CLIENT_LINE)) {
+    count += 1;
+    if (/[MS]/.test(flags)) continue; // never close a replication link
+    const isUnauthenticated = auth === "acl" ? user === "default" : cmd === "NULL";
+    if (isUnauthenticated && Number(age) >= graceSeconds) unauthenticated.push(id);
+    else if (auth === "acl" && user === application) applicationClients.push({ id, idle: Number(idle) });
+  }
+  const remaining = count - unauthenticated.length;
+  const maxClients = slots.maxClients ?? Infinity;
+  if (remaining <= FULL_THRESHOLD * maxClients) return unauthenticated;
+  const byIdleTime = applicationClients.toSorted((one, other) => other.idle - one.idle);
+  return [
+    ...unauthenticated,
+    ...byIdleTime.slice(0, Math.ceil(remaining - TARGET_USAGE * maxClients)).map(({ id }) => id),
+  ];
+}

@@ -1,0 +1,91 @@
+import { hasLargeScriptCache } from "../../cluster/checks/application-load-checks.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { withNode, queryNode, type Context } from "../../engine/context.ts";
+import type { NodeId, SentinelNode } from "../../config/topology.ts";
+import type { RedisConnection } from "../../redis/connection.ts";
+import type { OverloadRecorder } from "./overload-recorder.ts";
+
+/**
+ * Flushes the script cache of each node on which it has grown too large.
+ *
+ * Redis caches every script without limit. The cache counts toward `maxmemory`, so it evicts keys and
+ * eventually exhausts the host's memory. Flushing is safe, because clients resend unknown scripts.
+ *
+ * Does nothing without `supervise.restrictApplication: on`.
+ */
+export async function flushLargeScriptCaches(
+  ctx: Context,
+  { nodes }: Pick<Snapshot, "nodes">,
+): Promise<void> {
+  if (!ctx.topology.supervise.restrictApplication) return;
+  const flush = async (id: NodeId) => {
+    try {
+      await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
+      ctx.report(`${id}: emptied its cache of scripts, which an application has filled`);
+    } catch (error) {
+      ctx.report(`${id}: could not empty its cache of scripts: ${describeError(error)}`);
+    }
+  };
+  const large = nodes.filter(hasLargeScriptCache);
+  await Promise.all(large.map(({ node }) => flush(node)));
+}
+
+/**
+ * Memory above which a Sentinel counts as overloaded, in bytes. A Sentinel uses about 20 MB, plus up to 256
+ * MB for clients (`maxmemory-clients`).
+ */
+const MAX_SENTINEL_MEMORY_BYTES = 512 * 1024 * 1024;
+/** Timeout for CLIENT KILL, in ms. The Sentinel may be busy reading a long channel name. */
+const CLIENT_KILL_TIMEOUT_MS = 10_000;
+/**
+ * Minimum time between disconnects on one Sentinel, in ms. Freed memory returns to the OS only after a delay.
+ */
+const DISCONNECT_COOLDOWN_MS = 30_000;
+
+/**
+ * Disconnects the application's Pub/Sub clients from a Sentinel that uses too much memory.
+ *
+ * Channel names can be megabytes long, are not counted as client memory (`getClientMemoryUsage`), and are not
+ * limited by any setting.
+ *
+ * Without `supervise.restrictApplication: on`, only records the overload.
+ */
+export class SentinelMemoryGuard {
+  /** When each Sentinel's subscribers were last disconnected (monotonic ms). */
+  private readonly lastDisconnectAt = new Map<NodeId, number>();
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly overloads: OverloadRecorder,
+  ) {}
+
+  async onSnapshot(): Promise<void> {
+    const { clock, runtime, topology } = this.ctx;
+    if (topology.security.auth !== "acl") return;
+    const now = clock.monotonic();
+    const checkSentinel = async ({ id }: SentinelNode) => {
+      const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
+      if (!isLarge) return;
+      if (!topology.supervise.restrictApplication) await this.overloads.record("sentinel-memory", id);
+      else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)
+        await this.disconnectSubscribers(id, now);
+    };
+    await Promise.all(topology.sentinel.nodes.map(checkSentinel));
+  }
+
+  private async disconnectSubscribers(id: NodeId, now: number): Promise<void> {
+    const { topology, report } = this.ctx;
+    const { name } = topology.security.application;
+    this.lastDisconnectAt.set(id, now);
+    try {
+      const kill = (redis: RedisConnection) => redis.call("CLIENT", "KILL", "TYPE", "pubsub", "USER", name);
+      const killed = await withNode(this.ctx, id, kill, CLIENT_KILL_TIMEOUT_MS);
+      report(
+        `${id}: takes more than 512 MB; ended ${String(killed)} connections of ${name} that had subscribed`,
+      );
+    } catch (error) {
+      report(`${id}: could not end what ${name} has subscribed to: ${describeError(error)}`);
+    }
+  }
+}

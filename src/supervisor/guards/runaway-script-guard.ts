@@ -1,0 +1,144 @@
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import { describeError } from "../../base/errors.ts";
+import { queryNode, appendHistory, type Context } from "../../engine/context.ts";
+import type { ConnectionPool } from "../../redis/connection-pool.ts";
+import { DENY_SCRIPTING_RULE } from "../../runtimes/temporary-overrides.ts";
+import { SCRIPTS_DISABLED_RECORD } from "../../state/state-records.ts";
+import type { NodeId } from "../../config/topology.ts";
+import { addApplicationAclRule } from "../live-config.ts";
+import type { OverloadRecorder } from "./overload-recorder.ts";
+
+/**
+ * Number of script kills within `KILL_WINDOW_MS` that revokes the application's scripting permission. One
+ * faulty script plus one client retry stays below it.
+ */
+const SCRIPT_KILL_THRESHOLD = 3;
+const KILL_WINDOW_MS = 10 * 60_000;
+/**
+ * Interval for polling the kill count of responsive nodes, in ms. With a short `lua-time-limit`, a script can
+ * start and be killed between two observations.
+ */
+const COUNT_INTERVAL_MS = 10_000;
+
+/** The script-related state of a node's current server process. */
+interface NodeScriptState {
+  runId: string | null;
+  /** Number of scripts killed on this process. */
+  killCount: number;
+  /** When to poll the kill count next (monotonic ms). Reset to 0 when the node is unresponsive. */
+  dueAt: number;
+  /** True if the node denies scripts to the application. */
+  scriptsDenied: boolean;
+}
+
+/**
+ * Revokes the application's permission to run scripts after repeated runaway scripts.
+ *
+ * The Sentinels and the supervisor kill each such script, but no replica can be promoted while every node is
+ * busy in one. An operator restores the permission after finding the faulty script.
+ *
+ * Without `supervise.restrictApplication: on`, only records the overload.
+ */
+export class RunawayScriptGuard {
+  private readonly nodeStates = new Map<NodeId, NodeScriptState>();
+  /** Nodes that reported being busy in a script and have not replied normally since. */
+  private readonly inScript = new Set<NodeId>();
+  /** Times of recent script kills (monotonic ms). */
+  private killTimes: number[] = [];
+  private work: Promise<void> = Promise.resolve();
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly pool: ConnectionPool,
+    private readonly overloads: OverloadRecorder,
+  ) {}
+
+  /** Called before hung nodes are killed. Counts a script kill for each one that was busy in a script. */
+  async onNodesKilled(nodes: readonly NodeId[]): Promise<void> {
+    await this.recordKills(nodes.filter((node) => this.inScript.has(node)).length);
+  }
+
+  private async recordKills(count: number): Promise<void> {
+    const now = this.ctx.clock.monotonic();
+    this.killTimes = [
+      ...this.killTimes.filter((at) => now - at < KILL_WINDOW_MS),
+      ...Array<number>(count).fill(now),
+    ];
+    if (count === 0 || this.killTimes.length < SCRIPT_KILL_THRESHOLD) return;
+    if (!this.ctx.topology.supervise.restrictApplication) await this.overloads.record("endless-scripts");
+    else if (!(await this.areScriptsDenied())) await this.denyScripts();
+  }
+
+  async onSnapshot({ nodes }: Pick<Snapshot, "nodes">): Promise<void> {
+    if (this.ctx.topology.security.auth !== "acl") return;
+    for (const { node, state, isInScript } of nodes) {
+      if (state === "up") this.inScript.delete(node);
+      else Object.assign(this.nodeStates.get(node) ?? {}, { dueAt: 0 });
+      if (isInScript === true) this.inScript.add(node);
+    }
+    // Serialize the runs, because each one counts the kills since the previous run.
+    this.work = this.work.then(() => this.reconcile(nodes.filter(({ state }) => state === "up")));
+    await this.work;
+  }
+
+  private async reconcile(responsive: readonly RedisStatus[]): Promise<void> {
+    try {
+      // A node that is unreachable again gets the rule when it responds, or from its configuration at its
+      // next start (`applyTemporaryOverrides`).
+      await Promise.allSettled(responsive.map((status) => this.pollKillCount(status)));
+      const scriptsDenied = await this.areScriptsDenied();
+      await Promise.allSettled(responsive.map(({ node }) => this.applyToNode(node, scriptsDenied)));
+    } catch (error) {
+      this.ctx.report(`could not see to scripts that do not end: ${describeError(error)}`);
+    }
+  }
+
+  private async pollKillCount({ node, runId }: RedisStatus): Promise<void> {
+    const state = this.nodeStates.get(node);
+    const isSameProcess = state !== undefined && state.runId === runId;
+    const now = this.ctx.clock.monotonic();
+    if (isSameProcess && now < state.dueAt) return;
+    // Reuse the observation connection, because a node at `maxclients` would refuse a new one.
+    const killCount = parseScriptKillCount(
+      String(await queryNode({ ...this.ctx, connections: this.pool }, node, "INFO", "commandstats")),
+    );
+    if (isSameProcess && killCount > state.killCount) await this.recordKills(killCount - state.killCount);
+    this.nodeStates.set(node, {
+      runId,
+      killCount,
+      dueAt: now + COUNT_INTERVAL_MS,
+      scriptsDenied: isSameProcess && state.scriptsDenied,
+    });
+  }
+
+  private async areScriptsDenied(): Promise<boolean> {
+    return (await this.ctx.runtime.store.read(SCRIPTS_DISABLED_RECORD)) !== null;
+  }
+
+  private async denyScripts(): Promise<void> {
+    const { clock, runtime, topology, report } = this.ctx;
+    const killCount = this.killTimes.length;
+    this.killTimes = [];
+    await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
+    const cause = `${topology.security.application.name} may run no scripts any more: ${killCount} that did not end had to be ended within minutes`;
+    await appendHistory(this.ctx, { kind: "config", cause, by: "steward" });
+    report(cause);
+  }
+
+  private async applyToNode(id: NodeId, scriptsDenied: boolean): Promise<void> {
+    const state = this.nodeStates.get(id);
+    if (state === undefined) return;
+    if (scriptsDenied && !state.scriptsDenied) await addApplicationAclRule(this.ctx, id, DENY_SCRIPTING_RULE);
+    state.scriptsDenied = scriptsDenied;
+  }
+}
+
+/**
+ * Returns the number of successful SCRIPT KILL calls from `INFO commandstats`, which lists subcommands since
+ * Redis 7.
+ */
+function parseScriptKillCount(stats: string): number {
+  const [, calls = 0, failed = 0] =
+    /^cmdstat_script\|kill:calls=(\d+),.*?failed_calls=(\d+)/m.exec(stats) ?? [];
+  return Number(calls) - Number(failed);
+}

@@ -1,0 +1,174 @@
+import { MAX_TIMER_MS } from "../../base/clock.ts";
+import { getActiveOperation, hasMaster } from "../../cluster/cluster-view.ts";
+import type { Snapshot } from "../../cluster/snapshot.ts";
+import type { Context } from "../../engine/context.ts";
+import type { RedisConnection } from "../../redis/connection.ts";
+import { ConnectionPool } from "../../redis/connection-pool.ts";
+import { SENTINEL_BLOCK_RECORD, type SentinelBlock } from "../../state/state-records.ts";
+import { getConnectTarget, type NodeId, type SentinelNode } from "../../config/topology.ts";
+import { areSentinelsStalled } from "../../cluster/failover-readiness.ts";
+import { BackgroundTask } from "../../engine/background-task.ts";
+
+/**
+ * Timeout for commands to an overloaded Sentinel, in ms. It first processes everything that its other clients
+ * sent, which can take minutes.
+ */
+const BUSY_SENTINEL_TIMEOUT_MS = 5_000;
+/** Long enough for two ticks of Sentinel's timer, in ms. */
+const TWO_TICKS_MS = 250;
+const STOP_TIMEOUT_MS = 5_000;
+
+/**
+ * Blocks the application on the Sentinels while its queries keep them too busy to fail over a dead master.
+ * They have no useful answer until there is a new master, and the block is then lifted immediately.
+ *
+ * Blocking requires `supervise.restrictApplication: on`. An existing block is lifted regardless of that
+ * setting.
+ */
+export class SentinelAccessBlocker {
+  /**
+   * Connections opened in advance, because a busy Sentinel needs three event loop rounds to set up a new one.
+   */
+  private readonly pool = new ConnectionPool();
+  private readonly reportError = (reason: string) =>
+    this.ctx.report(`could not see to who may ask the Sentinels: ${reason}`);
+  /**
+   * Separate tasks, because both can outlast an observation interval and blocking must not delay unblocking.
+   * They share one connection per Sentinel, so the last command wins.
+   */
+  private readonly blockTask = new BackgroundTask(this.reportError);
+  private readonly unblockTask = new BackgroundTask(this.reportError);
+  /** Since when the cluster has had no master (monotonic ms); null while it has one. */
+  private masterlessSince: number | null = null;
+  private readonly lastRestartAt = new Map<NodeId, number>();
+
+  constructor(private readonly ctx: Context) {}
+
+  async onSnapshot(snapshot: Snapshot): Promise<void> {
+    const { topology, clock, runtime } = this.ctx;
+    if (topology.security.auth !== "acl") return;
+    const now = clock.monotonic();
+    this.masterlessSince = hasMaster(snapshot) ? null : (this.masterlessSince ?? now);
+    const masterlessMs = now - (this.masterlessSince ?? now);
+    const { restrictApplication } = topology.supervise;
+    const canAct =
+      restrictApplication && getActiveOperation(snapshot.operation) === null && snapshot.pause === null;
+    const block = await runtime.store.read(SENTINEL_BLOCK_RECORD);
+    if (canAct && areSentinelsStalled(topology, snapshot, masterlessMs))
+      return this.blockTask.run(() => this.block(snapshot, block));
+    if (block !== null && this.shouldUnblock(snapshot, block))
+      return this.unblockTask.run(() => this.unblock(block));
+    if (!restrictApplication) return;
+    const up = new Set(snapshot.sentinels.filter((each) => each.up).map(({ node }) => node));
+    const ready = topology.sentinel.nodes.filter(({ id }) => up.has(id));
+    await Promise.allSettled(ready.map((node) => this.getConnection(node)));
+  }
+
+  close(): void {
+    this.pool.close();
+  }
+
+  private shouldUnblock(snapshot: Snapshot, { since }: SentinelBlock): boolean {
+    const { clock, topology } = this.ctx;
+    const master = snapshot.nodes.find(({ node }) => node === snapshot.master?.node);
+    if (master?.state === "up" && master.role === "master") return true;
+    const { downAfterMs, failoverTimeoutMs } = topology.sentinel;
+    const blockedMs = clock.now() - since;
+    // enough for a failover with one failed attempt
+    return blockedMs < 0 || blockedMs > downAfterMs + 3 * failoverTimeoutMs;
+  }
+
+  private async block(snapshot: Snapshot, before: SentinelBlock | null): Promise<void> {
+    const { topology, clock, runtime, report } = this.ctx;
+    const { nodes } = topology.sentinel;
+    if (before === null || this.shouldUnblock(snapshot, before) || this.unblockTask.isRunning) {
+      const record = { since: clock.now(), sentinels: nodes.map(({ id }) => id) };
+      await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
+      report(
+        "nobody is master, and the Sentinels are too busy to see to it: the application may ask them no more",
+      );
+    }
+    const results = await Promise.allSettled(nodes.map((node) => this.blockOnSentinel(node)));
+    const unresponsive = nodes
+      .filter((_, index) => results[index]?.status === "rejected")
+      .map(({ id }) => id);
+    const isRunning = (id: NodeId) => snapshot.sentinels.some(({ node, pid }) => node === id && pid !== null);
+    await this.restart(unresponsive.filter(isRunning));
+  }
+
+  /**
+   * Disables and disconnects the application user on a Sentinel, waits for fresh ping replies from the nodes,
+   * then makes the Sentinel leave TILT mode.
+   */
+  private async blockOnSentinel(node: SentinelNode): Promise<void> {
+    const { clock, topology } = this.ctx;
+    const { ping, tilt } = topology.sentinel.periods;
+    const { name } = topology.security.application;
+    const redis = await this.getConnection(node);
+    await redis.callPipelined([
+      ["ACL", "SETUSER", name, "off"],
+      ["CLIENT", "KILL", "USER", name],
+    ]);
+    await clock.sleep(ping + TWO_TICKS_MS);
+    await redis.callPipelined([["SENTINEL", "DEBUG", "tilt-period", 1]]);
+    await clock.sleep(TWO_TICKS_MS);
+    await redis.callPipelined([["SENTINEL", "DEBUG", "tilt-period", tilt]]);
+  }
+
+  /**
+   * Restarts the Sentinels that did not process the block in time. They keep their state and start with the
+   * application disabled (`applyTemporaryOverrides`).
+   */
+  private async restart(unresponsive: readonly NodeId[]): Promise<void> {
+    const { clock, runtime, topology, report } = this.ctx;
+    const now = clock.monotonic();
+    // A restarted Sentinel needs time to detect the dead master and fail over before it is restarted again.
+    const cooldownMs = topology.sentinel.startDownAfterMs + 2 * topology.sentinel.failoverTimeoutMs;
+    const due = unresponsive.filter((id) => now - (this.lastRestartAt.get(id) ?? -Infinity) > cooldownMs);
+    if (due.length === 0 || this.masterlessSince === null) return;
+    const lease = await runtime.acquireLease(`restart of ${due.join(", ")}`, "repair");
+    try {
+      report(`${due.join(", ")}: too busy to be told; started anew`);
+      const restartOne = async (id: NodeId) => {
+        this.lastRestartAt.set(id, now);
+        await runtime.stop(id, "kill", STOP_TIMEOUT_MS);
+        await runtime.start(id);
+      };
+      await Promise.all(due.map(restartOne));
+    } finally {
+      await lease.release();
+    }
+  }
+
+  private async unblock({ since, sentinels }: SentinelBlock): Promise<void> {
+    const { topology, runtime, report } = this.ctx;
+    const nodes = topology.sentinel.nodes.filter(({ id }) => sentinels.includes(id));
+    const results = await Promise.allSettled(
+      nodes.map(async (node) => {
+        const redis = await this.getConnection(node);
+        // Flush the configuration, because the Sentinel may have persisted the block. Earlier commands may
+        // delay its reply.
+        await redis.callPipelined(
+          [
+            ["ACL", "SETUSER", topology.security.application.name, "on"],
+            ["SENTINEL", "FLUSHCONFIG"],
+          ],
+          MAX_TIMER_MS,
+        );
+      }),
+    );
+    // A Sentinel that is down stays in the record and is unblocked when it is back.
+    const remaining = nodes.filter((_, index) => results[index]?.status === "rejected").map(({ id }) => id);
+    // false if a new block started in the meantime
+    const isSameBlock = (await runtime.store.read(SENTINEL_BLOCK_RECORD))?.since === since;
+    if (remaining.length === nodes.length || !isSameBlock) return;
+    report("the application may ask the Sentinels again");
+    const record = remaining.length === 0 ? null : { since, sentinels: remaining };
+    await runtime.store.write(SENTINEL_BLOCK_RECORD, record, { synced: false });
+  }
+
+  private async getConnection(node: SentinelNode): Promise<RedisConnection> {
+    const options = { ...getConnectTarget(node), ...this.ctx.access, timeoutMs: BUSY_SENTINEL_TIMEOUT_MS };
+    return (await this.pool.get(options)).connection;
+  }
+}

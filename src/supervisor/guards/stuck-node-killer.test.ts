@@ -1,0 +1,67 @@
+import { expect, it } from "vitest";
+import type { RedisStatus, Snapshot } from "../../cluster/snapshot.ts";
+import type { Context } from "../../engine/context.ts";
+import type { ProcessUsage } from "../../runtimes/node-host.ts";
+import { StuckNodeKiller } from "./stuck-node-killer.ts";
+
+/** Observes a node once per second for a minute and returns the nodes that were killed. */
+async function observeForOneMinute(
+  status: Partial<RedisStatus>,
+  usage: (second: number) => ProcessUsage | null,
+  { appendOnly = true, snapshot = {} }: { appendOnly?: boolean; snapshot?: Partial<Snapshot> } = {},
+): Promise<string[]> {
+  let second = 0;
+  const killedNodes: string[] = [];
+  const ctx = {
+    clock: { monotonic: () => second * 1000 },
+    topology: { sentinel: { downAfterMs: 5_000, failoverTimeoutMs: 10_000 } },
+    runtime: {
+      startsFromAof: async () => appendOnly,
+      getUsage: async () => usage(second),
+      injectFault: async (node: string) => void killedNodes.push(node),
+    },
+    report: () => {},
+  } as unknown as Context;
+  const killer = new StuckNodeKiller(ctx, async () => {});
+  const node = { node: "redis-master", state: "unreachable", pid: 7, progress: null, ...status };
+  const fullSnapshot = {
+    nodes: [node],
+    master: null,
+    operation: null,
+    pause: null,
+    ...snapshot,
+  } as unknown as Snapshot;
+  for (; second < 60; second += 1) await killer.onSnapshot(fullSnapshot);
+  return killedNodes;
+}
+const busy = () => ({ isRunnable: true, memoryBytes: 100 });
+
+it("kills a busy, unresponsive node after the Sentinels have had time to fail over", async () => {
+  expect(await observeForOneMinute({}, busy)).toEqual(["redis-master"]);
+});
+
+it("kills a stuck node even if its memory shrinks slightly every second", async () => {
+  const dwindling = (second: number) => ({ isRunnable: true, memoryBytes: 20e6 - second * 40_000 });
+  expect(await observeForOneMinute({}, dwindling)).toEqual(["redis-master"]);
+});
+
+it("spares a node that responds, loads or saves data, is frozen, waits for the disk or releases memory", async () => {
+  expect(await observeForOneMinute({ state: "up" }, busy)).toEqual([]);
+  expect(
+    await observeForOneMinute({ progress: { work: "save", done: 1, total: null, unit: "bytes" } }, busy),
+  ).toEqual([]);
+  expect(
+    await observeForOneMinute({}, (second) => ({ isRunnable: second % 20 !== 0, memoryBytes: 100 })),
+  ).toEqual([]);
+  expect(
+    await observeForOneMinute({}, (second) => ({ isRunnable: true, memoryBytes: 1e9 - second * 1e6 })),
+  ).toEqual([]);
+  expect(await observeForOneMinute({}, () => null)).toEqual([]);
+});
+
+it("spares a node that has the only copy of the data, and all nodes during an operation", async () => {
+  expect(await observeForOneMinute({}, busy, { appendOnly: false })).toEqual([]);
+  expect(
+    await observeForOneMinute({}, busy, { snapshot: { operation: { isWaiting: false } as never } }),
+  ).toEqual([]);
+});

@@ -1,0 +1,123 @@
+import type { RedisStatus, Snapshot } from "../cluster/snapshot.ts";
+import { getSentinelMajority, type NodeId, type RedisNode, type Topology } from "../config/topology.ts";
+
+/**
+ * A repair that reverts temporary settings that safe start left on a node.
+ *
+ * The start script's helper normally reverts them, and the supervisor does so if that helper died. Both set
+ * the same values, so running both is harmless.
+ */
+export interface StartupRepair {
+  node: NodeId;
+  /** Alternating names and values for CONFIG SET. */
+  settings: string[];
+  reason: string;
+  /** How long every observation must call for this repair before it is applied (ms). */
+  delayMs: number;
+  /** Identifies the server process and the config epoch. The delay restarts when either changes. */
+  generation: string;
+}
+
+/** A repair with the monotonic time (ms) at which it was first observed. */
+export interface PendingRepair extends StartupRepair {
+  since: number;
+}
+
+/**
+ * Delays before the fence is lifted (ms). They must exceed those of `settle` in assets/node-start.sh, which takes under 2 s if all Sentinels
+ * answer. If one is unreachable, it may be leading a failover: the script then waits 5 s, and about 12 s including its query timeouts.
+ */
+const FENCE_DELAY_MS = { allReachable: 3_000, someUnreachable: 15_000 };
+
+/**
+ * Returns the repairs that a snapshot calls for, skipping nodes with a restart hold. `trackRepairs` decides
+ * when each is due.
+ */
+export function findStartupRepairs(
+  topology: Topology,
+  snapshot: Snapshot,
+  heldNodes: readonly NodeId[] = [],
+): StartupRepair[] {
+  return snapshot.nodes.flatMap((status) => {
+    const node = topology.redis.nodes.find((each) => each.id === status.node);
+    if (node === undefined || status.state !== "up" || heldNodes.includes(node.id)) return [];
+    return status.role === "master"
+      ? planFenceRepair(topology, node, status, snapshot)
+      : planPriorityRepair(node, status);
+  });
+}
+
+/**
+ * Updates the pending repairs with one observation. A repair is due when at least two consecutive observations, spanning its delay, have
+ * called for it: a single observation may fall into the middle of a failover.
+ *
+ * @param observation monotonic times (ms); the delay counts from the end of the first observation to the start of the last
+ */
+export function trackRepairs(
+  before: readonly PendingRepair[],
+  needed: readonly StartupRepair[],
+  observation: { startedAt: number; finishedAt: number },
+): { pending: PendingRepair[]; due: StartupRepair[] } {
+  const getFirstObservedAt = ({ node, reason, generation }: StartupRepair) =>
+    before.find((each) => each.node === node && each.reason === reason && each.generation === generation)
+      ?.since;
+  return {
+    pending: needed.map((repair) => ({
+      ...repair,
+      since: getFirstObservedAt(repair) ?? observation.finishedAt,
+    })),
+    due: needed.filter(
+      (repair) => observation.startedAt - (getFirstObservedAt(repair) ?? Infinity) >= repair.delayMs,
+    ),
+  };
+}
+
+function planFenceRepair(
+  topology: Topology,
+  node: RedisNode,
+  status: RedisStatus,
+  snapshot: Snapshot,
+): StartupRepair[] {
+  if (!status.fenced || snapshot.master?.node !== node.id) return [];
+  const reachable = snapshot.sentinels.filter((each) => each.up);
+  const isStable = reachable.every(
+    (sentinel) =>
+      sentinel.masterNode === node.id &&
+      sentinel.epoch === snapshot.epoch &&
+      !sentinel.flags.some((flag) => flag === "o_down" || flag === "failover_in_progress"),
+  );
+  // One Sentinel that cannot reach the master is harmless, but a quorum of them can start a failover.
+  const down = reachable.filter((each) => each.flags.includes("s_down"));
+  const effectiveQuorums = reachable.map(({ quorum }) => quorum ?? topology.sentinel.quorum);
+  if (down.length >= Math.min(topology.sentinel.quorum, ...effectiveQuorums)) return [];
+  if (!isStable || reachable.length < getSentinelMajority(topology)) return [];
+  const allReachable = reachable.length === topology.sentinel.nodes.length;
+  return [
+    {
+      node: node.id,
+      settings: getMinReplicasSettings(node),
+      reason: "the Sentinels confirm it as master",
+      delayMs: allReachable ? FENCE_DELAY_MS.allReachable : FENCE_DELAY_MS.someUnreachable,
+      generation: `${status.runId} ${snapshot.epoch}`,
+    },
+  ];
+}
+
+function planPriorityRepair(node: RedisNode, status: RedisStatus): StartupRepair[] {
+  if (status.link !== "up" || status.priority !== 0 || node.priority === 0) return [];
+  const settings = ["replica-priority", String(node.priority), ...getMinReplicasSettings(node)];
+  return [
+    {
+      node: node.id,
+      settings,
+      reason: "it is in sync with its master",
+      delayMs: 0,
+      generation: `${status.runId}`,
+    },
+  ];
+}
+
+function getMinReplicasSettings(node: RedisNode): string[] {
+  const { toWrite, maxLag } = node.minReplicas;
+  return ["min-replicas-to-write", String(toWrite), "min-replicas-max-lag", String(maxLag)];
+}

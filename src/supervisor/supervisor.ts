@@ -1,0 +1,373 @@
+import { getActiveOperation } from "../cluster/cluster-view.ts";
+import { listConvergenceIssues } from "../cluster/convergence.ts";
+import type { NodeProcess, Snapshot } from "../cluster/snapshot.ts";
+import { describeError } from "../base/errors.ts";
+import { requireNode, type Context } from "../engine/context.ts";
+import { observeCluster } from "../engine/observe-cluster.ts";
+import { DEFAULT_FAILOVER_CAUSE } from "../features/history/failover-reasons.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
+import { createRepairingAuxServiceHost } from "../engine/actions/aux-service-steps.ts";
+import { concludeAbandonedSwitchover } from "../features/failover/switchover/conclude-switchover.ts";
+import { shortenInfoPeriod } from "../engine/actions/sentinel-periods.ts";
+import { readAuxServiceExitReason, readNodeExitReason } from "../engine/log-reasons.ts";
+import type { ReplicationPositions } from "../runtimes/node-records.ts";
+import { findNodeByAddress, type NodeId } from "../config/topology.ts";
+import {
+  needsFreshestReplica,
+  findFreshestReplicas,
+  updatePositions,
+  havePositionsChanged,
+} from "../features/failover/replication-positions.ts";
+import { WakeableSleep } from "../engine/wakeable-sleep.ts";
+import { setNodeConfig } from "./live-config.ts";
+import {
+  FailoverListener,
+  type FailoverListenerEvents,
+} from "../features/failover/crash/failover-listener.ts";
+import { reconcilePause, SentinelTimingReconciler } from "../features/failover/sentinel-timing-reconciler.ts";
+import { LostWritesRecorder } from "../features/lost-writes/lost-writes-recorder.ts";
+import { MasterWatcher } from "../features/failover/crash/master-watcher.ts";
+import {
+  findStartupRepairs,
+  trackRepairs,
+  type PendingRepair,
+  type StartupRepair,
+} from "./startup-repairs.ts";
+import type { PropagatedFailover } from "../features/failover/crash/failover-propagator.ts";
+import { ProcessRestarter, type CrashLoopUpdate } from "./process-restarter.ts";
+import {
+  getRequestedFailoverFlag,
+  MasterChangeDetector,
+} from "../features/failover/master-change-detector.ts";
+
+/** What the supervisor needs from its environment in addition to the `Runtime` interface. */
+export interface SupervisorEnvironment {
+  /** Returns false once this supervisor no longer holds the supervisor lock and must stop. */
+  holdsLock(): boolean;
+  describeExit(node: NodeId, pid: number | null): string | null;
+  readPositions(): ReplicationPositions | null;
+  writePositions(positions: ReplicationPositions): void;
+  recordCrashLoop(node: NodeId, reason: string, nextRetryAt: number | null): void;
+  clearCrashLoop(node: NodeId): void;
+  rotateLogs(): void;
+  /** Called after each observation of the cluster. */
+  onSnapshot?(snapshot: Snapshot): void;
+}
+
+/** Intervals in ms for checking the processes and for observing the whole cluster. */
+const PASS_INTERVAL_MS = 500;
+const OBSERVE_INTERVAL_MS = 1_000;
+/**
+ * Observation interval while the cluster is healthy, in ms. Observations account for most of the supervisor's
+ * load.
+ */
+const HEALTHY_OBSERVE_INTERVAL_MS = 2_000;
+const HOUSEKEEPING_INTERVAL_MS = 10_000;
+
+/**
+ * A gap between passes longer than this (ms) means that the supervisor was suspended or the clock jumped,
+ * which makes every node look dead.
+ */
+const TILT_THRESHOLD_MS = 3_000;
+
+/**
+ * Monitors the processes and the cluster, restarts processes that exit, and records events in the history.
+ *
+ * The supervisor never chooses the master. Like Sentinel in TILT mode, it keeps observing after it was
+ * suspended, but acts only after another observation.
+ */
+export class Supervisor {
+  private readonly nodeRestarter: ProcessRestarter;
+  private readonly auxServiceRestarter: ProcessRestarter;
+  private readonly masterWatcher: MasterWatcher;
+  private readonly timing: SentinelTimingReconciler;
+  private readonly failoverListener: FailoverListener;
+  /** The sleep between two passes, which events can interrupt. */
+  private readonly passSleep: WakeableSleep;
+  private masterMayHaveExited = false;
+  private readonly masterChanges: MasterChangeDetector;
+  private readonly lostWrites: LostWritesRecorder;
+  private snapshot: Snapshot | null = null;
+  private pendingRepairs: PendingRepair[] = [];
+  private positions: ReplicationPositions | null;
+  private lastPassAt: number;
+  private lastObservedAt = -Infinity;
+  private observeIntervalMs = OBSERVE_INTERVAL_MS;
+  private lastPids = "";
+  private lastHousekeepingAt = -Infinity;
+
+  constructor(
+    private readonly ctx: Context,
+    private readonly environment: SupervisorEnvironment,
+  ) {
+    this.positions = environment.readPositions();
+    this.lastPassAt = ctx.clock.monotonic();
+    this.passSleep = new WakeableSleep(ctx.clock);
+    this.masterWatcher = new MasterWatcher(ctx);
+    this.timing = new SentinelTimingReconciler(ctx);
+    this.masterChanges = new MasterChangeDetector(ctx.runtime.store);
+    this.lostWrites = new LostWritesRecorder(ctx, this.positions);
+    const { master, epoch } = this.positions ?? { master: null, epoch: -1 };
+    this.failoverListener = new FailoverListener(
+      ctx,
+      master === null ? null : { master, epoch },
+      this.createFailoverCallbacks(),
+    );
+    const describeExit = (node: NodeId, pid: number | null) => environment.describeExit(node, pid);
+    const { runtime } = ctx;
+    const nodeExits = { describeExit, readExitReason: (node: NodeId) => readNodeExitReason(runtime, node) };
+    const auxServiceExits = {
+      describeExit,
+      readExitReason: (node: NodeId) => readAuxServiceExitReason(runtime, node),
+    };
+    this.nodeRestarter = new ProcessRestarter(ctx, this.createRestarterCallbacks(), nodeExits);
+    this.auxServiceRestarter = new ProcessRestarter(
+      ctx,
+      this.createRestarterCallbacks(),
+      auxServiceExits,
+      createRepairingAuxServiceHost(ctx),
+    );
+  }
+
+  /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
+  async run(signal: AbortSignal): Promise<void> {
+    this.recordEvent({ kind: "steward", cause: "started" });
+    while (!signal.aborted && this.environment.holdsLock()) {
+      await this.runPass();
+      await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
+    }
+    this.failoverListener.close();
+    if (this.environment.holdsLock()) this.recordEvent({ kind: "steward", cause: "stopped" });
+  }
+
+  /** Starts the next pass early because a node's process changed. */
+  onProcessChanged(): void {
+    this.passSleep.wake();
+  }
+
+  /**
+   * Starts the next pass early because a pooled connection closed. This is only a hint; the process status
+   * decides whether a node exited.
+   */
+  onConnectionClosed(host: string, port: number): void {
+    if (findNodeByAddress(this.ctx.topology, host, port)?.id === this.snapshot?.master?.node)
+      this.masterMayHaveExited = true;
+    this.passSleep.wake();
+  }
+
+  /**
+   * Triggers an immediate observation after a master change. Until then, an exit of the new master would not
+   * be recognized as a master's exit.
+   */
+  private requestObservation(): void {
+    this.lastObservedAt = -Infinity;
+    this.passSleep.wake();
+  }
+
+  private async runPass(): Promise<void> {
+    const now = this.ctx.clock.monotonic();
+    const tilted = now - this.lastPassAt > TILT_THRESHOLD_MS;
+    if (tilted) this.ctx.report("was frozen or the clock jumped: looks again before it acts");
+    try {
+      const processes = await this.inspectProcesses();
+      await this.reactToMasterExit(processes, tilted);
+      const pids = processes.map((each) => each.pid).join();
+      if (tilted || pids !== this.lastPids || now - this.lastObservedAt >= this.observeIntervalMs)
+        await this.observeAndReconcile(processes, tilted);
+      this.lastPids = pids;
+      const canAct = (await reconcilePause(this.ctx)) === null && !tilted && this.snapshot !== null;
+      await this.nodeRestarter.runPass(processes, this.snapshot, canAct);
+      const auxServices =
+        this.snapshot?.auxServices.filter((each) => (each.unavailableReason ?? each.portConflict) === null) ??
+        [];
+      await this.auxServiceRestarter.runPass(auxServices, null, canAct);
+      if (now - this.lastHousekeepingAt >= HOUSEKEEPING_INTERVAL_MS) {
+        this.lastHousekeepingAt = now;
+        this.environment.rotateLogs();
+      }
+    } catch (error) {
+      // Keep supervising after errors such as a full disk.
+      this.ctx.report(`this pass failed: ${describeError(error)}`);
+    }
+    // Measure from the end of the pass, so that a slow pass is not mistaken for a suspension.
+    this.lastPassAt = this.ctx.clock.monotonic();
+  }
+
+  private inspectProcesses(): Promise<NodeProcess[]> {
+    const mayHaveExited = this.masterMayHaveExited;
+    this.masterMayHaveExited = false;
+    return mayHaveExited ? this.masterWatcher.waitForMasterExit() : this.ctx.runtime.inspect();
+  }
+
+  private async reactToMasterExit(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
+    const reaction = await this.masterWatcher.handleMasterExit(processes, tilted);
+    if (reaction === null) return;
+    this.lastObservedAt = -Infinity;
+    const { from } = reaction;
+    if ("skipReason" in reaction) {
+      this.ctx.report(`the master ${from} has ended; left to Sentinel's own pace: ${reaction.skipReason}`);
+      return;
+    }
+    const { promoted: to, epoch, requestedAt, durationsMs } = reaction.promotion;
+    this.masterChanges.markRecorded(to, epoch);
+    this.recordEvent({
+      kind: "failover",
+      from,
+      to,
+      epoch,
+      requestedAt,
+      durationsMs,
+      candidates: reaction.candidates,
+      cause: "master process died; failover started immediately",
+    });
+  }
+
+  private async observeAndReconcile(processes: readonly NodeProcess[], tilted: boolean): Promise<void> {
+    const startedAt = this.ctx.clock.monotonic();
+    this.lastObservedAt = startedAt;
+    const snapshot = await observeCluster(this.ctx);
+    this.failoverListener.onSnapshot(snapshot);
+    await this.detectMasterChange(snapshot);
+    this.lostWrites.onSnapshot(snapshot);
+    const before = this.snapshot;
+    this.snapshot = snapshot;
+    this.environment.onSnapshot?.(snapshot);
+    this.masterWatcher.onSnapshot(snapshot, processes);
+    this.observeIntervalMs =
+      listConvergenceIssues(this.ctx.topology, snapshot).length === 0
+        ? HEALTHY_OBSERVE_INTERVAL_MS
+        : OBSERVE_INTERVAL_MS;
+    await this.recordPositions(snapshot);
+    const due = await this.findDueRepairs(snapshot, startedAt, tilted);
+    // An operation may set its own priorities and periods, and reverts them itself.
+    if (!tilted && snapshot.operation === null) await this.timing.reconcile(snapshot);
+    if (!tilted && getActiveOperation(snapshot.operation) === null && snapshot.pause === null) {
+      for (const repair of due) await this.applyRepair(repair);
+      await this.makeFreshestPromotable(before, snapshot);
+    }
+    if (tilted || snapshot.operation !== null) return;
+    // Clean up the changes of a switchover whose command died.
+    const outcome = await concludeAbandonedSwitchover(this.ctx, snapshot);
+    if (outcome !== null) this.recordEvent({ kind: "config", cause: outcome });
+  }
+
+  private async detectMasterChange(snapshot: Snapshot): Promise<void> {
+    const last = this.snapshot?.master?.node ?? this.positions?.master ?? null;
+    const change = await this.masterChanges.detect(last, snapshot);
+    if (change === null) return;
+    const { epoch } = snapshot;
+    const candidates = this.masterWatcher.getCandidates(change.from, change.to, this.snapshot) ?? undefined;
+    this.recordEvent({
+      kind: "failover",
+      ...change,
+      epoch,
+      cause: DEFAULT_FAILOVER_CAUSE,
+      ...(candidates && { candidates }),
+    });
+  }
+
+  private async recordPositions(snapshot: Snapshot): Promise<void> {
+    const next = updatePositions(this.positions, snapshot, await this.ctx.runtime.readDataIds());
+    if (havePositionsChanged(this.positions, next)) this.environment.writePositions(next);
+    this.positions = next;
+  }
+
+  private async findDueRepairs(
+    snapshot: Snapshot,
+    startedAt: number,
+    tilted: boolean,
+  ): Promise<StartupRepair[]> {
+    const { topology, runtime, clock } = this.ctx;
+    const held: NodeId[] = [];
+    for (const { node, fenced } of snapshot.nodes) {
+      // The start script keeps the fence during a restart hold. An unreadable hold counts as active.
+      if (fenced && (await runtime.isHeld(node).catch(() => true))) held.push(node);
+    }
+    // Time during which the supervisor was suspended does not count toward a repair's delay.
+    const before = tilted ? [] : this.pendingRepairs;
+    const observation = { startedAt, finishedAt: clock.monotonic() };
+    const { pending, due } = trackRepairs(before, findStartupRepairs(topology, snapshot, held), observation);
+    this.pendingRepairs = pending;
+    return due;
+  }
+
+  private async applyRepair(repair: StartupRepair): Promise<void> {
+    await setNodeConfig(this.ctx, repair.node, repair.settings);
+    this.ctx.report(`${repair.node}: set ${repair.settings.join(" ")}: ${repair.reason}`);
+  }
+
+  private async makeFreshestPromotable(before: Snapshot | null, snapshot: Snapshot): Promise<void> {
+    if (!needsFreshestReplica(this.ctx.topology, before, snapshot)) return;
+    const records = await this.ctx.runtime.readRecords();
+    const freshest = findFreshestReplicas(this.ctx.topology, snapshot, {
+      ...records,
+      positions: this.positions,
+    });
+    for (const id of freshest) {
+      const node = requireNode(this.ctx.topology, id);
+      if (node.kind !== "redis") continue;
+      await setNodeConfig(this.ctx, id, ["replica-priority", String(node.priority)]);
+      const cause = "may be promoted: by the recorded positions no surviving node holds newer data";
+      this.recordEvent({ kind: "config", node: id, epoch: snapshot.epoch, cause });
+    }
+    // The Sentinels' last INFO poll may be 10 s old and show no promotable replica. `Supervisor.timing`
+    // restores the period later.
+    if (freshest.length > 0) await shortenInfoPeriod(this.ctx);
+  }
+
+  private createFailoverCallbacks(): FailoverListenerEvents {
+    return {
+      getLastSnapshot: () => this.snapshot,
+      isRequestingFailover: () => this.masterWatcher.isRequestingFailover,
+      onMasterAnnounced: () => this.requestObservation(),
+      onPropagating: (to, epoch) => this.masterChanges.markRecorded(to, epoch),
+      onPropagated: (result) => this.recordPropagatedFailover(result),
+      onMasterReplaced: (node, epoch) => this.lostWrites.onMasterReplaced(node, epoch),
+      onDemoted: (node, { master, epoch }) => {
+        this.lostWrites.onDemoted(node);
+        const cause = `still acted as master; now a replica of ${master}`;
+        this.recordEvent({ kind: "config", node, epoch, cause });
+      },
+    };
+  }
+
+  private recordPropagatedFailover({ leader, from, to, epoch, durationsMs }: PropagatedFailover): void {
+    const cause = `the Sentinels moved the master (${leader} led), and their decision was spread at once`;
+    this.recordEvent({ kind: "failover", from, to, epoch, durationsMs, cause });
+    this.requestObservation();
+  }
+
+  private createRestarterCallbacks() {
+    return {
+      onDown: (node: NodeId, cause: string) => this.recordEvent({ kind: "node-down", node, cause }),
+      onUp: (node: NodeId, pid: number) => this.recordEvent({ kind: "node-up", node, cause: `pid ${pid}` }),
+      onCrashLoop: (node: NodeId, reason: string, { nextRetryAt, isFirstReport }: CrashLoopUpdate) => {
+        if (isFirstReport) this.recordEvent({ kind: "gave-up", node, cause: reason });
+        this.environment.recordCrashLoop(node, reason, nextRetryAt);
+      },
+      onRecovered: (node: NodeId) => this.environment.clearCrashLoop(node),
+      onStartFailed: (node: NodeId, reason: string) =>
+        this.ctx.report(`could not restart ${node}: ${reason}`),
+    };
+  }
+
+  private recordEvent(event: Omit<HistoryEvent, "time" | "by">): void {
+    // If the state directory was deleted, writing the history must not recreate it.
+    if (!this.environment.holdsLock()) return;
+    this.ctx.runtime.store
+      .appendEvent({
+        time: this.ctx.clock.now(),
+        ...event,
+        ...getRequestedFailoverFlag(event, this.snapshot),
+        by: "steward",
+      })
+      .catch((error: unknown) =>
+        this.ctx.report(`could not write into the history: ${describeError(error)}`),
+      );
+    this.ctx.report(
+      [event.kind, event.node, event.from && `${event.from} -> ${event.to}`, event.cause]
+        .filter(Boolean)
+        .join(" "),
+    );
+  }
+}

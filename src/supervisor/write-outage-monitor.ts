@@ -1,0 +1,100 @@
+import prettyMs from "pretty-ms";
+import type { Snapshot } from "../cluster/snapshot.ts";
+import type { Context } from "../engine/context.ts";
+import {
+  probeWriteAvailability,
+  type WriteAvailability,
+} from "../features/diagnostics/status/write-availability.ts";
+import type { HistoryEvent } from "../state/history-file.ts";
+import { WRITE_OUTAGE_RECORD, type WriteOutage } from "../state/state-records.ts";
+import { BackgroundTask } from "../engine/background-task.ts";
+
+/**
+ * Maximum gap between observations of the same outage, in ms. After a longer gap, the outage counts as ended
+ * at its last observation.
+ */
+const MAX_OBSERVATION_GAP_MS = 60_000;
+
+/** The result of one observation: the history events to append, and the new outage state. */
+interface OutageUpdate {
+  events: Pick<HistoryEvent, "time" | "kind" | "cause">[];
+  outage: WriteOutage | null;
+}
+
+/**
+ * Updates the write outage state with one observation. An outage starts only at the second failed
+ * observation, because a single one may be due to a busy host or a switchover.
+ *
+ * @param firstFailure when and why writes were first found to fail; null if they succeed
+ * @param now Unix time in ms
+ */
+export function trackWriteOutage(
+  outage: WriteOutage | null,
+  firstFailure: { at: number; reason: string } | null,
+  now: number,
+): OutageUpdate {
+  const hasObservationGap = outage !== null && now - outage.observedAt > MAX_OBSERVATION_GAP_MS;
+  if (outage !== null && (firstFailure === null || hasObservationGap)) {
+    const formatElapsed = (until: number) =>
+      `after ${prettyMs(Math.max(0, until - outage.since), { compact: true })}`;
+    const [time, cause] = hasObservationGap
+      ? [outage.observedAt, `${formatElapsed(outage.observedAt)} or later: nobody watched from then on`]
+      : [now, formatElapsed(now)];
+    const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-again", cause };
+    const next =
+      firstFailure === null
+        ? { events: [], outage: null }
+        : trackWriteOutage(null, { ...firstFailure, at: now }, now);
+    return { ...next, events: [endEvent, ...next.events] };
+  }
+  if (firstFailure === null || firstFailure.at === now) return { events: [], outage };
+  if (outage !== null) return { events: [], outage: { ...outage, observedAt: now } };
+  return {
+    events: [{ time: firstFailure.at, kind: "writes-stopped", cause: firstFailure.reason }],
+    outage: { since: firstFailure.at, observedAt: now },
+  };
+}
+
+/** Appends a history event when writes start failing, for any reason, and another when they succeed again. */
+export class WriteOutageMonitor {
+  private outage: WriteOutage | null | undefined;
+  private firstFailure: { at: number; reason: string } | null = null;
+  private hasSucceeded = false;
+  private readonly task = new BackgroundTask((reason) =>
+    this.ctx.report(`could not write down whether clients can write: ${reason}`),
+  );
+
+  /**
+   * @param holdsLock returns false once the state directory was deleted, so that a history write does not
+   *   recreate it
+   */
+  constructor(
+    private readonly ctx: Context,
+    private readonly holdsLock: () => boolean,
+  ) {}
+
+  /** Checks whether writes succeed after an observation. Never rejects. */
+  async onSnapshot(snapshot: Snapshot): Promise<void> {
+    await this.task.run(async () =>
+      this.recordResult(snapshot, await probeWriteAvailability(this.ctx, snapshot)),
+    );
+  }
+
+  private async recordResult({ operation }: Snapshot, { ok, reason }: WriteAvailability): Promise<void> {
+    const { runtime, clock } = this.ctx;
+    const { store } = runtime;
+    this.hasSucceeded ||= ok === true;
+    // Failed writes are not an outage while the cluster is starting or being stopped on request.
+    if (ok === null || (!ok && operation !== null && (operation.kind === "stop" || !this.hasSucceeded)))
+      return;
+    if (!this.holdsLock()) return;
+    const now = clock.now();
+    this.firstFailure = ok ? null : (this.firstFailure ?? { at: now, reason: reason ?? "" });
+    const before = this.outage ?? (await store.read(WRITE_OUTAGE_RECORD));
+    const { events, outage } = trackWriteOutage(before, this.firstFailure, now);
+    for (const event of events) await store.appendEvent({ ...event, by: "steward" });
+    if (outage !== before) await store.write(WRITE_OUTAGE_RECORD, outage, { synced: false });
+    if (before !== null && outage === null) this.firstFailure = null;
+    this.outage = outage;
+  }
+}

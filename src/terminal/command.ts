@@ -1,0 +1,65 @@
+import type { Topology } from "../config/topology.ts";
+import type { Io } from "./io.ts";
+import type { CliOptions } from "./options.ts";
+
+/** The input of a command: its positional arguments, its options, and the arguments after `--`. */
+export interface Invocation {
+  io: Io;
+  args: string[];
+  options: CliOptions;
+  /** The arguments after `--`, which the command passes on to another program such as redis-cli. */
+  passthroughArgs: string[];
+}
+
+/** The function that implements a command. Returns the exit code. */
+export type CommandHandler = (invocation: Invocation) => Promise<number>;
+
+type CommandGroup =
+  | "Lifecycle"
+  | "Watching"
+  | "Connecting"
+  | "Testing"
+  | "Data"
+  | "Security"
+  | "Configuration";
+
+export interface CommandSpec {
+  /**
+   * The command name and its arguments, such as `start <node>`. A two-word name declares a subcommand, such
+   * as `config show`.
+   */
+  usage: string;
+  group: CommandGroup;
+  summary: string;
+  /** True for the few common commands that `--help` lists without `--all`. */
+  common?: true;
+  /** The command's options, as `[flags, description]` pairs. */
+  options?: readonly (readonly [flags: string, description: string])[];
+  /**
+   * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules
+   * they do not need.
+   */
+  load: () => Promise<CommandHandler>;
+}
+
+/** Assigns commands to one heading of the help output. */
+export function defineCommandGroup(
+  group: CommandGroup,
+  commands: readonly Omit<CommandSpec, "group">[],
+): CommandSpec[] {
+  return commands.map((command) => ({ ...command, group }));
+}
+
+/** Options shared by many commands, defined once to keep their help text consistent. */
+export const JSON_OPTION = ["--json", "print JSON (see docs/json-output.md)"] as const;
+export const DRY_RUN_OPTION = ["--dry-run", "show the steps and touch nothing"] as const;
+
+/**
+ * Thrown when a command opens a Kubernetes cluster from outside, where its nodes are unreachable. The CLI
+ * catches it and runs the command through kubectl.
+ */
+export class RemoteExecutionRequired extends Error {
+  constructor(readonly topology: Topology) {
+    super(`cluster ${topology.name} is on Kubernetes`);
+  }
+}

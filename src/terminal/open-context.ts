@@ -1,0 +1,134 @@
+import { loadEffectiveContext, createContext, type Context } from "../engine/context.ts";
+import { VedetteError } from "../base/errors.ts";
+import type { Secrets } from "../runtimes/credentials.ts";
+import { ensureSecrets, readSecrets, readAvailableSecrets } from "../runtimes/host/cluster-secrets.ts";
+import { getStatePaths } from "../state/state-paths.ts";
+import { assertStateDirUsable } from "../state/state-marker.ts";
+import { PARTIAL_MIGRATION_MESSAGE } from "../config/drift-advice.ts";
+import { isInPod, loadTopology } from "../config/load-topology.ts";
+import type { ResolvedTopology, Topology } from "../config/topology.ts";
+import type { Io } from "./io.ts";
+import {
+  loadTopologyWithRuntime,
+  openRuntime,
+  parseRuntimeKind,
+  type ManagedRuntime,
+} from "./open-runtime.ts";
+import type { CliOptions } from "./options.ts";
+import { RemoteExecutionRequired } from "./command.ts";
+
+/**
+ * Loads the topology from the configuration file that the options select. Throws one error that lists all
+ * problems in the file.
+ */
+export function loadTopologyFromOptions(options: CliOptions): ResolvedTopology {
+  const { file = null, runtime } = options;
+  return loadTopology(file, process.cwd(), runtime === undefined ? undefined : parseRuntimeKind(runtime));
+}
+
+/**
+ * Creates the context that an operation needs. Progress goes to stderr unless the output is JSON.
+ *
+ * @param warn receives a warning if the configuration file names a different runtime than the cluster was
+ *   started with
+ */
+export function openContext(
+  io: Io,
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+): CliContext {
+  return createCliContext(io, options, resolveTopology(options, warn));
+}
+
+/**
+ * Creates a context like `openContext`, but continues if a password cannot be read. For commands that observe
+ * or stop a cluster.
+ *
+ * @param warnUnreadable receives a warning for each unreadable password
+ */
+export function openLenientContext(
+  io: Io,
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+  warnUnreadable: (line: string) => void = (line) => io.log(line),
+): CliContext {
+  const topology = resolveTopology(options, warn);
+  return createCliContext(io, options, topology, readAvailableSecrets(topology, warnUnreadable));
+}
+
+/**
+ * Creates a context for read-only commands, like `openLenientContext`. Uses the addresses that the cluster is
+ * running with, even if the configuration file has changed since or an access migration has moved only some
+ * of the nodes.
+ */
+export async function openReadOnlyContext(
+  io: Io,
+  options: CliOptions,
+  warn?: (line: string) => void,
+): Promise<CliContext> {
+  return withRunningAddresses(openLenientContext(io, options, warn));
+}
+
+/**
+ * Returns a function that reopens a read-only context on each call, for commands that observe repeatedly
+ * while the configuration file and passwords may change. Keeps the previous context if the file is invalid,
+ * because the user may still be editing it.
+ */
+export function createContextReloader(io: Io, options: CliOptions): () => Promise<CliContext> {
+  let ctx = openLenientContext(io, options);
+  let isFirst = true;
+  return async () => {
+    try {
+      if (!isFirst) ctx = openLenientContext(io, options, undefined, () => {});
+    } catch (error) {
+      if (!(error instanceof VedetteError)) throw error;
+    }
+    isFirst = false;
+    return withRunningAddresses(ctx);
+  };
+}
+
+async function withRunningAddresses(ctx: CliContext): Promise<CliContext> {
+  const unapplied = await ctx.runtime.describeAddressDrift();
+  // During an access migration the Sentinels are stopped, and only some nodes are at their new addresses.
+  if (unapplied === null || unapplied.includes(PARTIAL_MIGRATION_MESSAGE)) return ctx;
+  return { ...(await loadEffectiveContext(ctx)), runtime: ctx.runtime, unapplied };
+}
+
+/**
+ * Creates a context like `openContext`, after generating any missing secrets. For commands that start nodes.
+ */
+export async function openContextForStart(
+  io: Io,
+  options: CliOptions,
+  warn: (line: string) => void = () => {},
+): Promise<CliContext> {
+  const topology = resolveTopology(options, warn);
+  assertStateDirUsable(topology, getStatePaths(topology));
+  await ensureSecrets(topology, Date.now(), (line) => io.log(line));
+  return createCliContext(io, options, topology);
+}
+
+function resolveTopology(options: CliOptions, warn: (line: string) => void): Topology {
+  const { topology } = loadTopologyWithRuntime(options.file ?? null, options.runtime, warn);
+  if (topology.runtime === "kubernetes" && !isInPod()) throw new RemoteExecutionRequired(topology);
+  return topology;
+}
+
+export type CliContext = Context & { runtime: ManagedRuntime };
+
+/**
+ * Creates a context for a given topology, which does not have to come from a configuration file. Reads the
+ * secrets unless they are passed in.
+ */
+export function createCliContext(
+  io: Io,
+  options: CliOptions,
+  topology: Topology,
+  knownSecrets?: Secrets,
+): CliContext {
+  const secrets = knownSecrets ?? readSecrets(topology);
+  const report = options.json === true ? () => {} : (line: string) => io.log(`  ${line}`);
+  const runtime = openRuntime(topology, secrets, report);
+  return { ...createContext(topology, runtime, secrets, report), runtime };
+}

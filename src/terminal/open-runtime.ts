@@ -1,0 +1,80 @@
+import type { Runtime } from "../runtimes/runtime.ts";
+import { DockerRuntime } from "../runtimes/docker/docker-runtime.ts";
+import { KubernetesRuntime } from "../runtimes/kubernetes/kubernetes-runtime.ts";
+import { LocalRuntime } from "../runtimes/local/local-runtime.ts";
+import { UsageError } from "../base/errors.ts";
+import type { Secrets } from "../runtimes/credentials.ts";
+import type { ControlPlane } from "../runtimes/host/control-plane.ts";
+import type { SupervisorRuntimeInfo } from "../runtimes/host/supervisor-files.ts";
+import { getStatePaths } from "../state/state-paths.ts";
+import { readStateMarker } from "../state/state-marker.ts";
+import { assertStateDirReserved } from "../runtimes/host/reserved-path.ts";
+import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
+import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
+import { RUNTIME_KINDS } from "../config/settings/cluster-settings.ts";
+
+export type ManagedRuntime = Runtime & ControlPlane & SupervisorRuntimeInfo;
+
+/**
+ * Creates the runtime (local, Docker or Kubernetes) for a topology, including access to its state directory.
+ */
+export function openRuntime(
+  topology: Topology,
+  secrets: Secrets,
+  report: (line: string) => void,
+): ManagedRuntime {
+  switch (topology.runtime) {
+    case "docker":
+      return new DockerRuntime(topology, secrets, report);
+    case "kubernetes":
+      return new KubernetesRuntime(topology, secrets, process.env[POD_NAMESPACE_ENV] ?? "");
+    case "local":
+      return new LocalRuntime(topology, secrets);
+  }
+}
+
+/**
+ * Loads the topology with the effective runtime: the one that the cluster was started with, otherwise the
+ * requested one, otherwise the one in the configuration file.
+ *
+ * @throws UsageError if the requested runtime differs from the one that the cluster was started with. Vedette
+ *   would not find the existing nodes and would start a second cluster.
+ */
+export function loadTopologyWithRuntime(
+  file: string | null,
+  requestedName: string | undefined,
+  warn: (line: string) => void,
+): ResolvedTopology {
+  const requested = requestedName === undefined ? undefined : parseRuntimeKind(requestedName);
+  const resolved = loadTopology(file, process.cwd(), requested);
+  const { topology } = resolved;
+  const startedWith = readStateMarker(getStatePaths(topology))?.runtime;
+  // A cluster on Kubernetes keeps its state in the supervisor's pod.
+  if (topology.runtime !== "kubernetes" || startedWith !== undefined) assertStateDirReserved(topology);
+  if (startedWith === undefined || startedWith === topology.runtime) return resolved;
+  if (requested !== undefined) throw createRuntimeMismatchError(topology, startedWith);
+  if (resolved.origins.get("runtime")?.from === "file")
+    warn(
+      `vedette.yaml says runtime ${topology.runtime}, and the cluster was started with ${startedWith}, which counts until \`vedette clean\``,
+    );
+  return loadTopology(file, process.cwd(), parseRuntimeKind(startedWith));
+}
+
+/**
+ * Parses a runtime name.
+ * @throws UsageError if the name is unknown
+ */
+export function parseRuntimeKind(text: string): RuntimeKind {
+  const runtime = RUNTIME_KINDS.find((kind) => kind === text);
+  if (runtime !== undefined) return runtime;
+  throw new UsageError(`choosing the runtime ${text}: there are ${RUNTIME_KINDS.join(", ")}`);
+}
+
+function createRuntimeMismatchError(topology: Topology, startedWith: string): UsageError {
+  return new UsageError(
+    `choosing the runtime ${topology.runtime}: cluster ${topology.name} was started with ${startedWith}, and its data is there`,
+    {
+      next: `leave --runtime out; to move, back it up (\`vedette backup\`), \`vedette clean\`, and start anew, or give the new cluster another \`name\``,
+    },
+  );
+}

@@ -1,0 +1,120 @@
+import { UsageError } from "../base/errors.ts";
+import { parseDuration } from "../base/units.ts";
+
+/**
+ * The options of all commands, under the property names that commander derives from the flags. A command
+ * reads only the options that it declares.
+ */
+export interface CliOptions {
+  file?: string;
+  /** A flag, except for `drill`, which accepts a file name. */
+  json?: boolean | string;
+  yes?: boolean;
+  runtime?: string;
+  dryRun?: boolean;
+  force?: boolean;
+  /** A node name for `up --force-master NODE`, or a flag for `start`. */
+  forceMaster?: string | boolean;
+  /** False with `--no-steward`. */
+  steward?: boolean;
+  watch?: boolean | string;
+  role?: string;
+  fault?: string;
+  to?: string;
+  follow?: boolean;
+  /** The duration of `pause --for DURATION`. */
+  for?: string;
+  reason?: string;
+  expired?: boolean;
+  /** False with `--no-keep`. */
+  keep?: boolean;
+  all?: boolean;
+  allAtOnce?: boolean;
+  serving?: boolean;
+  wait?: string;
+  lines?: string;
+  since?: string;
+  failovers?: boolean;
+  section?: string;
+  out?: string;
+  /** Used by `render`. */
+  program?: boolean;
+  kubeVersion?: string;
+  allowScripts?: boolean;
+  /** Used by `init`. */
+  security?: string;
+  /** A flag, except for `adopt`, where it lists replica addresses. */
+  replicas?: boolean | string;
+  requests?: string;
+  clients?: string;
+  dataSize?: string;
+  pipeline?: string;
+  tests?: string;
+  /** Used by `alerts`. */
+  test?: boolean;
+  print?: boolean;
+  /** A flag for `service`, or the user names of `rotate password --user NAMES`. */
+  user?: boolean | string;
+  raw?: boolean;
+  list?: boolean;
+  /** Used by `console`. */
+  port?: string;
+  newPassword?: boolean;
+  /** The comma-separated risk names of `--accept NAMES`, used by `adopt` and `upgrade`. */
+  accept?: string;
+  /** Used by `adopt`. */
+  back?: boolean;
+  finish?: boolean;
+  sentinels?: string;
+  standIn?: boolean;
+  runs?: string;
+  report?: string;
+  sandbox?: boolean;
+  /** The source node of `backup --from NODE`. */
+  from?: string;
+  full?: boolean;
+  cron?: boolean;
+  undo?: boolean;
+  scheduled?: boolean;
+  /** The age identity file of `--identity FILE`, used to decrypt backups. */
+  identity?: string;
+  apply?: boolean;
+  /** Used by `restore`. */
+  commit?: boolean;
+  rollback?: boolean;
+  resume?: boolean;
+  look?: boolean;
+  toTime?: string;
+  /** Used by `drill`. */
+  through?: string;
+  /** Used by `support-bundle`. */
+  output?: string;
+  /** Used by `doctor`. */
+  fix?: boolean;
+  production?: boolean;
+  /** Used by `metrics`. */
+  prefixes?: boolean;
+  /** Used by `connect-info`. */
+  client?: string;
+  node?: string;
+  parallel?: string;
+  keepExpired?: boolean;
+  ignoreCapacity?: boolean;
+  /** Used by `backup list`. */
+  skipHidden?: boolean;
+  into?: string;
+  /** Used by `lost-writes`. */
+  values?: boolean;
+  export?: string;
+  forget?: boolean;
+}
+
+/**
+ * Returns the duration of `--wait` in ms, or null if the option is absent.
+ * @throws UsageError if the value is not a duration
+ */
+export function parseWaitOption({ wait }: CliOptions): number | null {
+  const ms = wait === undefined ? null : parseDuration(wait);
+  if (wait === undefined || ms !== null) return ms;
+  throw new UsageError(`reading --wait ${wait}: it is no duration`, { next: "such as --wait 60s" });
+}

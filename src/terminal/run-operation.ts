@@ -1,0 +1,70 @@
+import type { Context } from "../engine/context.ts";
+import type { Operation } from "../engine/operation.ts";
+import type { Invocation } from "./command.ts";
+import { confirmAction, printJson } from "./io.ts";
+import { NO_COLORS, type Colors } from "./colors.ts";
+
+/**
+ * Callbacks that render an operation's plan and result in the terminal and control its interruption and exit
+ * code.
+ */
+export interface OperationPresenter<Plan, Result> {
+  /**
+   * Renders the plan, or returns an empty string if there is nothing to do. Omit it if the confirmation
+   * prompt or the command itself is explanation enough.
+   */
+  plan?: (plan: Plan, colors: Colors) => string;
+  result: (result: Result, colors: Colors) => string;
+  /**
+   * Installs a Ctrl-C handler and returns its signal, for operations that support aborting. Without it,
+   * Ctrl-C exits immediately and the next invocation resumes the operation.
+   */
+  createSignal?: (plan: Plan) => AbortSignal;
+  /**
+   * An existing abort signal, for a command that was already interruptible before the operation. Use it
+   * instead of `OperationPresenter.createSignal`.
+   */
+  signal?: AbortSignal;
+  /** Returns true if the operation ran but did not achieve its goal. The exit code is then 1. */
+  hasFailed?: (result: Result) => boolean;
+  /** Runs after the result is printed, for example to write files or to throw an error. */
+  afterResult?: (result: Result) => void | Promise<void>;
+}
+
+/**
+ * Shows an operation's plan, prompts for confirmation if required, runs the operation and prints the result.
+ * Handles `--dry-run`, `--json` and `--yes` for all commands that change a cluster.
+ * @returns the exit code
+ */
+export async function runOperationInCli<
+  Request,
+  Plan extends object,
+  Result extends object,
+  On extends Pick<Context, "topology">,
+>(
+  { io, options }: Pick<Invocation, "io" | "options">,
+  ctx: On,
+  operation: Operation<Request, Plan, Result, On>,
+  request: Request,
+  presenter: OperationPresenter<Plan, Result>,
+): Promise<number> {
+  const { name: cluster } = ctx.topology;
+  const { plan, question } = await operation.propose(ctx, request, options.dryRun === true);
+  if (options.dryRun === true) {
+    const renderPlan = (colors: Colors) =>
+      presenter.plan?.(plan, colors) || question?.text || "nothing to do";
+    if (options.json === true)
+      printJson(io, { schema: 1, cluster, ...plan, question, output: renderPlan(NO_COLORS) });
+    else io.out(renderPlan(io.colors));
+    return 0;
+  }
+  const planText = options.json === true ? "" : (presenter.plan?.(plan, io.colors) ?? "");
+  if (planText !== "") io.log(planText);
+  if (question !== null && !(await confirmAction(io, options.yes === true, question, cluster))) return 1;
+  const signal = presenter.createSignal?.(plan) ?? presenter.signal ?? new AbortController().signal;
+  const result = await operation.run(ctx, request, plan, signal);
+  if (options.json === true) printJson(io, { schema: 1, cluster, ...(operation.toJson?.(result) ?? result) });
+  else io.out(presenter.result(result, io.colors));
+  await presenter.afterResult?.(result);
+  return presenter.hasFailed?.(result) === true ? 1 : 0;
+}

@@ -1,0 +1,112 @@
+import { afterEach, describe, expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { readHistoryFile } from "../../src/state/history-file.ts";
+import type { ReceivedSentinelEvent } from "../../src/features/history/sentinel-subscription.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { watchSentinels } from "../support/watch-sentinels.ts";
+import { itExtended } from "../support/extended-tests.ts";
+
+let cluster: LiveCluster;
+afterEach(() => cluster.destroy());
+
+// With a long `failover-timeout`, Sentinel does not soon reconfigure a replica that the propagation missed,
+// so the test would fail.
+const LONG_FAILOVER_TIMEOUT_YAML =
+  "redis: { port: BASE }\nsentinel: { port: SENTINELS, downAfter: 1500ms, failoverTimeout: 30s, periods: { info: 500ms, publish: 300ms } }";
+
+function listFailovers() {
+  return readHistoryFile(cluster.runtime.paths.history).filter((entry) => entry.kind === "failover");
+}
+
+/**
+ * Freezes the master until all Sentinels report a new master and the replicas replicate from it, then resumes
+ * it. Returns the Sentinel events received during the failover.
+ */
+async function hangMaster(): Promise<ReceivedSentinelEvent[]> {
+  const oldMaster = await cluster.getMaster();
+  const failoversBefore = await cluster.countMasterChanges();
+  const events: ReceivedSentinelEvent[] = [];
+  const stop = await watchSentinels(cluster.ctx, (event) => events.push(event));
+  try {
+    await cluster.runtime.injectFault(oldMaster, "hang");
+    await cluster.waitFor(
+      "all Sentinels agree and all replicas are linked",
+      (snapshot) => {
+        const agreeing = snapshot.sentinels.filter(
+          (sentinel) => sentinel.up && sentinel.epoch === snapshot.epoch && sentinel.masterNode !== oldMaster,
+        );
+        const linked = snapshot.nodes.filter(
+          ({ replicaOf, link }) => link === "up" && replicaOf?.port === snapshot.master?.port,
+        );
+        return agreeing.length === 3 && linked.length === 2;
+      },
+      25_000,
+    );
+  } finally {
+    await cluster.runtime.injectFault(oldMaster, "continue");
+    stop();
+  }
+  await cluster.waitFor("the old master replicates from the new master", (snapshot) =>
+    snapshot.nodes.every((status) => status.link === (status.node === snapshot.master?.node ? null : "up")),
+  );
+  expect(await cluster.countMasterChanges(), "one freeze causes exactly one failover").toBe(
+    failoversBefore + 1,
+  );
+  return events;
+}
+
+/**
+ * Returns the first event that shows a Sentinel learning of the promotion: `+config-update-from` for a
+ * Sentinel that received the new configuration, or `+promoted-slave` for the leader at its next `INFO` poll.
+ */
+function findFirstPromotionEvent(events: ReceivedSentinelEvent[]): string | undefined {
+  const promotionChannels = ["+config-update-from", "+promoted-slave"];
+  return events.find(({ event }) => promotionChannels.includes(event.channel))?.event.channel;
+}
+
+/**
+ * Returns true if the supervisor is subscribed to every Sentinel. While no test is listening, it is the only
+ * client with a pattern subscription.
+ */
+async function isSupervisorSubscribed(): Promise<boolean> {
+  const lists = await Promise.all(
+    cluster.listSentinelIds().map((sentinel) => cluster.call(sentinel, "CLIENT", "LIST")),
+  );
+  return lists.every((list) => /\bpsub=1\b/.test(String(list)));
+}
+
+describe("automatic Sentinel failover", () => {
+  it("propagates the decision as soon as the replica is promoted, even after all Sentinels were restarted", async () => {
+    cluster = await LiveCluster.createAndStart(LONG_FAILOVER_TIMEOUT_YAML, { supervisor: true });
+    const firstEvents = [findFirstPromotionEvent(await hangMaster())];
+    expect(listFailovers()).toHaveLength(1);
+    expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "steward" });
+    expect(listFailovers()[0]?.cause).toContain("spread");
+
+    // All three Sentinels restart without subscribers, so the supervisor must subscribe again.
+    const oldRunIds = (await cluster.observe()).sentinels.map((sentinel) => sentinel.runId);
+    for (const sentinel of cluster.listSentinelIds()) await cluster.runtime.injectFault(sentinel, "kill");
+    await cluster.waitFor("the Sentinels are back", ({ sentinels }) =>
+      sentinels.every((sentinel) => sentinel.up && !oldRunIds.includes(sentinel.runId)),
+    );
+    await cluster.speedUpSentinels();
+    await cluster.waitForConvergence();
+    expect(await pollUntil(isSupervisorSubscribed, { timeoutMs: 20_000 })).toBe(true);
+    firstEvents.push(findFirstPromotionEvent(await hangMaster()));
+    expect(listFailovers()).toHaveLength(2);
+    expect(listFailovers().every(({ cause }) => cause?.includes("spread"))).toBe(true);
+    // The supervisor has 100 to 250 ms before the leader polls the promoted node. Without propagation,
+    // `+config-update-from` is never the first event.
+    expect(firstEvents).toContain("+config-update-from");
+  });
+
+  itExtended("completes the failover without propagation when `spreadDecision` is off", async () => {
+    cluster = await LiveCluster.createAndStart(`spreadDecision: off\n${LONG_FAILOVER_TIMEOUT_YAML}`, {
+      supervisor: true,
+    });
+    expect(findFirstPromotionEvent(await hangMaster())).toBe("+promoted-slave");
+    await cluster.waitFor("the failover is recorded in the history", () => listFailovers().length > 0);
+    expect(listFailovers()).toHaveLength(1);
+    expect(listFailovers()[0]?.cause).not.toContain("spread");
+  });
+});

@@ -1,0 +1,169 @@
+import { chmodSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, join } from "node:path";
+import { expect, it } from "vitest";
+import { runVedetteWithEnv } from "../support/cli.ts";
+
+/**
+ * Tests CLI commands that reach a Kubernetes cluster only through `kubectl`, using a fake one.
+ * `make test-kubernetes` uses a real cluster.
+ */
+
+/**
+ * Runs the CLI in a temporary directory, with a fake `kubectl` that records its arguments and then runs the
+ * given shell script.
+ */
+function runWithFakeKubectl(script: string, ...args: string[]) {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
+  writeFileSync(
+    join(dir, "vedette.yaml"),
+    "name: cache\nruntime: kubernetes\nkubernetes: { namespace: data }\n",
+  );
+  writeFileSync(join(dir, "kubectl"), `#!/bin/sh\necho "$*" >>"${dir}/calls"\n${script}\n`);
+  chmodSync(join(dir, "kubectl"), 0o755);
+  const result = runVedetteWithEnv({ PATH: `${dir}${delimiter}${process.env["PATH"]}` }, dir, ...args);
+  return { ...result, calls: () => readFileSync(join(dir, "calls"), "utf8") };
+}
+
+it("runs a command in the supervisor's pod and passes through its stdout, stderr and exit code", () => {
+  const result = runWithFakeKubectl(
+    "echo '{}'; echo 'not well' >&2; echo 'command terminated with exit code 1' >&2; exit 1",
+    "--runtime",
+    "kubernetes",
+    "status",
+    "--json",
+  );
+  expect(result).toMatchObject({ code: 1, out: "{}\n", err: "not well\n" });
+  expect(result.calls()).toMatch(/^--namespace data exec .*cache-steward-0 .* status --json\n$/);
+});
+
+it("suggests checking the kubectl context when the Kubernetes API is unreachable", () => {
+  const result = runWithFakeKubectl(
+    "echo 'The connection to the server localhost:8080 was refused' >&2; exit 1",
+    "up",
+  );
+  expect(result.code).toBe(1);
+  expect(result.err).toContain("kubectl config get-contexts");
+});
+
+it("renders manifests for any configuration with --runtime kubernetes, without contacting Kubernetes", () => {
+  const dir = mkdtempSync(join(tmpdir(), "vedette-kubectl-"));
+  writeFileSync(join(dir, "vedette.yaml"), "name: cache\n");
+  const { code, out } = runVedetteWithEnv(
+    { KUBECONFIG: "/nowhere" },
+    dir,
+    "render",
+    "--runtime",
+    "kubernetes",
+  );
+  expect(code).toBe(0);
+  expect(out).toMatch(/^kind: StatefulSet\nmetadata:\n {2}name: cache-redis$/m);
+});
+
+it("deletes nothing without confirmation or --yes", () => {
+  const result = runWithFakeKubectl("exit 0", "clean");
+  expect(result.code).not.toBe(0);
+  expect(result.calls).toThrow("ENOENT"); // kubectl was never called
+});
+
+it("prints JSON for down and clean", () => {
+  const runAsJson = (...args: string[]) => {
+    const result = runWithFakeKubectl(
+      'case "$*" in *delete*) echo statefulset.apps/cache-redis ;; esac',
+      ...args,
+      "--json",
+    );
+    return JSON.parse(result.out) as unknown;
+  };
+  expect(runAsJson("down", "--dry-run")).toMatchObject({ cluster: "cache", question: null });
+  expect(runAsJson("clean", "--dry-run")).toMatchObject({ question: { answer: "name" } });
+  expect(runAsJson("clean", "--yes")).toEqual({
+    schema: 1,
+    cluster: "cache",
+    deleted: [{ kind: "statefulset", name: "cache-redis" }],
+  });
+});
+
+/**
+ * Returns a fake `kubectl` script that prints `first` on the first call and the second object on every later
+ * call.
+ */
+const createChangingReply = (first: object, later: object) =>
+  `if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(later)}'; fi`;
+
+it("replaces no pod if the impact differs from the plan that was shown", () => {
+  const plan = { way: "one-by-one", order: ["redis-1"], handsOver: null, costs: [], question: null };
+  const result = runWithFakeKubectl(
+    createChangingReply(plan, { ...plan, costs: ["nobody can write"] }),
+    "restart",
+    "redis-1",
+  );
+  expect(result).toMatchObject({ code: 1, err: expect.stringContaining("not shown: nobody can write") });
+  expect(result.calls()).not.toContain("delete");
+});
+
+it("passes through the message and exit code when the supervisor's pod refuses a restart", () => {
+  const refusal = "vedette: restarting cache: no\n  vedette up\n";
+  const result = runWithFakeKubectl(
+    `printf '${refusal}command terminated with exit code 2\n' >&2; exit 2`,
+    "restart",
+    "--dry-run",
+  );
+  expect(result).toMatchObject({ code: 2, err: refusal });
+});
+
+const createRedisStatefulSet = (image: string, ready: number) => ({
+  kind: "StatefulSet",
+  metadata: { name: "cache-redis", generation: 1 },
+  spec: { replicas: 4, template: { spec: { containers: [{ image }] } } },
+  status: { observedGeneration: 1, replicas: 4, updatedReplicas: 4, readyReplicas: ready },
+});
+
+it.each([
+  ["its pods have redis:7.4.3 by now", createRedisStatefulSet("redis:7.4.3", 4)],
+  ["by now not all pods are ready", createRedisStatefulSet("redis:7.4.2", 3)],
+])("refuses an upgrade if the cluster changed after the plan was shown: %s", (reason, later) => {
+  const result = runWithFakeKubectl(
+    createChangingReply(createRedisStatefulSet("redis:7.4.2", 4), later),
+    "upgrade",
+    "--to",
+    "8.0.1",
+    "--yes",
+  );
+  expect(result).toMatchObject({ code: 1, err: expect.stringMatching(`${reason}.*nothing was touched`) });
+  expect(result.calls().trim().split("\n")).toHaveLength(2);
+});
+
+it.each([["upgrade", "--to", "valkey/valkey:9.1", "--yes"], ["up"]])(
+  "refuses an image that cannot load the running image's data in %s",
+  (...args) => {
+    const running = createRedisStatefulSet("redis:8.8.0", 4);
+    const result = runWithFakeKubectl(createChangingReply(running, running), ...args);
+    expect(result).toMatchObject({
+      code: 1,
+      err: expect.stringContaining("cannot load the data of Redis 8.8.0"),
+    });
+    expect(result.calls()).not.toMatch(/apply|annotate|switchover/);
+  },
+);
+
+it.each([
+  ["1.20", "Error from server: error dialing backend: dial tcp 10.0.0.1:10250: i/o timeout"],
+  [
+    "1.34",
+    "error: Internal error occurred: error sending request: dial tcp 10.0.0.1:10250: no route to host",
+  ],
+])(
+  "observes from another Kubernetes node when Kubernetes %s cannot reach the supervisor's node",
+  (_, stderr) => {
+    const result = runWithFakeKubectl(
+      `case "$*" in *steward*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
+      "status",
+    );
+    expect(result).toMatchObject({
+      code: 0,
+      out: "seen\n",
+      err: expect.stringContaining("from another one"),
+    });
+  },
+);

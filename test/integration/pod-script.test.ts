@@ -1,0 +1,238 @@
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { promisify } from "node:util";
+import { expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import type { LiveCluster } from "../support/live-cluster.ts";
+import { useHealthySharedCluster } from "../support/shared-cluster.ts";
+import { watchSentinels } from "../support/watch-sentinels.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
+
+/**
+ * Tests `assets/pod.sh`, the script that Kubernetes runs in each pod, against local processes. Nodes start
+ * from the same files in both runtimes.
+ */
+
+let cluster: LiveCluster;
+useHealthySharedCluster(
+  { supervisor: false, yaml: "security: { auth: acl }\n" },
+  (created) => (cluster = created),
+);
+
+/** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
+const runPodScript = (
+  node: NodeId,
+  subcommand: "started" | "ready" | "hand-over" | "hold",
+  ...args: string[]
+) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
+
+it("switches over before the master shuts down, without losing acknowledged writes", async () => {
+  const from = await cluster.getMaster();
+  const writer = new TrackingWriter(cluster).start();
+  await writer.waitForWrite();
+  await runPodScript(from, "hand-over");
+  await cluster.runtime.stop(from, "graceful", 20_000); // as Kubernetes does after the preStop hook
+  await writer.waitForWrite();
+  await writer.stop();
+  expect(await cluster.getMaster()).not.toBe(from);
+  expect(await writer.findLostWrites(true)).toEqual([]);
+});
+
+/**
+ * Runs the switchover on shutdown and waits for the cluster to settle.
+ * @returns the Sentinel events that were published, and the number of replicas that the script reconfigured
+ */
+async function runShutdownSwitchover(
+  env: Record<string, string> = {},
+): Promise<{ events: string[]; reconfiguredCount: number }> {
+  const from = await cluster.getMaster();
+  const others = cluster.listDataNodeIds().filter((node) => node !== from);
+  await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
+  const events: string[] = [];
+  const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
+  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "hand-over"];
+  await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
+  await cluster.waitForConvergence();
+  stop();
+  const counts = await Promise.all(others.map((node) => cluster.call(node, "INFO", "commandstats")));
+  // Sentinel sends `SLAVEOF`, so only the script's commands count as `REPLICAOF`.
+  return {
+    events,
+    reconfiguredCount: counts.filter((text) => String(text).includes("cmdstat_replicaof")).length,
+  };
+}
+
+it("propagates the promotion to the other Sentinels and replicas before the leader does, without a supervisor", async () => {
+  // Retry, because the leader occasionally polls right after the promotion and announces it first.
+  const isScriptFirst = async () => {
+    const { events, reconfiguredCount } = await runShutdownSwitchover();
+    expect(events.filter((channel) => channel === "+try-failover")).toHaveLength(1);
+    // the hello carries the leader's ID and address
+    expect(events.filter((channel) => channel.startsWith("+sentinel"))).toEqual([]);
+    const first = events.find((channel) => ["+config-update-from", "+promoted-slave"].includes(channel));
+    return first === "+config-update-from" && reconfiguredCount === cluster.listDataNodeIds().length - 2;
+  };
+  expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
+});
+
+it("leaves propagation to the leader with spreadDecision: off", async () => {
+  const { events, reconfiguredCount } = await runShutdownSwitchover({ SPREAD_DECISION: "off" });
+  expect(events).toContain("+promoted-slave");
+  expect(reconfiguredCount).toBe(0);
+});
+
+it("leaves propagation to the leader if an unmanaged replica is connected", async () => {
+  const master = await cluster.getMaster();
+  const foreignReplica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
+  const file = `${cluster.runtime.paths.redis(master)}/start.env`;
+  const originalEnv = readFileSync(file, "utf8");
+  writeFileSync(file, originalEnv.replace(new RegExp(`${foreignReplica} \\S+ \\d+\n`), ""));
+  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "0");
+  await cluster.waitFor("all Sentinels see the replica's priority of 0", ({ sentinels }) =>
+    sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
+  );
+  await cluster.call(master, "CONFIG", "RESETSTAT");
+  await runPodScript(master, "hand-over");
+  writeFileSync(file, originalEnv);
+  await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
+  // Propagation would start with a second `REPLICAOF` call.
+  expect(String(await cluster.call(master, "INFO", "commandstats"))).toContain("cmdstat_replicaof:calls=1,");
+});
+
+it("uses another Sentinel if the last one is unresponsive", async () => {
+  const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
+  await cluster.runtime.injectFault(last, "hang");
+  await runPodScript(from, "hand-over");
+  expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
+  await cluster.runtime.injectFault(last, "continue");
+});
+
+it("waits for a lagging replica before it requests the failover", async () => {
+  const from = await cluster.getMaster();
+  const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
+  await cluster.runtime.injectFault(slow, "hang");
+  await cluster.call(from, "SET", "last", "write");
+  const switchover = runPodScript(from, "hand-over");
+  const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
+  expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
+  await cluster.runtime.injectFault(slow, "continue");
+  await switchover;
+  expect(await isDemoted()).toBe(true);
+});
+
+it("waits for a running switchover, so that two failovers are never requested at once", async () => {
+  const from = await cluster.getMaster();
+  const hold = `${Math.ceil(Date.now() / 1000) + 60} the master is being switched over`;
+  await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
+  await runPodScript(from, "hold", hold);
+  const switchover = runPodScript(from, "hand-over");
+  const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
+  expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
+  await cluster.runtime.releaseHold(from);
+  await switchover;
+  expect(await isDemoted()).toBe(true);
+  await expect(runPodScript(from, "hold", hold)).rejects.toThrow("hands the master over by itself");
+});
+
+it("does not switch over when a replica shuts down", async () => {
+  const master = await cluster.getMaster();
+  const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
+  await runPodScript(replica, "hand-over");
+  expect(await cluster.getMaster()).toBe(master);
+});
+
+it("reports a replica as ready only when it is in sync with its master", async () => {
+  const master = await cluster.getMaster();
+  const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
+  await runPodScript(replica, "ready");
+  // Point the replica at an unreachable master.
+  await cluster.call(replica, "REPLICAOF", "127.0.0.1", "1");
+  await runPodScript(replica, "started");
+  await expect(runPodScript(replica, "ready")).rejects.toThrow("pod.sh");
+});
+
+it("keeps running when the node is stopped intentionally, and exits when the node crashes", async () => {
+  const master = await cluster.getMaster();
+  const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
+  const dir = cluster.runtime.paths.redis(node);
+  await cluster.runtime.stop(node, "graceful", 20_000);
+  writeFileSync(`${dir}/cut-off`, ""); // left over by a server that exited while isolated
+  const log = openSync(`${dir}/pod.log`, "w");
+  const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: ["ignore", log, log] });
+  const exited = once(pod, "exit");
+  const isReady = () => existsSync(`${dir}/ready`);
+  const waitUntilReady = () => pollUntil(async () => isReady(), { timeoutMs: 30_000, intervalMs: 100 });
+  expect(await waitUntilReady()).toBe(true);
+  // that would lift the new server's fence
+  expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("within reach again");
+  const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
+  expect(stdout).toBe("gone\n");
+  await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
+  expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
+  expect(pod.exitCode).toBeNull();
+  await rm(`${dir}/stopped`);
+  expect(await waitUntilReady()).toBe(true);
+  await cluster.runtime.injectFault(node, "kill");
+  expect(await exited).toEqual([137, null]);
+});
+
+it.each(["vedette stop", "Kubernetes"])(
+  "stops a node for %s, although it refuses to shut down while writing its first AOF",
+  async (initiator) => {
+    await cluster.call(await cluster.getMaster(), "FLUSHALL"); // each key slows down the AOF rewrite below
+    await cluster.writeReplicated("slow", "1");
+    const master = await cluster.getMaster();
+    const node = cluster.listDataNodeIds().find((each) => each !== master) ?? "";
+    const dir = cluster.runtime.paths.redis(node);
+    await cluster.runtime.stop(node, "graceful", 20_000);
+    await rm(`${dir}/stopped`, { force: true });
+    const pod = spawn("sh", ["assets/pod.sh", dir, "serve"], { stdio: "ignore" });
+    const exited = once(pod, "exit");
+    await cluster.waitForConvergence();
+    await cluster.call(
+      node,
+      "CONFIG",
+      "SET",
+      "appendonly",
+      "no",
+      "save",
+      "",
+      "rdb-key-save-delay",
+      "1500000",
+    );
+    await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
+    if (initiator === "vedette stop") {
+      const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
+      expect(stdout).toBe("gone\n");
+    }
+    pod.kill("SIGTERM");
+    expect(await exited).toEqual([0, null]);
+  },
+);
+
+it("fences an isolated master, and lifts the fence if it is still the master afterward", async () => {
+  const master = await cluster.getMaster();
+  const others = [
+    ...cluster.listDataNodeIds().filter((node) => node !== master),
+    ...cluster.listSentinelIds().slice(1),
+  ];
+  const tryWrite = async () =>
+    (await cluster.call(master, "SET", "k", "v").catch(String)) === "OK" ? "taken" : "refused";
+  await runPodScript(master, "ready");
+  expect(await tryWrite()).toBe("taken");
+  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "hang")));
+  const isRefusingWrites = async () =>
+    runPodScript(master, "ready").then(async () => (await tryWrite()) === "refused");
+  expect(await pollUntil(isRefusingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+  const heldAofDir = `${cluster.runtime.paths.redis(master)}/data/held/cut-off`;
+  expect(existsSync(`${heldAofDir}/appendonly.aof.manifest`)).toBe(true); // kept in case it was failed over
+  await Promise.all(others.map((node) => cluster.runtime.injectFault(node, "continue")));
+  const isAcceptingWrites = async () =>
+    runPodScript(master, "ready").then(async () => (await tryWrite()) === "taken");
+  expect(await pollUntil(isAcceptingWrites, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+  const isReleased = async () => runPodScript(master, "ready").then(() => !existsSync(heldAofDir));
+  expect(await pollUntil(isReleased, { timeoutMs: 30_000, intervalMs: 200 })).toBe(true);
+});

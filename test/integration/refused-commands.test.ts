@@ -1,0 +1,60 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { beforeEach, expect, it } from "vitest";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { listProcessesUsingDir } from "../support/processes.ts";
+import { LiveCluster } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
+
+// These commands must be refused on a running cluster. They change nothing, so all tests share one cluster.
+const shared = useSharedCluster(() => LiveCluster.createAndStart());
+let cluster: LiveCluster;
+beforeEach(() => {
+  cluster = shared();
+});
+
+async function listRunningNodes(): Promise<string[]> {
+  return (await cluster.runtime.inspect()).filter((each) => each.pid !== null).map((each) => each.node);
+}
+
+it("runs only Redis and Sentinel processes in a test cluster, to limit CPU load", () => {
+  const running = listProcessesUsingDir(cluster.dir);
+  expect(running).toHaveLength(6);
+  for (const command of running) expect(command).toMatch(/redis-(server|sentinel) /);
+});
+
+it("refuses to stop the master without a terminal or --yes", async () => {
+  const refused = await runVedetteInProcess(cluster.dir, "stop", "redis-master");
+  expect(refused.code).toBe(2);
+  expect(refused.err).toContain("--yes");
+  expect(await listRunningNodes()).toContain("redis-master");
+});
+
+it("refuses a switchover while a port change has not been applied", async () => {
+  const file = join(cluster.dir, "vedette.yaml");
+  const text = readFileSync(file, "utf8");
+  const moved = text.replace(
+    /sentinel: \{ port: (\d+)/,
+    (_, port) => `sentinel: { port: ${Number(port) + 1}`,
+  );
+  writeFileSync(file, moved);
+  const refused = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
+  writeFileSync(file, text);
+  expect(refused.code).toBe(1);
+  expect(refused.err).toMatch(/redis-sentinel-1 \d+ → \d+[^]*vedette up applies the change/);
+});
+
+it("refuses to use the state directory with a different configuration file", async () => {
+  writeFileSync(join(cluster.dir, "other.yaml"), readFileSync(join(cluster.dir, "vedette.yaml")));
+  const refused = await runVedetteInProcess(cluster.dir, "-f", "other.yaml", "down");
+  expect(refused.code).toBe(2);
+  expect(refused.err).toContain("belongs to the file");
+  expect(await listRunningNodes()).toHaveLength(6);
+});
+
+it("clean lists what it would delete and refuses without confirmation", async () => {
+  const refused = await runVedetteInProcess(cluster.dir, "clean");
+  expect(refused.code).toBe(2);
+  expect(refused.err).toContain(cluster.topology.stateDir);
+  expect(await listRunningNodes()).toHaveLength(6);
+});

@@ -1,0 +1,130 @@
+import { existsSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, describe, expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import type { Diagnosis } from "../../src/features/diagnostics/doctor/diagnosis.ts";
+import type { Context } from "../../src/engine/context.ts";
+import { reinitReplica, reinitOperation } from "../../src/features/lifecycle/reinit.ts";
+import { runVedetteSync, runVedetteInProcess, spawnVedette } from "../support/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML } from "../support/live-cluster.ts";
+
+let cluster: LiveCluster;
+afterEach(() => cluster.destroy());
+
+const NODE = "redis-slave-1";
+const getDataDir = () => join(cluster.topology.stateDir, "redis", NODE, "data");
+const listSetAsideDirs = () => readdirSync(getDataDir()).filter((name) => name.startsWith("aside-"));
+
+async function getDataId() {
+  return (await cluster.runtime.readRecords()).redis.find((record) => record.node === NODE)?.dataId;
+}
+
+/**
+ * Starts a cluster in which one replica has a key that the master lacks. Only a full resync removes that key.
+ */
+async function startDivergedCluster(steward = false) {
+  cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: steward });
+  await cluster.writeReplicated("a", "1");
+  await cluster.writeReplicated("b", "2");
+  await cluster.call(NODE, "CONFIG", "SET", "replica-read-only", "no");
+  await cluster.call(NODE, "SET", "stray", "x");
+  expect(await cluster.call(NODE, "DBSIZE")).toBe(3);
+}
+
+describe("reinit", () => {
+  it("replaces a replica's data with the master's and restores its priority", async () => {
+    await startDivergedCluster();
+    const before = await getDataId();
+    const dryRun = await runVedetteInProcess(cluster.dir, "reinit", NODE, "--dry-run");
+    expect(dryRun.out).toMatch(/deletes the data of redis-slave-1[\s\S]*set the data of redis-slave-1 aside/);
+    expect(await getDataId()).toBe(before);
+    const refused = await runVedetteInProcess(cluster.dir, "reinit", NODE);
+    expect(refused.code, "no terminal for the confirmation").toBe(2);
+
+    expect(runVedetteSync(cluster.dir, "reinit", NODE, "--yes")).toMatchObject({ code: 0 });
+    expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
+    expect(await getDataId()).not.toBe(before);
+    expect(listSetAsideDirs()).toEqual([]);
+    const snapshot = await cluster.waitForConvergence();
+    expect(snapshot.nodes.find((status) => status.node === NODE)).toMatchObject({
+      link: "up",
+      priority: 100,
+    });
+    expect(snapshot.epoch).toBe(0);
+  });
+
+  it("refuses the master and any other node that reports the master role", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    const request = { node: "redis-master", keepOldData: true };
+    await expect(reinitReplica(cluster.ctx, request)).rejects.toThrow(/redis-master is the master/);
+    await cluster.call("redis-slave-2", "REPLICAOF", "NO", "ONE");
+    await expect(reinitReplica(cluster.ctx, { ...request, node: "redis-slave-2" })).rejects.toThrow(
+      /answers as a master|both masters/,
+    );
+    expect(existsSync(join(cluster.topology.stateDir, "redis", "redis-slave-2", "data"))).toBe(true);
+  });
+
+  it("refuses if the only other replica went down after the plan was shown", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    const request = { node: NODE, keepOldData: true };
+    const { plan } = await reinitOperation.propose(cluster.ctx, request, true);
+    expect(plan.costs).toEqual([]);
+    const before = await getDataId();
+    await cluster.kill("redis-slave-2");
+    await expect(
+      reinitOperation.run(cluster.ctx, request, plan, new AbortController().signal),
+    ).rejects.toThrow(/has a cost that was not shown: no other replica could be promoted/);
+    expect(await getDataId()).toBe(before);
+  });
+
+  it("keeps the old data and reports its path on failure, and deletes it after a successful retry", async () => {
+    await startDivergedCluster();
+    const failingRuntime = Object.create(cluster.runtime, {
+      start: { value: () => Promise.reject(new Error("no memory")) },
+    }) as Context["runtime"];
+    await expect(
+      reinitReplica({ ...cluster.ctx, runtime: failingRuntime }, { node: NODE, keepOldData: true }),
+    ).rejects.toThrow(/no memory; its old data is kept in .*aside-\d+/);
+    expect(listSetAsideDirs()).toHaveLength(1);
+    await reinitReplica(cluster.ctx, { node: NODE, keepOldData: true });
+    expect(listSetAsideDirs()).toEqual([]);
+    expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
+  });
+
+  it("recreates data directories that were deleted under running nodes, without losing keys", async () => {
+    cluster = await LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}redis: { port: BASE, replicas: 1 }\n`);
+    await cluster.writeReplicated("a", "1");
+    for (const { dataDir: dir } of cluster.topology.redis.nodes) rmSync(dir, { recursive: true });
+    const refused = await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes");
+    await cluster.runtime.injectFault(NODE, "hang"); // now only the master has the data available
+    const stopped = await runVedetteInProcess(cluster.dir, "stop", "redis-master", "--yes");
+    await cluster.runtime.injectFault(NODE, "continue");
+    for (const result of [refused, stopped])
+      expect(result).toMatchObject({ code: 1, err: expect.stringContaining("its data is in memory alone") });
+    await cluster.waitForConvergence();
+    const { findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out) as {
+      findings: Diagnosis[];
+    };
+    const missingFileFindings = findings.filter(({ code }) => code === "FILES_GONE");
+    expect(missingFileFindings.map(({ node }) => node)).toEqual(["redis-master", NODE]);
+    const advice = missingFileFindings[0]?.action.split(", then ") ?? [];
+    expect(advice).toHaveLength(3);
+    for (const step of advice) {
+      const result = await runVedetteInProcess(cluster.dir, ...step.split(" ").slice(1), "--yes");
+      expect(result.code, `${step}: ${result.err}`).toBe(0);
+      await cluster.waitForConvergence();
+    }
+    expect((await runVedetteInProcess(cluster.dir, "doctor")).out).not.toContain("FILES_GONE");
+    expect((await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes")).code).toBe(0);
+    expect(await cluster.call(await cluster.getMaster(), "GET", "a")).toBe("1");
+  });
+
+  it("leaves a node that the supervisor restarts if the command is killed halfway", async () => {
+    await startDivergedCluster(true);
+    const cli = spawnVedette(cluster.dir, "reinit", NODE, "--yes");
+    await pollUntil(async () => listSetAsideDirs().length > 0, { timeoutMs: 30_000, intervalMs: 1 });
+    cli.kill("SIGKILL");
+    await cluster.waitForConvergence();
+    expect(await cluster.call(NODE, "DBSIZE")).toBe(2);
+  });
+});

@@ -1,0 +1,82 @@
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterEach, expect, it } from "vitest";
+import { runVedetteInProcess } from "../support/cli.ts";
+import {
+  reserveTestPorts,
+  LiveCluster,
+  LONG_DOWN_AFTER_YAML,
+  NO_AUTH_YAML,
+} from "../support/live-cluster.ts";
+
+/** A minimal cluster, for tests that do not depend on which node is the master. */
+const MINIMAL_CLUSTER = "redis: { port: BASE, replicas: 1 }\nsentinel: { port: SENTINELS, count: 1 }\n";
+
+let cluster: LiveCluster;
+afterEach(() => cluster.destroy());
+
+function editConfig(change: (text: string) => string): void {
+  const file = join(cluster.dir, "vedette.yaml");
+  writeFileSync(file, change(readFileSync(file, "utf8")));
+}
+
+/** Runs a command that starts or restarts the cluster, and returns the value of `key` on the master. */
+async function readKeyAfter(key: string, ...command: string[]): Promise<unknown> {
+  const result = await runVedetteInProcess(cluster.dir, ...command);
+  expect(result.code, result.err).toBe(0);
+  cluster = LiveCluster.open(cluster.dir);
+  await cluster.waitForConvergence();
+  return cluster.call(await cluster.getMaster(), "GET", key);
+}
+
+it("keeps writes made while the AOF was off across a restart with changed ports or security settings", async () => {
+  cluster = await LiveCluster.createAndStart(`${MINIMAL_CLUSTER}${NO_AUTH_YAML}`);
+  const master = await cluster.getMaster();
+  await cluster.writeReplicated("before", "1");
+  await cluster.call(master, "CONFIG", "SET", "appendonly", "no");
+  await cluster.writeReplicated("ports", "moved");
+  await cluster.writeReplicated("large", "x".repeat(8 * 1024 * 1024));
+  const newBasePort = await reserveTestPorts(10);
+  editConfig((text) => text.replaceAll(/port: \d+(\d)/g, (_, last) => `port: ${newBasePort + Number(last)}`));
+  const lowMemoryConfig = "config: { maxmemory: 4mb, maxmemory-policy: allkeys-lru }";
+  editConfig((text) => text.replace("replicas: 1", `replicas: 1, ${lowMemoryConfig}`));
+  expect(await runVedetteInProcess(cluster.dir, "restart", "--all-at-once")).toMatchObject({
+    code: 2,
+    err: expect.stringMatching(/With the new maxmemory [^]*nothing was touched/),
+  });
+  editConfig((text) => text.replace(`, ${lowMemoryConfig}`, ""));
+  expect(await readKeyAfter("ports", "restart", "--all-at-once", "--yes")).toBe("moved");
+
+  await cluster.call(await cluster.getMaster(), "CONFIG", "SET", "appendonly", "no");
+  await cluster.writeReplicated("users", "added");
+  editConfig((text) => text.replace("auth: off", "auth: acl, tls: on"));
+  expect(await readKeyAfter("users", "restart", "--all-at-once", "--yes")).toBe("added");
+
+  // The node saves `appendonly no` to its configuration file, as Sentinel makes it do at each failover. The
+  // next start then loads the RDB.
+  await cluster.call(await cluster.getMaster(), "CONFIG", "SET", "appendonly", "no");
+  await cluster.call(await cluster.getMaster(), "CONFIG", "REWRITE");
+  await cluster.writeReplicated("rewritten", "yes");
+  expect(await readKeyAfter("rewritten", "restart", "--all-at-once", "--yes")).toBe("yes");
+});
+
+it("stops an unresponsive master only if all its data is on disk", async () => {
+  cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 1 }\n${LONG_DOWN_AFTER_YAML}`);
+  const master = await cluster.getMaster();
+  await cluster.call(master, "CONFIG", "SET", "appendonly", "no");
+  await cluster.writeReplicated("later", "1");
+  await cluster.runtime.injectFault(master, "hang");
+  for (const command of [["down"], ["stop", master, "--yes"]]) {
+    const refused = await runVedetteInProcess(cluster.dir, ...command);
+    expect(refused).toMatchObject({ code: 1, err: expect.stringContaining("cannot be asked whether") });
+  }
+  expect((await cluster.runtime.inspect()).every(({ pid }) => pid !== null)).toBe(true);
+  await cluster.runtime.injectFault(master, "continue");
+  await cluster.waitForConvergence();
+  expect(await readKeyAfter("later", "restart", "--all-at-once", "--yes")).toBe("1");
+
+  await cluster.writeReplicated("latest", "2");
+  await cluster.runtime.injectFault(master, "hang");
+  expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
+  expect(await readKeyAfter("latest", "up")).toBe("2");
+});

@@ -1,0 +1,112 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { StickyClients } from "../../src/features/drills/sticky-clients.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import { LiveCluster, SHORT_DOWN_AFTER_YAML } from "../support/live-cluster.ts";
+import { useSharedCluster } from "../support/shared-cluster.ts";
+
+// The failovers run back to back on purpose: state left over from one must not help to demote the next frozen
+// master.
+const cluster = useSharedCluster(() =>
+  LiveCluster.createAndStart(SHORT_DOWN_AFTER_YAML, { supervisor: true }),
+);
+
+const CLIENTS = 8;
+
+/**
+ * Runs `work` while clients that do not use Sentinel write to the current master. Returns the number of
+ * writes that this master accepted after `work` called `mark`.
+ */
+async function withStickyClients(
+  work: (oldMaster: NodeId, mark: () => void) => Promise<void>,
+): Promise<{ acceptedWrites: number }> {
+  const { ctx, topology } = cluster();
+  await cluster().waitForConvergence();
+  const oldMaster = await cluster().getMaster();
+  const node = topology.redis.nodes.find(({ id }) => id === oldMaster) ?? topology.redis.nodes[0];
+  const clients = new StickyClients(ctx, node, "sticky", CLIENTS);
+  const stopClients = new AbortController();
+  const writing = clients.run(stopClients.signal);
+  let since = Infinity;
+  try {
+    const hasEnoughWrites = async () => clients.accepted.length > 10 * CLIENTS;
+    expect(await pollUntil(hasEnoughWrites, { timeoutMs: 20_000 })).toBe(true);
+    await work(oldMaster, () => (since = performance.now()));
+    await cluster().waitFor("the old master replicates from the new one", ({ nodes, master }) =>
+      nodes.some(
+        ({ node: id, link, replicaOf }) =>
+          id === oldMaster && link === "up" && replicaOf?.port === master?.port,
+      ),
+    );
+  } finally {
+    stopClients.abort();
+    await cluster().runtime.injectFault(oldMaster, "continue"); // resume it even on failure: later tests need it
+    await writing;
+  }
+  return { acceptedWrites: clients.accepted.filter(({ at }) => at > since).length };
+}
+
+/** Waits until the supervisor has sent the address of the current master to the frozen old master. */
+async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
+  const { master, epoch } = await cluster().waitForNewMaster(oldMaster);
+  const expectedLine = `${oldMaster}: is told that ${master?.node} was named in its place (config epoch ${epoch})`;
+  const log = join(cluster().runtime.paths.logs, "steward.log");
+  const isLogged = async () => readFileSync(log, "utf8").includes(expectedLine);
+  expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);
+}
+
+it("accepts no new writes on a frozen master that resumes after it was replaced", async () => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
+    await cluster().runtime.injectFault(oldMaster, "hang");
+    await waitForDemotionSent(oldMaster);
+    // Kill the successor too. The old master must obey the most recent demotion that it was sent.
+    const next = await cluster().getMaster();
+    await cluster().runtime.injectFault(next, "kill");
+    await cluster().waitForNewMaster(next);
+    await waitForDemotionSent(oldMaster);
+    mark();
+    await cluster().runtime.injectFault(oldMaster, "continue");
+  });
+  // The master still executes the writes that it had already read when it froze: at most one per client.
+  expect(acceptedWrites).toBeLessThanOrEqual(CLIENTS);
+});
+
+it("demotes a frozen old master even if the supervisor starts only after the failover", async () => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
+    await cluster().runtime.killSupervisor();
+    await cluster().runtime.injectFault(oldMaster, "hang");
+    await cluster().waitForNewMaster(oldMaster);
+    await cluster().runtime.startSupervisor();
+    await waitForDemotionSent(oldMaster);
+    mark();
+    await cluster().runtime.injectFault(oldMaster, "continue");
+  });
+  // The supervisor connected too late for its command to be read together with the clients' pending writes.
+  // One write per client may succeed first, and another one on a busy host.
+  expect(acceptedWrites).toBeLessThanOrEqual(3 * CLIENTS);
+});
+
+it("demotes a healthy master immediately after a manual SENTINEL FAILOVER", async () => {
+  const { acceptedWrites } = await withStickyClients(async (oldMaster, mark) => {
+    await cluster().call("redis-sentinel-2", "SENTINEL", "FAILOVER", cluster().topology.name);
+    const isReplicaPromoted = async () => {
+      const replicas = cluster()
+        .listDataNodeIds()
+        .filter((id) => id !== oldMaster);
+      const roles = await Promise.all(
+        replicas.map((id) =>
+          cluster()
+            .call(id, "ROLE")
+            .catch(() => null),
+        ),
+      );
+      return roles.some((role) => Array.isArray(role) && role[0] === "master");
+    };
+    expect(await pollUntil(isReplicaPromoted, { timeoutMs: 20_000, intervalMs: 1 })).toBe(true);
+    mark();
+  });
+  // With Sentinel alone, the old master would accept writes for 8 s or more, which is about 10,000 writes.
+  expect(acceptedWrites).toBeLessThan(500);
+});

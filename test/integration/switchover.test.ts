@@ -1,0 +1,400 @@
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Redis } from "ioredis";
+import { afterEach, describe, expect, it } from "vitest";
+import { systemClock, pollUntil, type Clock } from "../../src/base/clock.ts";
+import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
+import { readHistoryFile } from "../../src/state/history-file.ts";
+import { SWITCHOVER_RECORD } from "../../src/features/failover/switchover/switchover-record.ts";
+import { switchover } from "../../src/features/failover/switchover/switchover.ts";
+import { createClientOptions } from "../../src/client/connector/sentinel-connector.ts";
+import type { NodeId } from "../../src/config/topology.ts";
+import { runVedetteInProcess } from "../support/cli.ts";
+import { LiveCluster, ONE_SENTINEL_YAML, NO_AUTH_YAML } from "../support/live-cluster.ts";
+import { WriteProber } from "../support/write-prober.ts";
+import { itExtended } from "../support/extended-tests.ts";
+import { TrackingWriter } from "../support/tracking-writer.ts";
+
+let cluster: LiveCluster;
+const writers: TrackingWriter[] = [];
+afterEach(async () => {
+  await Promise.all(writers.splice(0).map((writer) => writer.stop()));
+  await cluster.destroy();
+});
+
+const neverAborted = new AbortController().signal;
+
+/**
+ * Uses a short Sentinel hello period, so that the cooldown between two switchovers is only about a second.
+ */
+const FAST_HELLO_YAML =
+  "sentinel: { port: SENTINELS, downAfter: 5s, failoverTimeout: 5s, periods: { info: 500ms, publish: 300ms } }\n";
+
+async function startTestCluster(options: { supervisor?: boolean } = {}): Promise<void> {
+  cluster = await LiveCluster.createAndStart(FAST_HELLO_YAML, options);
+}
+
+async function startWriters(count: number, keyPrefix = ""): Promise<TrackingWriter[]> {
+  const newWriters = Array.from({ length: count }, (_, i) =>
+    new TrackingWriter(cluster, `${keyPrefix}w${i}:`).start(),
+  );
+  writers.push(...newWriters);
+  await Promise.all(newWriters.map((writer) => writer.waitForWrite()));
+  return newWriters;
+}
+
+async function getSetting(node: NodeId, name: string): Promise<string> {
+  return String(((await cluster.call(node, "CONFIG", "GET", name)) as string[])[1]);
+}
+
+/**
+ * Returns the settings that a switchover changes, for each Redis node: the effective values and those in
+ * `redis.conf`, which a restart would load.
+ */
+async function getSwitchoverSettings(): Promise<Record<string, unknown>> {
+  const all = await Promise.all(
+    cluster.listDataNodeIds().map(async (node) => {
+      const conf = readFileSync(join(cluster.runtime.paths.redis(node), "redis.conf"), "utf8");
+      const getSavedValue = (name: string) => new RegExp(`^${name} (\\S+)`, "m").exec(conf)?.[1] ?? "default";
+      return [
+        node,
+        {
+          priority: await getSetting(node, "replica-priority"),
+          minReplicas: await getSetting(node, "min-replicas-to-write"),
+          onDisk: [getSavedValue("replica-priority"), getSavedValue("min-replicas-to-write")],
+        },
+      ] as const;
+    }),
+  );
+  return Object.fromEntries(all);
+}
+
+/**
+ * Writes continuously until aborted, switching to the new master as soon as it is promoted. Returns the error
+ * messages of the rejected writes.
+ */
+async function writeContinuously(key: string, signal: AbortSignal): Promise<string[]> {
+  const sentinels = cluster.topology.sentinel.nodes.map(({ host, port }) => ({ host, port }));
+  const client = new Redis(
+    createClientOptions({ sentinels, name: cluster.topology.name }, cluster.ctx.getAccess("application")),
+  );
+  client.on("error", () => {}); // a closed connection is not a rejected write
+  const rejections: string[] = [];
+  while (!signal.aborted) await client.set(key, "1").catch((error: Error) => rejections.push(error.message));
+  client.disconnect();
+  return rejections;
+}
+
+/** Waits until the cluster is stable and the cooldown after the last switchover or failover has passed. */
+async function waitForCooldown(): Promise<void> {
+  await cluster.waitForConvergence();
+  const last = readHistoryFile(cluster.runtime.paths.history).findLast(
+    ({ kind }) => kind === "switchover" || kind === "failover",
+  );
+  const cooldownEndsAt = (last?.time ?? 0) + 4 * cluster.topology.sentinel.periods.publish;
+  await pollUntil(async () => Date.now() > cooldownEndsAt, { timeoutMs: 20_000 });
+}
+
+describe("switchover", () => {
+  it("promotes each node in turn under four writers without losing an acknowledged write", async () => {
+    await startTestCluster();
+    const before = await getSwitchoverSettings();
+    const activeWriters = await startWriters(4);
+    for (const to of ["redis-slave-1", "redis-slave-2", "redis-master"]) {
+      await waitForCooldown();
+      const from = await cluster.getMaster();
+      const prober = new WriteProber(cluster).start();
+      const result = await switchover(cluster.ctx, { to, reason: "practice" }, neverAborted);
+      await Promise.all(activeWriters.map((writer) => writer.waitForWrite()));
+      await prober.stop();
+      expect(result).toMatchObject({ from, to, promoted: to, lost: 0, reason: "practice" });
+      expect(result.epoch).toBe((result.epochBefore ?? 0) + 1);
+      expect(await cluster.getMaster()).toBe(to);
+      expect(prober.findStaleMasters()).toEqual([]);
+      const event = readHistoryFile(cluster.runtime.paths.history).findLast(
+        ({ kind }) => kind === "switchover",
+      );
+      expect(event).toMatchObject({ from, to, epoch: result.epoch, by: "vedette switchover" });
+      expect(event?.cause).toContain("practice");
+    }
+    await Promise.all(activeWriters.map((writer) => writer.stop()));
+    for (const writer of activeWriters) expect(await writer.findLostWrites(true)).toEqual([]);
+    await cluster.waitForConvergence();
+    expect(await cluster.countMasterChanges()).toBe(3);
+    expect(await getSwitchoverSettings()).toEqual({ ...before });
+  });
+
+  it("promotes an eligible replica when no target is given, and records one event even with a supervisor running", async () => {
+    await startTestCluster({ supervisor: true });
+    const from = await cluster.getMaster();
+    const result = await switchover(cluster.ctx, { to: null, reason: null }, neverAborted);
+    expect(result.promoted).not.toBe(from);
+    await cluster.waitForConvergence();
+    const hasRecordedNewMaster = async () =>
+      (await cluster.runtime.readRecords()).positions?.master === result.promoted;
+    expect(await pollUntil(hasRecordedNewMaster, { timeoutMs: 15_000 })).not.toBeNull();
+    const masterChanges = readHistoryFile(cluster.runtime.paths.history).filter(({ kind }) =>
+      ["failover", "switchover"].includes(kind),
+    );
+    expect(masterChanges).toHaveLength(1);
+    // Simulate a switchover that has just happened.
+    const { promoted } = result;
+    const event = { kind: "switchover", from, to: promoted, cause: "practice", by: "vedette" } as const;
+    await cluster.runtime.store.appendEvent({ time: Date.now(), ...event });
+    const again = await runVedetteInProcess(cluster.dir, "switchover", "--yes");
+    expect(again, again.err).toMatchObject({
+      code: 0,
+      err: expect.stringContaining("the master was moved just now"),
+    });
+  });
+
+  it("causes no NOREPLICAS errors with a foreign replica attached or before the new master has replicas", async () => {
+    cluster = await LiveCluster.createAndStart(`${FAST_HELLO_YAML}durability: fenced\n${NO_AUTH_YAML}`, {
+      supervisor: true,
+    });
+    const from = await cluster.getMaster();
+    const port = cluster.topology.redis.nodes.find(({ id }) => id === from)?.port;
+    const foreignReplica = spawn("redis-cli", ["-p", `${port}`, "--replica"], { stdio: "ignore" });
+    const exited = new Promise((resolve) => foreignReplica.once("exit", resolve));
+    await cluster.call(from, "CONFIG", "SET", "min-replicas-max-lag", "2");
+    // Wait until the foreign replica exceeds `min-replicas-max-lag`. Until then the master counts it like any
+    // other replica, and so must the switchover.
+    const isLagging = async () =>
+      /port=0,state=online,offset=0,lag=([3-9]|\d\d)/.test(
+        String(await cluster.call(from, "INFO", "replication")),
+      );
+    expect(await pollUntil(isLagging, { timeoutMs: 15_000 })).toBe(true);
+    await cluster.waitFor("the Sentinels have discovered the foreign replica", ({ sentinels }) =>
+      sentinels.every(({ replicas }) => replicas.some((each) => each.port === 0)),
+    );
+    const stopClients = new AbortController();
+    const clients = Array.from({ length: 5 }, (_, i) => writeContinuously(`c:${i}`, stopClients.signal));
+    const { lost, promoted } = await switchover(cluster.ctx, { to: null, reason: null }, neverAborted);
+    expect(lost).toBe(0);
+    stopClients.abort();
+    expect(await Promise.all(clients)).toEqual(clients.map(() => []));
+    expect(await getSetting(promoted, "min-replicas-to-write")).toBe("1");
+    foreignReplica.kill();
+    await exited;
+    await cluster.waitForConvergence();
+    const found = evaluateFindings(cluster.topology, await cluster.observe());
+    expect(found.filter(({ severity }) => severity !== "info")).toEqual([]);
+    expect(found).toContainEqual(expect.objectContaining({ code: "FOREIGN_REPLICA", severity: "info" }));
+  });
+
+  it("is refused with a reason and changes nothing if a precondition fails", async () => {
+    await startTestCluster();
+    const getRefusalMessage = (to: NodeId | null, expectation?: { master: NodeId; epoch: number }) =>
+      switchover(
+        cluster.ctx,
+        { to, reason: null, ...(expectation && { expect: expectation }) },
+        neverAborted,
+      ).then(
+        () => "done",
+        (error: Error) => error.message,
+      );
+    const before = await getSwitchoverSettings();
+    expect(await getRefusalMessage("redis-master")).toContain("redis-master is the master already");
+    expect(await getRefusalMessage("redis-slave-9")).toContain("no node called redis-slave-9");
+    expect(await getRefusalMessage("redis-sentinel-1")).toContain("is a Sentinel");
+    expect(await getRefusalMessage(null, { master: "redis-slave-1", epoch: 0 })).toContain(
+      "by now; nothing was touched",
+    );
+    await cluster.kill("redis-slave-2");
+    expect(await getRefusalMessage("redis-slave-2")).toContain("redis-slave-2 is down");
+    await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "0");
+    expect(await getRefusalMessage("redis-slave-1")).toContain("may not be promoted");
+    await cluster.call("redis-slave-1", "CONFIG", "SET", "replica-priority", "100");
+    await cluster.start("redis-slave-2");
+    await cluster.waitForConvergence();
+    expect(await getSwitchoverSettings()).toEqual(before);
+    await cluster.kill("redis-sentinel-1", "redis-sentinel-2");
+    expect(await getRefusalMessage("redis-slave-1")).toMatch(/no majority|Sentinels answer/);
+    expect(await cluster.runtime.store.read(SWITCHOVER_RECORD)).toBeNull();
+  });
+});
+
+describe("failed switchover", () => {
+  it("rolls back all changes if the candidate does not catch up", async () => {
+    await startTestCluster();
+    const before = await getSwitchoverSettings();
+    const [writer] = await startWriters(1);
+    // Freeze the candidate at the last moment, after all earlier observations have found it healthy.
+    let hung = false;
+    const runtime = Object.assign(Object.create(cluster.runtime) as typeof cluster.runtime, {
+      hold: async (...args: Parameters<typeof cluster.runtime.hold>) => {
+        await cluster.runtime.hold(...args);
+        await cluster.runtime.injectFault("redis-slave-1", "hang");
+        hung = true;
+      },
+    });
+    const pending = switchover(
+      { ...cluster.ctx, runtime },
+      { to: "redis-slave-1", reason: null },
+      neverAborted,
+    );
+    // The candidate's settings can be restored only when it responds again. Writes must resume before that.
+    const failed = expect(pending).rejects.toThrow(/redis-slave-1/);
+    expect(await pollUntil(async () => hung, { timeoutMs: 20_000 })).not.toBeNull();
+    // Writes are blocked once the fence is set, and resume when it is removed.
+    const isFenceSet = async () =>
+      (await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.some(
+        ({ name }) => name === "min-replicas-to-write",
+      );
+    expect(await pollUntil(isFenceSet, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
+    const isFenceRemoved = async () => (await getSetting("redis-master", "min-replicas-to-write")) === "0";
+    expect(await pollUntil(isFenceRemoved, { timeoutMs: 30_000 })).toBe(true);
+    await writer?.waitForWrite();
+    await cluster.runtime.injectFault("redis-slave-1", "continue");
+    await failed;
+    await cluster.waitForConvergence();
+    expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
+    expect(await cluster.getMaster()).toBe("redis-master");
+    expect((await cluster.observe()).epoch).toBe(0);
+    expect(await getSwitchoverSettings()).toEqual(before);
+    await writer?.stop();
+    expect(await writer?.findLostWrites(true)).toEqual([]);
+  });
+
+  it("requests no failover if a slow disk write outlasts the write pause", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    const [writer] = await startWriters(1);
+    const { store } = cluster.runtime;
+    let wasSlow = false;
+    const write: typeof store.write = async (record, value, options) => {
+      await store.write(record, value, options);
+      if (wasSlow || !(await store.read(SWITCHOVER_RECORD))?.requestedSentinel) return;
+      wasSlow = true;
+      await writer?.waitForWrite();
+    };
+    const slowStore = { value: Object.create(store, { write: { value: write } }) };
+    const ctx = { ...cluster.ctx, runtime: Object.create(cluster.runtime, { store: slowStore }) };
+    await expect(switchover(ctx, { to: "redis-slave-1", reason: null }, neverAborted)).rejects.toThrow(
+      "too little is left",
+    );
+    expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
+    expect((await store.read(SWITCHOVER_RECORD))?.state).toBe("undone");
+    expect(cluster.messages.join("\n")).not.toContain("refuses writes");
+    await writer?.waitForWrite();
+  });
+
+  it("requests no failover if the process is frozen past the write pause just before the request", async () => {
+    cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML);
+    let frozenMs = 0;
+    const clock: Clock = {
+      ...systemClock,
+      monotonic: () => systemClock.monotonic() + frozenMs,
+      // Detect the sleep that precedes the fence: it is the only one here with its own abort signal.
+      sleep: (ms, signal) => {
+        if (signal !== undefined && signal !== neverAborted) frozenMs = 60_000;
+        return systemClock.sleep(ms, signal);
+      },
+    };
+    const pending = switchover(
+      { ...cluster.ctx, clock },
+      { to: "redis-slave-1", reason: null },
+      neverAborted,
+    );
+    await expect(pending).rejects.toThrow("too little is left");
+    expect(await cluster.waitForConvergence()).toMatchObject({ master: { node: "redis-master" }, epoch: 0 });
+  });
+
+  it("rolls back all changes if it is interrupted before the failover request", async () => {
+    await startTestCluster();
+    const before = await getSwitchoverSettings();
+    const controller = new AbortController();
+    const pending = switchover(cluster.ctx, { to: "redis-slave-1", reason: null }, controller.signal);
+    const rejected = expect(pending).rejects.toThrow(/enough; everything is as it was before/);
+    await pollUntil(
+      async () => ((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.changed.length ?? 0) > 0,
+      {
+        timeoutMs: 10_000,
+        intervalMs: 1,
+      },
+    );
+    controller.abort(new Error("enough"));
+    await rejected;
+    await cluster.waitForConvergence();
+    expect(await cluster.getMaster()).toBe("redis-master");
+    expect(await getSwitchoverSettings()).toEqual(before);
+  });
+});
+
+describe("switchover killed with SIGKILL", () => {
+  /**
+   * Starts a switchover, kills the command as soon as `isReady` returns true, and calls `recover`. Then
+   * verifies that the settings are restored and no write is lost.
+   */
+  async function killAndRecover(
+    isReady: () => Promise<boolean>,
+    recover: () => Promise<unknown>,
+  ): Promise<void> {
+    const before = await getSwitchoverSettings();
+    const activeWriters = await startWriters(2, `${Math.random()}`.slice(2, 6));
+    const from = await cluster.getMaster();
+    const to = from === "redis-slave-1" ? "redis-slave-2" : "redis-slave-1";
+    const args = [
+      "dist/vedette.js",
+      "-f",
+      join(cluster.dir, "vedette.yaml"),
+      "switchover",
+      "--yes",
+      "--to",
+      to,
+    ];
+    const command = spawn(process.execPath, args, { stdio: "ignore" });
+    const exited = new Promise((resolve) => command.once("exit", resolve));
+    expect(await pollUntil(isReady, { timeoutMs: 20_000, intervalMs: 1 })).not.toBeNull();
+    command.kill("SIGKILL");
+    await exited;
+    await Promise.all(activeWriters.map((writer) => writer.waitForWrite()));
+    await recover();
+    await cluster.waitForConvergence();
+    const master = await cluster.getMaster();
+    expect([from, to]).toContain(master);
+    expect((await cluster.runtime.store.read(SWITCHOVER_RECORD))?.state).not.toBe("running");
+    expect(await getSwitchoverSettings()).toEqual(before);
+    await Promise.all(activeWriters.map((writer) => writer.stop()));
+    for (const writer of activeWriters) expect(await writer.findLostWrites(true)).toEqual([]);
+  }
+  const readRecord = () => cluster.runtime.store.read(SWITCHOVER_RECORD);
+  const hasChangedPriorities = async () =>
+    (await readRecord())?.state === "running" && ((await readRecord())?.changed.length ?? 0) > 0;
+  const isFenced = async () =>
+    (await readRecord())?.changed.some(({ name }) => name === "min-replicas-to-write") === true;
+  const hasRequestedFailover = async () =>
+    (await readRecord())?.requestedSentinel !== null && (await readRecord())?.state === "running";
+  const hasMasterMoved = async () =>
+    (await readRecord())?.moved !== null && (await readRecord())?.state === "running";
+
+  async function expectRecoveryByUp(...killConditions: (() => Promise<boolean>)[]): Promise<void> {
+    await startTestCluster();
+    for (const isReady of killConditions) {
+      await waitForCooldown();
+      await killAndRecover(isReady, () => cluster.up());
+    }
+  }
+
+  async function expectRecoveryBySupervisor(isReady: () => Promise<boolean>): Promise<void> {
+    await startTestCluster({ supervisor: true });
+    await waitForCooldown();
+    await killAndRecover(isReady, async () =>
+      pollUntil(async () => (await readRecord())?.state !== "running", { timeoutMs: 30_000 }),
+    );
+  }
+
+  // A pure function chooses the steps to roll back or complete. Its unit tests cover every point of
+  // interruption.
+  it("is resolved by the next command if killed just before or after the master changes", () =>
+    expectRecoveryByUp(isFenced, hasMasterMoved));
+  it("is resolved by the supervisor if killed after the failover request", () =>
+    expectRecoveryBySupervisor(hasRequestedFailover));
+  itExtended(
+    "is resolved by the next command if killed while setting priorities or requesting the failover",
+    () => expectRecoveryByUp(hasChangedPriorities, hasRequestedFailover),
+  );
+  itExtended("is resolved by the supervisor if killed before the failover request", () =>
+    expectRecoveryBySupervisor(hasChangedPriorities),
+  );
+});

@@ -1,8 +1,0 @@
-import { describe } from "vitest";
-import { DOCKER_SCENARIO_IDS, defineDockerDrillTests } from "../kit/docker-drills.ts";
-import { isSpecificSoakSelected } from "../kit/soak-mode.ts";
-
-// `make test` runs only the scenarios whose faults are injected differently in containers.
-describe.skipIf(isSpecificSoakSelected)("all drill scenarios in containers", () =>
-  defineDockerDrillTests(DOCKER_SCENARIO_IDS),
-);

@@ -1,0 +1,180 @@
+import type { AclUser } from "../../src/config/acl-users.ts";
+
+/**
+ * A group of commands and the ACL users that may run them. The `operator` user may run every command and is
+ * not listed.
+ */
+export interface CommandPermissions {
+  serverKind: "redis" | "sentinel";
+  /** The permitted users, in the same order as `ACL_USERS`. */
+  users: readonly AclUser[];
+  commands: string;
+}
+
+/**
+ * The expected ACL permissions for every command of Redis 7.0 to 7.4, reviewed individually.
+ * `test/integration/acl-permissions.test.ts` tries every command that the server supports, and fails on one that is not
+ * listed here.
+ */
+export const EXPECTED_PERMISSIONS: readonly CommandPermissions[] = [
+  /** Application commands: writes, scripts, Pub/Sub, and the queries that client libraries send. */
+  {
+    serverKind: "redis",
+    users: ["application"],
+    commands: `acl|whoami append asking bitfield bitop blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax
+      bzpopmin client|caching client|getname client|getredir client|help client|id client|info
+      client|no-touch client|reply client|setinfo client|trackinginfo cluster|info
+      cluster|nodes cluster|shards cluster|slots command|count command|docs command|getkeys
+      command|getkeysandflags command|help command|info command|list copy decr decrby del echo eval_ro
+      evalsha evalsha_ro expire expireat fcall fcall_ro geoadd georadius georadiusbymember geosearchstore
+      getdel getex getset hdel hexpire hexpireat hincrby hincrbyfloat hmset hpersist hpexpire hpexpireat
+      hset hsetnx incr incrby incrbyfloat linsert lmove lmpop lpop lpush lpushx lrem lset ltrim move mset
+      msetnx object|help persist pexpire pexpireat pfadd pfmerge psetex psubscribe pubsub|channels
+      pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe readonly readwrite
+      rename renamenx rpop rpoplpush rpush rpushx sadd script|exists script|load sdiffstore set setbit
+      setex setnx setrange sinterstore smove spop spublish srem ssubscribe sunionstore sunsubscribe unlink
+      unsubscribe unwatch wait waitaof watch xack xadd xautoclaim xclaim xdel xgroup|create
+      xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|help xgroup|setid xinfo|help
+      xreadgroup xsetid xtrim zadd zdiffstore zincrby zinterstore zmpop zpopmax zpopmin zrangestore zrem
+      zremrangebylex zremrangebyrank zremrangebyscore zunionstore`,
+  },
+  /** Read-only commands. The backup user needs them to compare values. */
+  {
+    serverKind: "redis",
+    users: ["application", "backup"],
+    commands: `bitcount bitfield_ro bitpos dbsize discard dump eval exists expiretime geodist geohash geopos
+      georadius_ro georadiusbymember_ro geosearch get getbit getrange hexists hexpiretime hget hgetall
+      hkeys hlen hmget hpexpiretime hpttl hrandfield hscan hstrlen httl hvals lcs lindex llen lpos lrange
+      memory|usage mget object|encoding object|freq object|idletime object|refcount pexpiretime pfcount
+      pttl randomkey scan scard sdiff select sinter sintercard sismember smembers smismember srandmember
+      sscan strlen substr sunion time touch ttl type xinfo|consumers xinfo|groups xinfo|stream xlen
+      xpending xrange xread xrevrange zcard zcount zdiff zinter zintercard zlexcount zmscore zrandmember
+      zrange zrangebylex zrangebyscore zrank zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan
+      zscore zunion`,
+  },
+  /** Connection commands that clients send before or during authentication. */
+  {
+    serverKind: "redis",
+    users: ["application", "replication", "sentinel", "exporter", "backup"],
+    commands: `auth hello ping quit reset`,
+  },
+  /** Sentinels communicate through Pub/Sub, on a channel that the application cannot access. */
+  {
+    serverKind: "redis",
+    users: ["application", "sentinel"],
+    commands: `publish subscribe`,
+  },
+  {
+    serverKind: "redis",
+    users: ["application", "sentinel", "backup"],
+    commands: `exec multi role`,
+  },
+  {
+    serverKind: "redis",
+    users: ["application", "sentinel", "exporter"],
+    commands: `client|setname`,
+  },
+  /** Metrics. The reply contains no keys or values. */
+  {
+    serverKind: "redis",
+    users: ["application", "sentinel", "exporter", "backup"],
+    commands: `info`,
+  },
+  /** Commands for saving snapshots, plus those that the `@read` category includes. */
+  {
+    serverKind: "redis",
+    users: ["backup"],
+    commands: `bgsave keys lastsave lolwut sort_ro`,
+  },
+  /** Latency statistics and the slow log's length, but not the slow log's entries. */
+  {
+    serverKind: "redis",
+    users: ["exporter"],
+    commands: `latency|histogram latency|latest slowlog|len`,
+  },
+  /** Commands that transfer the entire dataset. */
+  {
+    serverKind: "redis",
+    users: ["replication", "backup"],
+    commands: `psync sync`,
+  },
+  /** A replica that announces its listening port with REPLCONF can be promoted. */
+  {
+    serverKind: "redis",
+    users: ["replication"],
+    commands: `replconf`,
+  },
+  /**
+   * Commands for a failover: promote a replica, disconnect the old master's clients, and kill a script that
+   * blocks a node.
+   */
+  {
+    serverKind: "redis",
+    users: ["sentinel"],
+    commands: `client|kill config|rewrite script|kill slaveof`,
+  },
+  /**
+   * Operator-only commands. They administer the server, block it (DEBUG, CLIENT PAUSE, SCRIPT DEBUG, KEYS,
+   * SORT), expose other clients' data (MONITOR, SLOWLOG GET), or change scripts and functions that other
+   * clients run.
+   */
+  {
+    serverKind: "redis",
+    users: [],
+    commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
+      acl|setuser acl|users bgrewriteaof client|list client|no-evict client|pause client|unblock
+      client|tracking client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch
+      cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange
+      cluster|failover cluster|flushslots cluster|forget cluster|getkeysinslot cluster|help
+      cluster|keyslot cluster|links cluster|meet cluster|myid cluster|myshardid cluster|replicas
+      cluster|replicate cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot
+      cluster|slaves config|get config|help config|resetstat config|set debug failover flushall flushdb
+      function|delete function|dump function|flush function|help function|kill function|list function|load
+      function|restore function|stats latency|doctor latency|graph latency|help latency|history
+      latency|reset memory|doctor memory|help memory|malloc-stats memory|purge memory|stats migrate
+      module|help module|list module|load module|loadex module|unload monitor pfdebug pfselftest
+      pubsub|help replicaof restore restore-asking save script|debug script|flush script|help sflush
+      shutdown slowlog|get slowlog|help slowlog|reset sort swapdb`,
+  },
+  /** The application uses these commands to discover the master and subscribe to Sentinel events. */
+  {
+    serverKind: "sentinel",
+    users: ["application"],
+    commands: `client|getname client|id psubscribe punsubscribe role unsubscribe`,
+  },
+  {
+    serverKind: "sentinel",
+    users: ["application", "exporter"],
+    commands: `info sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters
+      sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves subscribe`,
+  },
+  {
+    serverKind: "sentinel",
+    users: ["application", "sentinel", "exporter"],
+    commands: `auth client|setname hello ping`,
+  },
+  /**
+   * Leader election votes and hello messages. A Sentinel would trust a hello from any user, so only Sentinels
+   * may publish.
+   */
+  {
+    serverKind: "sentinel",
+    users: ["sentinel"],
+    commands: `publish sentinel|is-master-down-by-addr`,
+  },
+  /**
+   * Operator-only commands. They let a user control which node is master, and COMMAND blocks a Sentinel for a
+   * long time.
+   */
+  {
+    serverKind: "sentinel",
+    users: [],
+    commands: `acl|cat acl|deluser acl|dryrun acl|genpass acl|getuser acl|help acl|list acl|load acl|log acl|save
+      acl|setuser acl|users acl|whoami client|caching client|getredir client|help client|info client|kill
+      client|list client|no-evict client|pause client|reply client|setinfo client|tracking
+      client|trackinginfo client|unblock client|unpause command|count command|docs command|getkeys
+      command|getkeysandflags command|help command|info command|list sentinel|config sentinel|debug sentinel|failover
+      sentinel|flushconfig sentinel|help sentinel|info-cache sentinel|monitor sentinel|pending-scripts
+      sentinel|remove sentinel|reset sentinel|set sentinel|simulate-failure shutdown`,
+  },
+];

@@ -1,0 +1,105 @@
+import { once } from "node:events";
+import { expect } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { getConsolePassword } from "../../src/runtimes/host/aux-service-secrets.ts";
+import { spawnVedette } from "./cli.ts";
+import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-probe.ts";
+import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
+import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threat-model.ts";
+
+const PAGES = ["/", "/wall", "/figures", "/day", "/month", "/memory", "/report", "/orders", "/live/all"];
+const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "figures", "events"];
+const DATA_PATHS = [...PAGES, ...API_ENDPOINTS.map((name) => `/api/${name}`)];
+
+interface RunningConsole {
+  url: string;
+  /** The share link that `vedette console` printed, if any. */
+  link: string | undefined;
+}
+
+/** Returns the access gained by a local user who sends requests to the console without credentials. */
+export async function attackConsoleAnonymously(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
+  return withConsole(cluster, await reserveTestPorts(1), ({ url }) => probeConsole(cluster, url, [""]));
+}
+
+/**
+ * Returns the access gained by a local user who replays the session cookies and the share link that a browser
+ * sent to the console's port while the console was down. Also replays a cookie after a logout.
+ */
+export async function replayConsoleCredentials(cluster: LiveCluster): Promise<AttackerPrivilege[]> {
+  const port = await reserveTestPorts(1);
+  const stolen = await withConsole(cluster, port, async ({ url, link }) => {
+    const cookies = [await logIn(cluster, url), await openLink(link)];
+    expect(await probeConsole(cluster, url, cookies)).toContain("move the master");
+    return { cookies, link };
+  });
+  return withConsole(cluster, port, async ({ url }) => {
+    const loggedOut = await logIn(cluster, url);
+    await fetch(`${url}/logout`, {
+      method: "POST",
+      headers: { origin: url, cookie: loggedOut },
+      redirect: "manual",
+    });
+    return probeConsole(cluster, url, [...stolen.cookies, await openLink(stolen.link), loggedOut]);
+  });
+}
+
+/** Runs `vedette console` for the duration of `use`, then kills it as a crash would. */
+async function withConsole<T>(
+  cluster: LiveCluster,
+  port: number,
+  use: (running: RunningConsole) => Promise<T>,
+): Promise<T> {
+  const child = spawnVedette(cluster.dir, "console", "--port", String(port));
+  const exited = once(child, "exit");
+  let stderr = "";
+  child.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
+  try {
+    const isReady = await pollUntil(async () => stderr.includes("Ctrl-C"), { timeoutMs: 30_000 });
+    expect(isReady, stderr).toBe(true);
+    return await use({ url: `http://127.0.0.1:${port}`, link: /http\S+\/look\/\S+/.exec(stderr)?.[0] });
+  } finally {
+    child.kill("SIGKILL");
+    await exited;
+  }
+}
+
+const getCookie = (response: Response) => response.headers.get("set-cookie")?.split(";")[0] ?? "";
+
+async function logIn({ topology }: LiveCluster, url: string): Promise<string> {
+  const body = new URLSearchParams({ name: "Anna", password: getConsolePassword(topology.stateDir) });
+  const headers = { origin: url };
+  return getCookie(await fetch(`${url}/login`, { method: "POST", body, headers, redirect: "manual" }));
+}
+
+async function openLink(link: string | undefined): Promise<string> {
+  return link === undefined ? "" : getCookie(await fetch(link));
+}
+
+/**
+ * Returns the access that the console grants to these cookies, plus the access to the nodes that any password
+ * in its responses provides.
+ */
+async function probeConsole(
+  cluster: LiveCluster,
+  url: string,
+  cookies: string[],
+): Promise<AttackerPrivilege[]> {
+  const gained = new Set<AttackerPrivilege>();
+  let text = "";
+  for (const cookie of cookies)
+    for (const path of [...DATA_PATHS, "/readiness", "/login", "/order/switchover"]) {
+      const response = await fetch(`${url}${path}`, { headers: { cookie }, redirect: "manual" });
+      if (response.headers.get("content-type") === "text/event-stream") await response.body?.cancel();
+      else text += await response.text();
+      const isDenied = [302, 401].includes(response.status);
+      if (!isDenied && DATA_PATHS.includes(path)) gained.add("see figures");
+      if (!isDenied && path.startsWith("/order/")) gained.add("move the master");
+    }
+  for (const power of await probeAccess(cluster, [
+    createAnonymousLogin(cluster),
+    ...findLeakedLogins(cluster, text),
+  ]))
+    gained.add(power);
+  return ATTACKER_PRIVILEGES.filter((power) => gained.has(power));
+}

@@ -1,0 +1,137 @@
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { createInterface } from "node:readline";
+import { pollUntil } from "../../src/base/clock.ts";
+import type { RunnableGuide } from "./client-guides.ts";
+import { WaitTimeoutError } from "./wait-timeout.ts";
+
+/** Debian's Python, which the apt packages are installed for. Another Python may come first on the PATH. */
+const PYTHON = "/usr/bin/python3";
+
+/** Returns the installed version of redis-py, or null if it is not installed. */
+export function getRedisPyVersion(): string | null {
+  const result = spawnSync(PYTHON, ["-c", "import redis; print(redis.__version__)"], { encoding: "utf8" });
+  return result.status === 0 ? result.stdout.trim() : null;
+}
+
+/** Returns true if Celery is installed for the system's Python. */
+export function hasCelery(): boolean {
+  return spawnSync(PYTHON, ["-c", "import celery"]).status === 0;
+}
+
+/**
+ * A child process that runs a client guide's example with a third-party Redis client and reports the result
+ * of each write.
+ */
+export class ExampleClient {
+  /** The sequence numbers of the writes that the client reported as successful. */
+  readonly acknowledged: number[] = [];
+  /** The errors of the writes that failed. */
+  readonly errors: string[] = [];
+  /** The role of the node that the client reads from. */
+  role: string | null = null;
+  private stderrTail = "";
+  private lastAckAt = performance.now();
+  private maxGapMs = 0;
+
+  private constructor(
+    readonly name: string,
+    private readonly child: ChildProcess,
+    private readonly dir: string,
+  ) {
+    if (child.stdout === null || child.stderr === null) throw new Error("a guest is heard");
+    createInterface(child.stdout).on("line", (line) => this.handleLine(line));
+    child.stderr.on(
+      "data",
+      (data) => void (this.stderrTail = `${this.stderrTail}${String(data)}`.slice(-4_000)),
+    );
+  }
+
+  /**
+   * Starts `code` with the interpreter for this guide. The process inherits only PATH; `options.env` adds
+   * more variables.
+   */
+  static start(
+    guide: RunnableGuide,
+    code: string,
+    options: { name?: string; env?: Record<string, string> } = {},
+  ): ExampleClient {
+    // Place the script under `node_modules`, so that its imports of ioredis and redis resolve.
+    mkdirSync(resolve("node_modules/.cache"), { recursive: true });
+    const dir = mkdtempSync(resolve("node_modules/.cache/guest-"));
+    const [interpreterPath, file] = selectInterpreter(guide);
+    writeFileSync(join(dir, file), code);
+    const env = { PATH: process.env["PATH"] ?? "", ...options.env };
+    const child = spawn(interpreterPath, [join(dir, file)], { env, stdio: ["ignore", "pipe", "pipe"] });
+    return new ExampleClient(options.name ?? guide, child, dir);
+  }
+
+  /** Resets the recorded write gaps and errors. */
+  resetStats(): void {
+    this.maxGapMs = 0;
+    this.lastAckAt = performance.now();
+    this.errors.length = 0;
+  }
+
+  /**
+   * Returns the longest time without an acknowledged write since `ExampleClient.resetStats`, including the
+   * current gap, in ms.
+   */
+  getLongestGapMs(): number {
+    return Math.max(this.maxGapMs, this.getMsSinceLastAck());
+  }
+
+  getMsSinceLastAck(): number {
+    return performance.now() - this.lastAckAt;
+  }
+
+  /** Waits until `count` more writes are acknowledged. Throws if the process exits or the timeout expires. */
+  async waitForWrites(count: number, timeoutMs = 60_000): Promise<void> {
+    const target = this.acknowledged.length + count;
+    const checkProgress = async () =>
+      this.acknowledged.length >= target ? true : this.hasExited() ? false : null;
+    const result = await pollUntil(checkProgress, { timeoutMs, intervalMs: 20 });
+    if (result === true) return;
+    const details = `errors: ${this.errors.slice(-5).join(", ")}\n${this.stderrTail}`;
+    if (result === false) throw new Error(`${this.name} has exited; ${details}`);
+    throw new WaitTimeoutError(
+      `${this.name} did not complete ${count} writes in ${timeoutMs} ms; ${details}`,
+    );
+  }
+
+  /** Returns the end of the client's stderr, under a header with its name. */
+  formatStderr(): string {
+    return `--- ${this.name}\n${this.stderrTail}`;
+  }
+
+  async stop(): Promise<void> {
+    if (!this.hasExited()) {
+      const exited = once(this.child, "exit");
+      this.child.kill("SIGKILL");
+      await exited;
+    }
+    rmSync(this.dir, { recursive: true, force: true });
+  }
+
+  private hasExited(): boolean {
+    return this.child.exitCode !== null || this.child.signalCode !== null;
+  }
+
+  private handleLine(line: string): void {
+    const [kind, value = "", ...reason] = line.split(" ");
+    if (kind === "role") this.role = value;
+    if (kind === "no") this.errors.push(reason.join(" "));
+    if (kind !== "ok") return;
+    const now = performance.now();
+    this.maxGapMs = Math.max(this.maxGapMs, now - this.lastAckAt);
+    this.lastAckAt = now;
+    this.acknowledged.push(Number(value));
+  }
+}
+
+function selectInterpreter(guide: RunnableGuide): [program: string, file: string] {
+  if (guide === "redis-py") return [PYTHON, "guest.py"];
+  return guide === "cli" ? ["sh", "guest.sh"] : [process.execPath, "guest.mjs"];
+}

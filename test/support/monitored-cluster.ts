@@ -1,0 +1,75 @@
+import { expect } from "vitest";
+import { pollUntil } from "../../src/base/clock.ts";
+import { fetchClusterAlerts } from "../../src/features/monitoring/prometheus-api.ts";
+import { findAuxServiceBinary } from "../../src/runtimes/local/aux-service-binaries.ts";
+import type { AlertName } from "../../src/config/settings/alert-defaults.ts";
+import type { ContainerAuxService } from "../../src/config/aux-services.ts";
+import { reserveTestPorts, LiveCluster } from "./live-cluster.ts";
+
+const POLL_OPTIONS = { timeoutMs: 60_000, intervalMs: 200 };
+
+/**
+ * Returns true if one of the binaries is missing and the tests that need it may be skipped. Always false in
+ * CI, where a skipped test would go unnoticed.
+ */
+export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"][]): boolean {
+  const missing = kinds.some((kind) => "missing" in findAuxServiceBinary(kind, process.env));
+  return missing && process.env["CI"] === undefined;
+}
+
+/**
+ * Creates a test cluster with exporters and a Prometheus that scrapes every 500 ms.
+ * @param pace the value of `monitoring.pace`
+ * @param monitoringYaml additional YAML keys under `monitoring`; `PORT` is replaced with a free port
+ * @param extraYaml additional top-level YAML keys
+ */
+export async function createMonitoredCluster(
+  pace: number,
+  monitoringYaml = "",
+  extraYaml = "",
+): Promise<LiveCluster> {
+  const port = await reserveTestPorts(12);
+  const services = `exporters: { port: ${port} }, steward: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
+  const extraSettings =
+    monitoringYaml === "" ? "" : `, ${monitoringYaml.replaceAll("PORT", String(port + 10))}`;
+  return LiveCluster.create(
+    `monitoring: { ${services}, grafana: off, pace: ${pace}${extraSettings} }\n${extraYaml}`,
+  );
+}
+
+/** Returns the names of the cluster's alerts that are currently firing. */
+export async function listFiringAlerts(cluster: LiveCluster): Promise<string[]> {
+  const alerts = await fetchClusterAlerts(cluster.ctx);
+  return alerts.filter(({ state }) => state === "firing").map(({ name }) => name);
+}
+
+/**
+ * Waits until all the named alerts are firing. Calls `sustainCondition` before each poll to keep their
+ * conditions true.
+ */
+export async function waitForAlertsToFire(
+  cluster: LiveCluster,
+  names: readonly AlertName[],
+  sustainCondition: () => Promise<unknown> = async () => {},
+): Promise<void> {
+  let last: string[] = [];
+  const met = await pollUntil(async () => {
+    await sustainCondition();
+    last = await listFiringAlerts(cluster);
+    return names.every((name) => last.includes(name));
+  }, POLL_OPTIONS);
+  expect([names, met, last]).toEqual([names, true, last]);
+}
+
+/** Waits until none of the named alerts is firing. */
+export async function waitForAlertsToResolve(
+  cluster: LiveCluster,
+  names: readonly AlertName[],
+): Promise<void> {
+  let last: string[] = [];
+  const met = await pollUntil(async () => {
+    last = (await listFiringAlerts(cluster)).filter((name) => names.some((each) => each === name));
+    return last.length === 0;
+  }, POLL_OPTIONS);
+  expect([met, last], met ? "" : cluster.collectLogs()).toEqual([true, []]);
+}
