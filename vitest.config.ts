@@ -72,7 +72,13 @@ export default defineConfig({
     projects: [
       // `make test` runs the next three projects as one, because each project starts its own workers and
       // transpiles and loads the sources again.
-      { test: { ...processTestOptions, name: "all", include: [...UNIT_TESTS, INTEGRATION_TESTS, DOCKER_TESTS] } },
+      {
+        test: {
+          ...processTestOptions,
+          name: "all",
+          include: [...UNIT_TESTS, INTEGRATION_TESTS, DOCKER_TESTS],
+        },
+      },
       {
         test: {
           name: "unit",

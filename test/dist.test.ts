@@ -25,7 +25,7 @@ it("loads every module of the built bundles, which most other tests do not use",
   const text = readFileSync(script, "latin1");
   // Match esbuild's lazy module initializers. Skip the entry points, because initializing them would run
   // them.
-  const modules = [...text.matchAll(/(init_\w+)=\s*__esm\(\s*\{\s*"src\/(?!cli\/(?:bin|\w+-main)\.ts)/g)];
+  const modules = [...text.matchAll(/(init_\w+)=\s*__esm\(\s*\{\s*"src\/(?!bin\/)/g)];
   expect(modules.length).toBeGreaterThan(500);
   const initCalls = modules.map(([, initializer]) => `${initializer}();`).join("");
   writeFileSync(script, `${text}\n${initCalls}console.log("all");`);

@@ -4,8 +4,9 @@ import { OwnerSwitchRequiredError } from "../config/file-ownership.ts";
 import { RemoteExecutionRequired, type Invocation, type CommandHandler } from "../terminal/command.ts";
 import type { Io } from "../terminal/io.ts";
 import { sanitizeOutput } from "../terminal/colors.ts";
-import { isStartedByMake, prefixCommandsWithNpx } from "./npx-hints.ts";
+import { prefixCommandsWithNpx } from "./npx-hints.ts";
 import { buildArgumentParser, splitArguments, toUsageError } from "./argument-parser.ts";
+import { isStartedByMake } from "../terminal/io.ts";
 
 /**
  * Runs one command line and returns its exit code: 0 for success, 1 for an unhealthy cluster or a failure, 2

@@ -7,11 +7,6 @@ const SUGGESTED_COMMAND = new RegExp(
   "g",
 );
 
-/** Returns true if `make` started this command. */
-export function isStartedByMake(): boolean {
-  return process.env["VEDETTE_VIA"] === "make";
-}
-
 /**
  * Prefixes the suggested commands in a message with `npx`, because in a source checkout `vedette` is not on
  * PATH.

@@ -7,7 +7,7 @@ import type { ConsoleDependencies } from "./console-app.ts";
 import type { JobRunner, JobRequest, JobPreview } from "./jobs.ts";
 import { VedetteError } from "../base/errors.ts";
 import { getConsolePassword } from "../runtimes/host/aux-service-secrets.ts";
-import { JobFiles } from "./job-files.ts";
+import { JobFiles } from "../runtimes/host/job-files.ts";
 import { readText } from "../state/state-files.ts";
 import { getOwnProcessIdentity, type ProcessIdentity } from "../state/process-identity.ts";
 import { resolvePackageFile } from "../runtimes/host/package-files.ts";

@@ -1,4 +1,4 @@
-import type { JobStatus } from "./job-files.ts";
+import type { JobStatus } from "../runtimes/host/job-files.ts";
 import { html } from "hono/html";
 import { listAllNodes, type Topology } from "../config/topology.ts";
 import {

@@ -1,6 +1,6 @@
 import { findNode, type Topology } from "../config/topology.ts";
 import { parseDuration } from "../base/units.ts";
-import type { JobStatus } from "./job-files.ts";
+import type { JobStatus } from "../runtimes/host/job-files.ts";
 import type { ConfirmationPrompt } from "../engine/operation.ts";
 
 /** The names of the fields that a job form can contain. */

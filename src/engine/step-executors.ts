@@ -15,9 +15,6 @@ import {
   getPostPauseFailoverTimeoutMs,
 } from "./actions/pause-timing.ts";
 import { killBlockingScript, persistBeforeStop } from "./actions/persist-before-stop.ts";
-import { restoreSwitchoverSettings } from "../features/failover/switchover/conclude-switchover.ts";
-import { moveMaster } from "../features/failover/switchover/move-master.ts";
-import { preferReplica } from "../features/failover/switchover/switchover-settings.ts";
 import { setReplicationSource } from "./actions/promotion/pending-demotion.ts";
 import { forcePromotion } from "./actions/promotion/force-promotion.ts";
 import { reconfigureNodes } from "./actions/reconfigure.ts";
@@ -28,28 +25,33 @@ import {
   reloadNodeCertificate,
 } from "./actions/node-settings.ts";
 import { waitForReplicaSync, waitForNodeStart, waitForCondition } from "./wait-for.ts";
-import {
-  acceptBothPasswords,
-  retireOldPasswords,
-  applyOutgoingPasswords,
-} from "../features/security/password-steps.ts";
-import {
-  disableLegacyAccess,
-  markLegacyAccessClosing,
-} from "../features/security/access-migration/legacy-access-steps.ts";
-import {
-  beginAccessMigration,
-  finishAccessMigration,
-  migrateNodeAccess,
-  requireAccessMigrator,
-} from "../features/security/access-migration/access-migration-steps.ts";
 import { withProgressReports } from "./actions/wait-reporter.ts";
 import { resetSentinel } from "./actions/reset-sentinel-step.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "./actions/sentinel-periods.ts";
 import { formatResourceName, type StepKind, type StepOf } from "./steps.ts";
 import { PAUSE_RECORD } from "../state/state-records.ts";
 
-type StepExecutors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promise<unknown> };
+/** The function that executes each of the given kinds of step. */
+export type StepExecutors<Kinds extends StepKind = StepKind> = {
+  [K in Kinds]: (ctx: Context, step: StepOf<K>) => Promise<unknown>;
+};
+
+/** The steps that the switchover feature executes. */
+export type SwitchoverStepKind = "prefer" | "move-master" | "restore-settings";
+
+/** The steps that the security feature executes. */
+export type SecurityStepKind =
+  | "accept-passwords"
+  | "use-passwords"
+  | "retire-passwords"
+  | "begin-new-way"
+  | "go-over"
+  | "note-places"
+  | "end-new-way"
+  | "mark-legacy-access-closing"
+  | "end-old-way";
+
+type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | SecurityStepKind>;
 
 /**
  * Timeout for `FLUSHALL ASYNC`. Memory is freed in the background, but the command still scans the keyspace
@@ -57,8 +59,8 @@ type StepExecutors = { [K in StepKind]: (ctx: Context, step: StepOf<K>) => Promi
  */
 const FLUSH_TIMEOUT_MS = 60_000;
 
-/** The function that executes each kind of step. The type makes the compiler reject a missing one. */
-export const stepExecutors: StepExecutors = {
+/** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
+export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   "claim-state": async (ctx) => ctx.runtime.bindStateDir(),
   prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.initialMaster),
   want: async (ctx, step) =>
@@ -107,9 +109,6 @@ export const stepExecutors: StepExecutors = {
   "hurry-sentinels": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
   follow: async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
-  prefer: async (ctx, step) => preferReplica(ctx, step.node),
-  "move-master": moveMaster,
-  "restore-settings": restoreSwitchoverSettings,
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),
   "note-pause": async (ctx, step) => ctx.runtime.store.write(PAUSE_RECORD, step.record),
   "time-pause": startPauseTimer,
@@ -135,21 +134,12 @@ export const stepExecutors: StepExecutors = {
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
   "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
   "read-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
-  "accept-passwords": async (ctx, step) => acceptBothPasswords(ctx, step.node, step.users),
-  "use-passwords": async (ctx, step) => applyOutgoingPasswords(ctx, step.node),
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeUsers(ctx, node);
   },
-  "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
   "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
-  "begin-new-way": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
-  "go-over": migrateNodeAccess,
   "start-again": async (ctx, step) =>
-    Promise.all(step.nodes.map((node) => stepExecutors.start(ctx, { do: "start", node, force: false }))),
-  "note-places": async (ctx) => requireAccessMigrator(ctx).finish(),
-  "end-new-way": finishAccessMigration,
-  "mark-legacy-access-closing": markLegacyAccessClosing,
-  "end-old-way": async (ctx) => disableLegacyAccess(ctx),
+    Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),
   "promote-only": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {

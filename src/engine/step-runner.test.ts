@@ -44,6 +44,17 @@ function readJournal(): { state: string; error: string | null; steps: { done: bo
 }
 
 describe("step runner", () => {
+  it("runs a feature's step only with its executor, and otherwise fails before the first step", async () => {
+    const steps: Step[] = [createStartStep("a"), { do: "prefer", node: "b" }];
+    await expect(runSteps(ctx, "up", createFakeLease(1), steps)).rejects.toThrow(
+      "no executor for step prefer",
+    );
+    expect(started).toEqual([]);
+    const executors = { prefer: async () => started.push("preferred") };
+    await runSteps(ctx, "up", createFakeLease(2), steps, { executors });
+    expect(started).toEqual(["a", "preferred"]);
+  });
+
   it("runs the steps in order, journals the plan first, and marks each step when it is done", async () => {
     await runSteps(ctx, "up", createFakeLease(3), [createStartStep("a"), createStartStep("b")]);
     expect(started).toEqual(["a", "b"]);

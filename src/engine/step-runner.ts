@@ -3,8 +3,15 @@ import { describeError, VedetteError } from "../base/errors.ts";
 import type { Lease, ClusterStore, StateRecord } from "../state/cluster-store.ts";
 import type { Context } from "./context.ts";
 import { endExpiredPause } from "./actions/pause-timing.ts";
-import { stepExecutors } from "./step-executors.ts";
+import { coreStepExecutors, type StepExecutors } from "./step-executors.ts";
 import { isWaitOnlyStep, describeStep, type Step, type StepKind, type StepOf } from "./steps.ts";
+
+export interface RunStepsOptions {
+  /** Called before each step. Throws to stop the operation. */
+  beforeStep?: (step: Step) => void | Promise<void>;
+  /** Executors for the steps that belong to a feature and not to the engine. */
+  executors?: Partial<StepExecutors>;
+}
 
 /**
  * Runs the steps in order and records each completed step in the journal. Stops at the first step that fails
@@ -18,8 +25,11 @@ export async function runSteps(
   operation: string,
   lease: Lease,
   steps: Step[],
-  beforeStep: (step: Step) => void | Promise<void> = () => {},
+  { beforeStep, executors: featureExecutors }: RunStepsOptions = {},
 ): Promise<void> {
+  const executors: Partial<StepExecutors> = { ...coreStepExecutors, ...featureExecutors };
+  const unsupported = steps.find((step) => executors[step.do] === undefined);
+  if (unsupported !== undefined) throw new Error(`${operation} has no executor for step ${unsupported.do}`);
   const { store } = ctx.runtime;
   const deletesState = steps.some((step) => step.do === "delete");
   reportInterruptedOperation(ctx, await store.read(JOURNAL_RECORD));
@@ -36,8 +46,8 @@ export async function runSteps(
   try {
     if (!deletesState) await writeJournal(store, journal);
     for (const entry of journal.steps) {
-      await beforeStep(entry);
-      const execute = () => executeStep(ctx, operation, entry);
+      await beforeStep?.(entry);
+      const execute = () => executeStep(ctx, operation, entry, executors);
       await (isWaitOnlyStep(entry) ? lease.whileWaiting(execute) : execute());
       entry.done = true;
       if (!deletesState) await writeJournal(store, journal);
@@ -90,9 +100,10 @@ async function executeStep<K extends StepKind>(
   ctx: Context,
   operation: string,
   step: StepOf<K>,
+  executors: Partial<StepExecutors>,
 ): Promise<void> {
   try {
-    await stepExecutors[step.do](ctx, step);
+    await executors[step.do]?.(ctx, step);
   } catch (error) {
     if (error instanceof VedetteError) throw error;
     throw new VedetteError(`${operation}: could not ${describeStep(step)}`, { cause: error });

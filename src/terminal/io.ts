@@ -188,3 +188,8 @@ export function createStopSignal(): AbortSignal {
   process.stdout.once("error", () => controller.abort());
   return controller.signal;
 }
+
+/** Returns true if `make` started this command. */
+export function isStartedByMake(): boolean {
+  return process.env["VEDETTE_VIA"] === "make";
+}

@@ -8,11 +8,11 @@ import type { Finding, FindingCode } from "../../src/cluster/finding.ts";
 import { evaluateFindings } from "../../src/cluster/evaluate-findings.ts";
 import { requireNode } from "../../src/engine/context.ts";
 import { observeCluster } from "../../src/engine/observe-cluster.ts";
-import { SETTLE_TIMEOUT_MS } from "../../src/features/lifecycle/plan-up.ts";
 import { runVedetteInProcess } from "../support/cli.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { itExtended } from "../support/extended-tests.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
+import { SETTLE_TIMEOUT_MS } from "../../src/engine/common-steps.ts";
 
 const SLOW_FAILOVER_CONFIG =
   "sentinel: { port: SENTINELS, downAfter: 20s, failoverTimeout: 10s, periods: { info: 500ms } }\n";

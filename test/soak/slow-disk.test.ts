@@ -1,10 +1,9 @@
 import { expect, it } from "vitest";
-import { SETTLE_TIMEOUT_MS } from "../../src/features/lifecycle/plan-up.ts";
-import { NODE_STOP_TIMEOUT_MS } from "../../src/features/lifecycle/plan-down.ts";
 import { bringClusterDown } from "../../src/features/lifecycle/down.ts";
 import { reinitReplica } from "../../src/features/lifecycle/reinit.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
 import { isSpecificSoakSelected } from "../support/soak-mode.ts";
+import { NODE_STOP_TIMEOUT_MS, SETTLE_TIMEOUT_MS } from "../../src/engine/common-steps.ts";
 
 /** Delay for loading or saving one key, in µs. */
 const KEY_DELAY_US = 2_000;

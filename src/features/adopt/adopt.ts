@@ -361,18 +361,14 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
     // When two groups of Sentinels disagree, the higher config epoch wins.
     const epoch = Math.max(0, ...sentinels.map((each) => each.epoch));
     const baseline = await countFullResyncs(ctx, externalMaster);
-    await runSteps(
-      ctx,
-      "adopt",
-      lease,
-      await getRepointMasterSteps(ctx, snapshot, server, epoch),
-      async (step) => {
+    await runSteps(ctx, "adopt", lease, await getRepointMasterSteps(ctx, snapshot, server, epoch), {
+      beforeStep: async (step) => {
         if (step.do === "await" && step.condition === "settled")
           await lease.whileWaiting(() =>
             awaitInitialSync(ctx, externalMaster, baseline, step.stallTimeoutMs),
           );
       },
-    );
+    });
     await store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isSynced: true, isRollingBack: false });
   } catch (error) {
     if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);

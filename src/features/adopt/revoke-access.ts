@@ -9,7 +9,6 @@ import type { AclUser } from "../../config/acl-users.ts";
 import { setNodeUsers, buildSetUserCommand } from "../../engine/actions/node-settings.ts";
 import { queryNode, withNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { SETTLE_TIMEOUT_MS } from "../lifecycle/plan-up.ts";
 import { runSteps } from "../../engine/step-runner.ts";
 import {
   beginInternalRotation,
@@ -22,6 +21,7 @@ import { createImpactPrompt, type Operation } from "../../engine/operation.ts";
 import type { AdoptionReport } from "./adoption-report.ts";
 import { parseAclList, planUserReset, type UserReset } from "./user-reset.ts";
 import { formatHostPort } from "./adoption-preconditions.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 // A replica runs every command in its master's stream without an ACL check, and the external master receives
 // the cluster's internal passwords. This module revokes that access when the adoption ends.

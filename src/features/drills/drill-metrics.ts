@@ -2,15 +2,10 @@ import type { Address } from "../../cluster/snapshot.ts";
 import type { NodeId } from "../../config/topology.ts";
 import { roundToTenths } from "./failover-timings.ts";
 import type { AcceptedWrite } from "./role-timeline.ts";
-import type {
-  RoleTimelineRecord,
-  ObservedRole,
-  SplitBrainWrites,
-  DrillThroughput,
-  DrillRun,
-} from "./drill-results.ts";
+import type { RoleTimelineRecord, SplitBrainWrites, DrillThroughput, DrillRun } from "./drill-results.ts";
 import type { RecordedWrite } from "./drill-writer.ts";
 import { isSameAddress } from "../../config/names-and-addresses.ts";
+import type { ObservedRole } from "../history/role-timeline.ts";
 
 /** Computes a drill run's metrics from its recorded events. Input times are on the monotonic clock, in ms. */
 

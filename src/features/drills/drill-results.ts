@@ -3,28 +3,9 @@ import type { NodeId } from "../../config/topology.ts";
 import type { FailoverTimings } from "./failover-timings.ts";
 import type { ScenarioId } from "./drill-scenario.ts";
 import type { RedisStatus } from "../../cluster/snapshot.ts";
+import type { ObservedRole } from "../history/role-timeline.ts";
 
 /** The types of a drill's results. All times are in ms since the fault, and negative before it. */
-
-/**
- * The observed state of a node during a drill.
- *
- * - `master`: accepted a write
- * - `refusing`: reports the master role but rejects writes
- * - `unlinked`: a replica whose link to its master is down
- * - `locked`: rejects the cluster's password
- * - `silent`: the process runs but does not reply
- */
-export type ObservedRole =
-  | "master"
-  | "refusing"
-  | "replica"
-  | "unlinked"
-  | "watching"
-  | "loading"
-  | "locked"
-  | "silent"
-  | "down";
 
 /**
  * The writes that a replaced master accepted. `ms` is the time from the first to the last of them on the

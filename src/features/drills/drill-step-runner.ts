@@ -7,7 +7,6 @@ import { getReplicationInfo } from "../../redis/info.ts";
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { withNode, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
-import { SETTLE_TIMEOUT_MS } from "../lifecycle/plan-up.ts";
 import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { shortenInfoPeriod, applyTimingToAllSentinels } from "../../engine/actions/sentinel-periods.ts";
 import { measureWriteGap, roundToTenths, type FailoverTimings } from "./failover-timings.ts";
@@ -17,6 +16,7 @@ import type { DrillObserver } from "./drill-observer.ts";
 import { isMasterUndisputed } from "./revert-fault.ts";
 import { queryInfo } from "../../redis/connection.ts";
 import { isSameAddress } from "../../config/names-and-addresses.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 /** The number of writes per client before the fault, which establish a baseline. */
 const WARM_UP_WRITES = 60;

@@ -1,4 +1,4 @@
-import type { DrillCheck, DrillRun, DrillEvent, ObservedRole } from "./drill-results.ts";
+import type { DrillCheck, DrillRun, DrillEvent } from "./drill-results.ts";
 import type { DrillScenario } from "./drill-scenario.ts";
 import type { DrillSuite, ScenarioResult } from "./drill-suite.ts";
 import { listDrillMetricRows, listMetricRangeRows, formatMetricMedian } from "./drill-metrics.ts";
@@ -10,6 +10,7 @@ import {
   type EventNameLookup,
 } from "../history/render-events.ts";
 import { alignRight, renderTable, TERMINAL_WIDTH, wrapText } from "../../terminal/table.ts";
+import type { ObservedRole } from "../history/role-timeline.ts";
 
 /** Renders the available drill scenarios for `vedette drill --list`. */
 export function renderScenarioList(scenarios: readonly DrillScenario[], colors: Colors): string {

@@ -2,8 +2,8 @@ import type { RedisConnection } from "../../redis/connection.ts";
 import { RedisError } from "../../redis/redis-error.ts";
 import type { ClusterNode, NodeId } from "../../config/topology.ts";
 import { connectNode, type Context } from "../../engine/context.ts";
-import type { ObservedRole } from "./drill-results.ts";
 import type { Clock } from "../../base/clock.ts";
+import type { ObservedRole } from "../history/role-timeline.ts";
 
 /** The interval and timeout for querying each node, in ms. */
 const POLL_INTERVAL_MS = 50;

@@ -1,6 +1,5 @@
 import { html } from "hono/html";
 import type { StatePeriod } from "./role-timeline.ts";
-import type { ObservedRole } from "../drills/drill-results.ts";
 import {
   truncateMiddle,
   roundToTenth,
@@ -10,6 +9,7 @@ import {
 } from "../../html/chart-axis.ts";
 import type { Html } from "../../html/html.ts";
 import type { WriteGap } from "./write-gaps.ts";
+import type { ObservedRole } from "./role-timeline.ts";
 
 const TOP = 8;
 const ROW_HEIGHT = 26;

@@ -126,3 +126,23 @@ function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
     return [...merged, period];
   }, []);
 }
+
+/**
+ * The observed state of a node during a drill.
+ *
+ * - `master`: accepted a write
+ * - `refusing`: reports the master role but rejects writes
+ * - `unlinked`: a replica whose link to its master is down
+ * - `locked`: rejects the cluster's password
+ * - `silent`: the process runs but does not reply
+ */
+export type ObservedRole =
+  | "master"
+  | "refusing"
+  | "replica"
+  | "unlinked"
+  | "watching"
+  | "loading"
+  | "locked"
+  | "silent"
+  | "down";

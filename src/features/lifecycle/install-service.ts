@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
+import { homedir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { describeError, UsageError, VedetteError } from "../../base/errors.ts";
@@ -72,4 +73,11 @@ function describeExecError(cause: unknown): string {
   const stderr =
     typeof cause === "object" && cause !== null && "stderr" in cause ? String(cause.stderr).trim() : "";
   return stderr === "" ? describeError(cause) : stderr;
+}
+
+export const SYSTEM_UNIT_DIR = "/etc/systemd/system";
+
+/** Returns the directory of the current user's systemd units. */
+export function getUserUnitDir(): string {
+  return join(process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd", "user");
 }

@@ -16,7 +16,7 @@ import {
 import { loadEffectiveContext, requireNode, withLease, type Context } from "../../engine/context.ts";
 import { observeCluster } from "../../engine/observe-cluster.ts";
 import { planPreserveOtherNodes, planNodeStart } from "./plan-up.ts";
-import { assertDataFilesExist, planBeforeStop, createStopStep } from "./plan-down.ts";
+import { assertDataFilesExist, planBeforeStop } from "./plan-down.ts";
 import { assertDataReadable } from "./data-compatibility.ts";
 import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-run.ts";
 import { runSteps } from "../../engine/step-runner.ts";
@@ -24,6 +24,7 @@ import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import type { DesiredNodeState } from "../../runtimes/runtime.ts";
 import type { NodeId } from "../../config/topology.ts";
+import { createStopStep } from "../../engine/common-steps.ts";
 
 /**
  * Starts a node and sets its desired state to running. With `force`, it starts as master regardless of the

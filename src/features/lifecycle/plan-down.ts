@@ -1,20 +1,10 @@
 import type { Snapshot } from "../../cluster/snapshot.ts";
 import { isPersistenceDisabled, type NodeId, type Topology } from "../../config/topology.ts";
-import type { AuxServiceChange } from "../../runtimes/aux-service-host.ts";
 import { listAuxServices } from "../../config/aux-services.ts";
-import { PROXY_ID } from "../../config/settings/proxy-settings.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { NodeRecords } from "../../runtimes/node-records.ts";
-import type { StopMode } from "../../runtimes/node-host.ts";
 import { createRefusalError } from "../../base/errors.ts";
-
-/** How long a node may take to save and exit before it is killed. */
-export const NODE_STOP_TIMEOUT_MS = 60_000;
-
-/** Creates the step that stops a process, with the default timeout. */
-export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step {
-  return { do: "stop", node, mode, timeoutMs: NODE_STOP_TIMEOUT_MS };
-}
+import { createStopStep } from "../../engine/common-steps.ts";
 
 /**
  * Plans the steps that stop a running cluster and keep its data.
@@ -60,23 +50,6 @@ export function planDown(
 export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
   const isUp = nodes.some(({ node, state }) => node === id && state === "up");
   return isUp ? [{ do: "keep-data", node: id }] : [];
-}
-
-/** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
-export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
-  return action === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
-}
-
-/**
- * Plans the restart of an auxiliary service. The proxy is drained first, so that its clients stay connected
- * until the new proxy is ready.
- */
-export function planAuxServiceRestart(node: NodeId): Step[] {
-  return [
-    ...(node === PROXY_ID ? [{ do: "retire-proxy" } as const] : []),
-    createStopStep(node),
-    { do: "start-companion", node },
-  ];
 }
 
 /** Describes which data remains on disk after the stop steps, as a clause for a message. */

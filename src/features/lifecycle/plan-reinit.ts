@@ -3,7 +3,7 @@ import type { Snapshot } from "../../cluster/snapshot.ts";
 import type { DataDiskUsage } from "../../runtimes/node-data.ts";
 import type { NodeId, Topology } from "../../config/topology.ts";
 import type { Step } from "../../engine/steps.ts";
-import { createStopStep } from "./plan-down.ts";
+import { createStopStep } from "../../engine/common-steps.ts";
 
 export interface ReinitRequest {
   node: NodeId;

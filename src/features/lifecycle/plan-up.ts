@@ -6,9 +6,9 @@ import type { NodeRecords } from "../../runtimes/node-records.ts";
 import type { InitialMaster } from "../../runtimes/node-host.ts";
 import { findNodeByAddress, type ClusterNode, type NodeId, type Topology } from "../../config/topology.ts";
 import { chooseInitialMaster, isInitialMasterRefusal } from "./initial-master.ts";
-import { planAuxServiceUpdate, createStopStep } from "./plan-down.ts";
 import { planSentinelReset } from "../failover/plan-sentinel-reset.ts";
 import type { Step } from "../../engine/steps.ts";
+import { planAuxServiceUpdate, createStopStep, SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 /** The observed state from which `up` computes its plan. */
 export interface UpPlanInputs {
@@ -32,9 +32,6 @@ export interface UpPlanInputs {
   auxServices: AuxServiceStatus[];
   auxServiceChanges: AuxServiceChange[];
 }
-
-/** How long `up` waits for the cluster to settle before it reports what is missing. */
-export const SETTLE_TIMEOUT_MS = 60_000;
 
 /**
  * Plans the steps from the current state to a running cluster. On a running cluster, it plans only what is

@@ -13,10 +13,10 @@ import { getEvictionWarning, getSlowStartWarning } from "./restart-warnings.ts";
 import { assertNodeCanRestart, restartNode } from "./node-operations.ts";
 import { switchOverBeforeRestart, performRollingRestart } from "./rolling-restart.ts";
 import { planRollingRestart, type RestartPlan } from "./plan-restart.ts";
-import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
 import { assertManagedForStop, assertAccessSettingsUnchanged } from "../../engine/preconditions.ts";
 import { assertClusterCanRestart, bringClusterUp } from "./up.ts";
 import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 export interface RestartRequest {
   /** The node to restart, or null for the entire cluster. */

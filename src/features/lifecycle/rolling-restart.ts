@@ -9,10 +9,10 @@ import { awaitCluster } from "../../engine/actions/await-cluster.ts";
 import { withNode, type Context } from "../../engine/context.ts";
 import { NodeBecameMasterError, restartNode } from "./node-operations.ts";
 import { computeRestartOrder } from "./plan-restart.ts";
-import { SETTLE_TIMEOUT_MS } from "./plan-up.ts";
 import { PreconditionError } from "../../engine/preconditions.ts";
 import { prepareSwitchover, switchover } from "../failover/switchover/switchover.ts";
 import { queryInfo } from "../../redis/connection.ts";
+import { SETTLE_TIMEOUT_MS } from "../../engine/common-steps.ts";
 
 interface RollingRestartOptions {
   /**

@@ -4,8 +4,9 @@ import { userInfo } from "node:os";
 import { delimiter, dirname, join, resolve } from "node:path";
 import { shellQuoteIfNeeded } from "../../base/shell-quote.ts";
 import { UsageError } from "../../base/errors.ts";
-import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../diagnostics/doctor/collect/collect-systemd-unit.ts";
 import {
+  SYSTEM_UNIT_DIR,
+  getUserUnitDir,
   enableService,
   hasSystemd,
   getEnableServiceCommands,

@@ -11,7 +11,7 @@ import { openContext, openContextForStart } from "../../terminal/open-context.ts
 import type { PasswordFiles } from "../../terminal/render-aux-services.ts";
 import { renderUpSummary } from "./render-up-summary.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
-import { isStartedByMake } from "../../cli/npx-hints.ts";
+import { isStartedByMake } from "../../terminal/io.ts";
 
 /** Implements `vedette up`: starts the cluster, or its missing parts, and applies configuration changes. */
 export async function runUpCommand(invocation: Invocation): Promise<number> {

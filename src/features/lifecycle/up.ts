@@ -31,6 +31,7 @@ import { assertConfigDryRunPasses } from "../configuration/dry-run/config-dry-ru
 import { runSteps } from "../../engine/step-runner.ts";
 import type { Step } from "../../engine/steps.ts";
 import { createImpactPrompt, type ConfirmationPrompt, type Operation } from "../../engine/operation.ts";
+import { securityExecutors } from "../security/security-executors.ts";
 
 export interface UpOptions extends AccessMigrationOptions {
   force: NodeId | null;
@@ -180,10 +181,11 @@ async function runUpSteps(
     if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ shouldRun }) => shouldRun))
       return [];
     await assertNoInterruptedRestore(ctx);
+    const runOptions = { beforeStep, executors: securityExecutors };
     const migrationSteps = needsMigration ? await getAccessMigrationSteps(ctx, options) : [];
-    if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, beforeStep);
+    if (migrationSteps.length > 0) await runSteps(ctx, "up", lease, migrationSteps, runOptions);
     const steps = await getStartupSteps(ctx, options);
-    await runSteps(ctx, "up", lease, steps, beforeStep);
+    await runSteps(ctx, "up", lease, steps, runOptions);
     // Clear an interrupted migration's record if all nodes have been restarted since, for example by a
     // reboot.
     if (migrationSteps.length === 0) await ctx.runtime.store.write(ACCESS_MIGRATION_RECORD, null);

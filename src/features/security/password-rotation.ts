@@ -19,6 +19,7 @@ import type { Step } from "../../engine/steps.ts";
 import type { Operation } from "../../engine/operation.ts";
 import { ROTATION_RECORD, type RotationRecord } from "../../state/rotation-record.ts";
 import { findRejectedClients, findOldConnections, type OldConnection } from "./old-password-clients.ts";
+import { securityExecutors } from "./security-executors.ts";
 
 /** How long to watch for failed authentications after the old password is removed, in ms. */
 const AUTH_FAILURE_WATCH_MS = 3_000;
@@ -206,15 +207,14 @@ async function activateNewPasswords(
   if (record.phase === "accept") {
     await reloadContext().runtime.generateNextPasswords(record.users, null);
     const ctx = reloadContext();
-    await runSteps(ctx, OPERATION_NAME, lease, planAcceptNewPasswords(ctx.topology, record.users));
+    await runRotationSteps(ctx, lease, planAcceptNewPasswords(ctx.topology, record.users));
     await updateRecord(ctx, { phase: "use", since: ctx.clock.now() });
   }
   if (record.phase === "use") {
     await reloadContext().runtime.activateNextPasswords(record.users);
     const ctx = reloadContext();
-    await runSteps(
+    await runRotationSteps(
       ctx,
-      OPERATION_NAME,
       lease,
       planUseNewPasswords(ctx.topology, record.users, await listPasswordConsumers(ctx, record.users)),
     );
@@ -231,11 +231,11 @@ async function retireOldPasswords(
   const ctx = reloadContext();
   if (!force) await requireNoOldConnections(ctx, record);
   const startedAt = ctx.clock.monotonic();
-  await runSteps(ctx, OPERATION_NAME, lease, planRetireOldPasswords(ctx.topology, record.users));
+  await runRotationSteps(ctx, lease, planRetireOldPasswords(ctx.topology, record.users));
   if (!force) await restoreOldPasswordIfUsed(ctx, record, startedAt, lease);
   await ctx.runtime.deletePreviousPasswords(record.users);
   const { running } = await ctx.runtime.getSupervisorStatus();
-  await runSteps(reloadContext(), OPERATION_NAME, lease, planRotationCleanup(ctx.topology, running));
+  await runRotationSteps(reloadContext(), lease, planRotationCleanup(ctx.topology, running));
   await afterRetire?.(lease);
   await ctx.runtime.store.write(ROTATION_RECORD, null);
 }
@@ -330,9 +330,13 @@ async function restoreOldPasswordIfUsed(
   });
   if (rejected === null) return;
   const createAcceptStep = ({ id }: ClusterNode): Step => ({ do: "accept-passwords", node: id, users });
-  await runSteps(ctx, OPERATION_NAME, lease, listAllNodes(ctx.topology).map(createAcceptStep));
+  await runRotationSteps(ctx, lease, listAllNodes(ctx.topology).map(createAcceptStep));
   throw new VedetteError(
     `taking the old password away: ${rejected.join(", ")} still came with it; it is valid again`,
     { next: "give those clients the new one, then vedette rotate finish" },
   );
+}
+
+function runRotationSteps(ctx: Context, lease: Lease, steps: Step[]): Promise<void> {
+  return runSteps(ctx, OPERATION_NAME, lease, steps, { executors: securityExecutors });
 }

@@ -3,8 +3,12 @@ import type { AclUser } from "../../config/acl-users.ts";
 import type { Step } from "../../engine/steps.ts";
 import type { AuxServiceStatus, Snapshot } from "../../cluster/snapshot.ts";
 import type { AuxServiceChange, AuxServiceHost } from "../../runtimes/aux-service-host.ts";
-import { SETTLE_TIMEOUT_MS } from "../lifecycle/plan-up.ts";
-import { planAuxServiceUpdate, NODE_STOP_TIMEOUT_MS, createStopStep } from "../lifecycle/plan-down.ts";
+import {
+  planAuxServiceUpdate,
+  NODE_STOP_TIMEOUT_MS,
+  createStopStep,
+  SETTLE_TIMEOUT_MS,
+} from "../../engine/common-steps.ts";
 
 /**
  * Lists all data nodes before any Sentinel, so that a server accepts a new password before its clients start

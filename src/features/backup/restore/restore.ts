@@ -306,7 +306,7 @@ async function installRestoredData(
     await runtime.store.write(RESTORE_RECORD, record);
     const droppedNodes = await runtime.listOrphanedNodes();
     const asideSteps = planMoveDataAside(topology, await observeCluster(ctx), droppedNodes, record.stamp);
-    await runSteps(ctx, operation, lease, asideSteps, checkAborted);
+    await runSteps(ctx, operation, lease, asideSteps, { beforeStep: checkAborted });
     await runtime.store.write(RESTORE_RECORD, { ...record, phase: "install" });
   }
   const data = { version: source.serverVersion, rdb: source.rdb };
@@ -315,7 +315,7 @@ async function installRestoredData(
     ...record,
     stamp,
   });
-  await runSteps(ctx, operation, lease, steps, checkAborted);
+  await runSteps(ctx, operation, lease, steps, { beforeStep: checkAborted });
   await runtime.store.write(RESTORE_RECORD, { ...record, phase: "start" });
 }
 
@@ -330,7 +330,9 @@ export async function startRestoredCluster(
   const steps = await getStartupSteps(ctx, { force: null, steward: true });
   const replicas = ctx.topology.redis.nodes.filter((each) => each !== node).map(({ id }) => id);
   const batchedSteps = batchReplicaStarts(steps, replicas, parallel);
-  await runSteps(ctx, `restore ${source}`, lease, batchedSteps, () => signal?.throwIfAborted());
+  await runSteps(ctx, `restore ${source}`, lease, batchedSteps, {
+    beforeStep: () => signal?.throwIfAborted(),
+  });
 }
 
 /**

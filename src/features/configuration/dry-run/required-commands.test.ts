@@ -18,7 +18,8 @@ it("lists each feature once, with the commands that it lacks", () => {
  * Source files whose commands do not go to the cluster's data nodes, but to scratch servers, external servers
  * or Sentinels, or are never sent.
  */
-const EXCLUDED_FILES = /\/(?:restore|dry-run|verification|adopt|snippets)\/|acl-report\.ts$|replication-errors\.ts$/;
+const EXCLUDED_FILES =
+  /\/(?:restore|dry-run|verification|adopt|snippets)\/|acl-report\.ts$|replication-errors\.ts$/;
 /** Commands that are tested only if a password is set or a node has no persistence. */
 const CONDITIONAL_COMMANDS = ["AUTH", "SAVE"];
 

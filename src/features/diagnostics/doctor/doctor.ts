@@ -10,6 +10,7 @@ import { runSteps } from "../../../engine/step-runner.ts";
 import { describeStep } from "../../../engine/steps.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { pollLastValue } from "../../../base/clock.ts";
+import { securityExecutors } from "../../security/security-executors.ts";
 
 /** Collects detailed diagnostics and returns all problems found. Does not change the cluster. */
 export async function collectDiagnoses(
@@ -82,7 +83,7 @@ export function listRemedies(diagnoses: readonly Diagnosis[]): DoctorFix[] {
 export async function applyRemedies(ctx: Context, remedies: readonly DoctorFix[]): Promise<void> {
   await withLease(ctx, "doctor --fix", "change", async (lease) => {
     await assertManagedCluster(ctx, `fixing cluster ${ctx.topology.name}`);
-    await runSteps(ctx, "doctor --fix", lease, [...remedies]);
+    await runSteps(ctx, "doctor --fix", lease, [...remedies], { executors: securityExecutors });
   });
 }
 

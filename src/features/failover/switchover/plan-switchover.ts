@@ -2,8 +2,8 @@ import { selectSwitchoverTarget } from "../../../cluster/failover-candidates.ts"
 import type { Snapshot } from "../../../cluster/snapshot.ts";
 import { getMasterName, createClusterView } from "../../../cluster/cluster-view.ts";
 import { findNodeByAddress, type NodeId, type Topology } from "../../../config/topology.ts";
-import { SETTLE_TIMEOUT_MS } from "../../lifecycle/plan-up.ts";
 import type { Step } from "../../../engine/steps.ts";
+import { SETTLE_TIMEOUT_MS } from "../../../engine/common-steps.ts";
 
 /** The steps of a planned switchover, and the roles before and after it. */
 export interface SwitchoverPlan {

@@ -15,6 +15,7 @@ import { planSwitchover, type SwitchoverPlan } from "./plan-switchover.ts";
 import { runSteps } from "../../../engine/step-runner.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { SWITCHOVER_RECORD, type MasterMoveResult, type SwitchoverRecord } from "./switchover-record.ts";
+import { switchoverExecutors } from "./switchover-executors.ts";
 
 export interface SwitchoverRequest {
   /** The node to promote, or null for the best replica. */
@@ -122,8 +123,11 @@ export async function switchoverWithLease(
   const startedAt = ctx.clock.monotonic();
   await ctx.runtime.store.write(SWITCHOVER_RECORD, createSwitchoverRecord(ctx, plan, request.reason));
   try {
-    await runSteps(ctx, "switchover", lease, plan.steps, ({ do: step }) => {
-      if (step === "prefer" || step === "move-master") signal.throwIfAborted();
+    await runSteps(ctx, "switchover", lease, plan.steps, {
+      executors: switchoverExecutors,
+      beforeStep: ({ do: step }) => {
+        if (step === "prefer" || step === "move-master") signal.throwIfAborted();
+      },
     });
   } catch (error) {
     return rollBackSwitchover(ctx, error);

@@ -15,7 +15,7 @@ import { PROXY_ID } from "../../../config/settings/proxy-settings.ts";
 import type { TlsSettings } from "../../../config/settings/security-settings.ts";
 import { ACL_USERS } from "../../../config/acl-users.ts";
 import type { Step } from "../../../engine/steps.ts";
-import { NODE_STOP_TIMEOUT_MS } from "../../lifecycle/plan-down.ts";
+import { NODE_STOP_TIMEOUT_MS } from "../../../engine/common-steps.ts";
 
 /**
  * The state of a running cluster whose addresses or access settings differ from the topology, before it is

@@ -9,7 +9,7 @@ import { needsTlsTranslation } from "../../../state/legacy-access-record.ts";
 import { findNode, type Topology } from "../../../config/topology.ts";
 import { getTlsFiles } from "../../../config/settings/security-settings.ts";
 import type { Context } from "../../../engine/context.ts";
-import { readOpenFileLimit } from "../../diagnostics/doctor/collect/collect-host.ts";
+import { readOpenFileLimit } from "../../../base/file-limit.ts";
 
 /** The interval between attempts to listen on a legacy address after a failure. */
 const LISTEN_RETRY_INTERVAL_MS = 10_000;

@@ -1,4 +1,3 @@
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { HostDiagnostics } from "../../../../cluster/diagnostic-data.ts";
 import { tryReadText } from "../../../../base/file-reads.ts";
@@ -17,12 +16,6 @@ export function collectHostDiagnostics(root: string): HostDiagnostics {
       /\[(\w+)\]/.exec(readTrimmed(root, "sys/kernel/mm/transparent_hugepage/enabled") ?? "")?.[1] ?? null,
     somaxconn: parseCount(readTrimmed(root, "proc/sys/net/core/somaxconn")),
   };
-}
-
-/** Returns the soft limit on open files of a local process, or null if it cannot be read. */
-export async function readOpenFileLimit(pid: number, root: string): Promise<number | null> {
-  const limits = await readFile(join(root, `proc/${pid}/limits`), "utf8").catch(() => "");
-  return parseCount(/^Max open files\s+(\d+)/m.exec(limits)?.[1] ?? null);
 }
 
 function readTrimmed(root: string, path: string): string | null {

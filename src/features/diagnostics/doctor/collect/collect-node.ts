@@ -18,8 +18,8 @@ import {
   parseConfigReply,
   parseSlowCommands,
 } from "../../../../engine/parse-diagnostics.ts";
-import { readOpenFileLimit } from "./collect-host.ts";
 import { openLogs } from "../../../history/cluster-logs.ts";
+import { readOpenFileLimit } from "../../../../base/file-limit.ts";
 
 /** Timeout for each request to the node, in ms. */
 const NODE_QUERY_TIMEOUT_MS = 5_000;

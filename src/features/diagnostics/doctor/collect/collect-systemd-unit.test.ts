@@ -6,7 +6,8 @@ import { createClusterBuilder } from "../../../../../test/support/cluster-builde
 import { diagnoseFixture } from "../../../../../test/support/doctor-helpers.ts";
 import { formatUnitOwnerComment, getSystemdUnitName } from "../../../lifecycle/systemd-unit.ts";
 import type { Topology } from "../../../../config/topology.ts";
-import { collectServiceDiagnostics, SYSTEM_UNIT_DIR } from "./collect-systemd-unit.ts";
+import { collectServiceDiagnostics } from "./collect-systemd-unit.ts";
+import { SYSTEM_UNIT_DIR } from "../../../lifecycle/install-service.ts";
 
 describe("OUTSIDE_SERVICE", () => {
   const [MASTER, SENTINEL, SUPERVISOR] = [11, 12, 13];

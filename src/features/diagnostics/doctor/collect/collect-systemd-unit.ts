@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { homedir } from "node:os";
 import { join } from "node:path";
 import type { ClusterDiagnostics } from "../../../../cluster/diagnostic-data.ts";
 import type { Snapshot } from "../../../../cluster/snapshot.ts";
@@ -11,13 +10,7 @@ import {
 import { tryReadText } from "../../../../base/file-reads.ts";
 import type { Topology } from "../../../../config/topology.ts";
 import { readTextIfExists } from "../../../../engine/write-files.ts";
-
-export const SYSTEM_UNIT_DIR = "/etc/systemd/system";
-
-/** Returns the directory of the current user's systemd units. */
-export function getUserUnitDir(): string {
-  return join(process.env["XDG_CONFIG_HOME"] || join(homedir(), ".config"), "systemd", "user");
-}
+import { SYSTEM_UNIT_DIR, getUserUnitDir } from "../../../lifecycle/install-service.ts";
 
 /**
  * Inspects the cluster's installed systemd unit for missing binaries and for processes that run outside the

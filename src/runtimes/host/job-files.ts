@@ -1,11 +1,11 @@
 import { closeSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import type { Topology } from "../config/topology.ts";
-import { tryReadDir } from "../base/file-reads.ts";
-import { spawnDetached } from "../runtimes/host/detached-process.ts";
-import { createPrivateDir, readJson, readText, replaceJson } from "../state/state-files.ts";
-import { getProcessIdentity, isProcessAlive } from "../state/process-identity.ts";
+import type { Topology } from "../../config/topology.ts";
+import { tryReadDir } from "../../base/file-reads.ts";
+import { spawnDetached } from "./detached-process.ts";
+import { createPrivateDir, readJson, readText, replaceJson } from "../../state/state-files.ts";
+import { getProcessIdentity, isProcessAlive } from "../../state/process-identity.ts";
 
 /** The status of a console job, running or finished. */
 export interface JobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {

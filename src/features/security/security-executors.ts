@@ -1,0 +1,22 @@
+import type { SecurityStepKind, StepExecutors } from "../../engine/step-executors.ts";
+import { acceptBothPasswords, retireOldPasswords, applyOutgoingPasswords } from "./password-steps.ts";
+import { disableLegacyAccess, markLegacyAccessClosing } from "./access-migration/legacy-access-steps.ts";
+import {
+  beginAccessMigration,
+  finishAccessMigration,
+  migrateNodeAccess,
+  requireAccessMigrator,
+} from "./access-migration/access-migration-steps.ts";
+
+/** Executes the steps that change passwords or migrate the access settings. Pass it to `runSteps`. */
+export const securityExecutors: StepExecutors<SecurityStepKind> = {
+  "accept-passwords": async (ctx, step) => acceptBothPasswords(ctx, step.node, step.users),
+  "use-passwords": async (ctx, step) => applyOutgoingPasswords(ctx, step.node),
+  "retire-passwords": async (ctx, step) => retireOldPasswords(ctx, step.node, step.users),
+  "begin-new-way": async (ctx, step) => beginAccessMigration(ctx, step.legacyAccess),
+  "go-over": migrateNodeAccess,
+  "note-places": async (ctx) => requireAccessMigrator(ctx).finish(),
+  "end-new-way": finishAccessMigration,
+  "mark-legacy-access-closing": markLegacyAccessClosing,
+  "end-old-way": async (ctx) => disableLegacyAccess(ctx),
+};
