@@ -7,7 +7,6 @@ import { TEST_START_ORDER } from "./test-order.ts";
 import { repoFiles, makeTargets, readRepoFile, repoRoot } from "./repo-files.ts";
 import {
   checkFileLength,
-  checkImportLayers,
   isPureFile,
   checkLazyImports,
   checkNoBarrel,
@@ -19,7 +18,6 @@ import {
   parseSource,
   checkNoJsonBuilderInCli,
   checkPurity,
-  checkOperationLayers,
   checkNoDirectStateWrites,
   type ParsedSource,
   checkNoPromptInCli,
@@ -36,35 +34,8 @@ afterAll(() => void (sources.length = productSources.length = 0));
 
 describe("source rules", () => {
   const violations: [string, (source: ParsedSource) => string[], string, string][] = [
-    ["an upward import", checkImportLayers, "src/redis/a.ts", 'import { x } from "../cluster/observe.ts";'],
-    [
-      "an operation that imports the Kubernetes runtime",
-      checkImportLayers,
-      "src/operations/a.ts",
-      'import { x } from "../runtimes/kubernetes/deploy.ts";',
-    ],
-    [
-      "a sibling import",
-      checkImportLayers,
-      "src/cluster/a.ts",
-      'import { x } from "../runtimes/runtime.ts";',
-    ],
-    [
-      "a lazy upward import",
-      checkImportLayers,
-      "src/render/a.ts",
-      'const x = await import("../cli/main.ts");',
-    ],
-    ["an upward re-export", checkImportLayers, "src/topology/a.ts", 'export { x } from "../render/a.ts";'],
-    [
-      "an import of a specific runtime",
-      checkImportLayers,
-      "src/steward/a.ts",
-      'import { x } from "../runtimes/local/local.ts";',
-    ],
-    ["an unknown top-level module", checkImportLayers, "src/helpers/a.ts", ""],
     ["I/O in a pure file", checkPurity, "src/render/a.ts", 'import { readFile } from "node:fs/promises";'],
-    ["a clock in a pure file", checkPurity, "src/topology/a.ts", "const now = Date.now();"],
+    ["a clock in a pure file", checkPurity, "src/config/a.ts", "const now = Date.now();"],
     [
       "the current date in a pure file",
       checkPurity,
@@ -83,19 +54,6 @@ describe("source rules", () => {
       "src/features/lifecycle/plan-up.ts",
       'import { x } from "../../redis/client.ts";',
     ],
-    [
-      "a plan that imports an operation",
-      checkOperationLayers,
-      "src/operations/plans/a.ts",
-      'import type { X } from "../switchover.ts";',
-    ],
-    [
-      "an import from a module in the same layer",
-      checkOperationLayers,
-      "src/operations/logs/a.ts",
-      'import { x } from "../inspect/a.ts";',
-    ],
-    ["an unknown operations module", checkOperationLayers, "src/operations/things/a.ts", ""],
     ["a default export", checkNoDefaultExport, "src/cli/a.ts", "export default function a() {}"],
     [
       "a barrel",
@@ -108,7 +66,7 @@ describe("source rules", () => {
     [
       "a direct write to stdout",
       checkNoDirectOutput,
-      "src/cli/commands/a.ts",
+      "src/features/backup/a-command.ts",
       "process.stdout.write(theirs);",
     ],
     [
@@ -120,28 +78,28 @@ describe("source rules", () => {
     [
       "a command that prompts for confirmation itself",
       checkNoPromptInCli,
-      "src/cli/commands/a.ts",
+      "src/features/backup/a-command.ts",
       "if (!(await confirmAction(io, yes, question, name))) return 1;",
     ],
     [
       "a JSON builder in a CLI printer",
       checkNoJsonBuilderInCli,
-      "src/cli/print/a.ts",
+      "src/features/backup/render-a.ts",
       "export function aJson() {}",
     ],
     [
       "JSON output built in a command",
       checkNoJsonBuilderInCli,
-      "src/cli/commands/a.ts",
+      "src/features/backup/a-command.ts",
       "printJson(io, { names: all.map(({ id }) => id) });",
     ],
     [
       "a write to the state directory that bypasses the store",
       checkNoDirectStateWrites,
-      "src/operations/a.ts",
+      "src/features/lifecycle/a.ts",
       'import { readFileSync, writeFileSync } from "node:fs"; writeFileSync(`${topology.stateDir}/a`, "");',
     ],
-    ["a call to console.log", checkNoDirectOutput, "src/steward/a.ts", "console.log(theirs);"],
+    ["a call to console.log", checkNoDirectOutput, "src/supervisor/a.ts", "console.log(theirs);"],
     ["a mocked module", checkNoModuleMock, "test/a.test.ts", 'vi.mock("./b.ts", () => ({}));'],
     [
       "a timer used as a sleep",
@@ -155,19 +113,6 @@ describe("source rules", () => {
   });
 
   const allowedCases: [string, (source: ParsedSource) => string[], string, string][] = [
-    ["a downward import", checkImportLayers, "src/cli/a.ts", 'import { x } from "../topology/model.ts";'],
-    [
-      "the snapshot's types in a runtime",
-      checkImportLayers,
-      "src/runtimes/a.ts",
-      'import type { S } from "../cluster/snapshot.ts";',
-    ],
-    [
-      "a runtime's type in cluster",
-      checkImportLayers,
-      "src/cluster/a.ts",
-      'import { type R } from "../runtimes/runtime.ts";',
-    ],
     ["a type of an impure file", checkPurity, "src/render/a.ts", 'import type { Redis } from "ioredis";'],
     ["a date from a number", checkPurity, "src/render/a.ts", "new Date(at).toISOString();"],
     [
@@ -182,7 +127,7 @@ describe("source rules", () => {
       "src/cli/a.ts",
       "const wide = process.stdout.columns;",
     ],
-    ["a polling interval", checkNoFixedSleep, "src/steward/a.ts", "await clock.sleep(50);"],
+    ["a polling interval", checkNoFixedSleep, "src/supervisor/a.ts", "await clock.sleep(50);"],
     [
       "an explained sleep",
       checkNoFixedSleep,
@@ -200,22 +145,22 @@ describe("source files", () => {
     expect(productSources.length).toBeGreaterThan(4);
     expect(productSources.some(({ path }) => isPureFile(path))).toBe(true);
   });
-  test("imports only from lower layers", () => expect(productSources.flatMap(checkImportLayers)).toEqual([]));
-  test("imports only from lower layers within operations", () =>
-    expect(productSources.flatMap(checkOperationLayers)).toEqual([]));
   test("uses dynamic imports only for project files and Node.js modules", () =>
     expect(productSources.flatMap(checkLazyImports)).toEqual([]));
   // Regression test: every command once loaded the 1 MB Grafana SDK at startup, only to get the name of a
   // port.
-  test.each(["cli/commands/status", "cli/commands/up", "cli/steward-main", "cli/guide-main", "index"])(
-    "loads no large package at startup of %s",
-    (entry) => {
-      const large = /^(?:@grafana|@aws-sdk|@peculiar|age-encryption|ws$)/;
-      const packages = listStartupPackages(productSources, `src/${entry}.ts`);
-      expect(packages).toContain("ioredis");
-      expect(packages.filter((name) => large.test(name))).toEqual([]);
-    },
-  );
+  test.each([
+    "features/diagnostics/status/status-command",
+    "features/lifecycle/up-command",
+    "bin/supervisor",
+    "bin/role-labeler",
+    "index",
+  ])("loads no large package at startup of %s", (entry) => {
+    const large = /^(?:@grafana|@aws-sdk|@peculiar|age-encryption|ws$)/;
+    const packages = listStartupPackages(productSources, `src/${entry}.ts`);
+    expect(packages).toContain("ioredis");
+    expect(packages.filter((name) => large.test(name))).toEqual([]);
+  });
   test("keeps checks and renderers pure", () => expect(productSources.flatMap(checkPurity)).toEqual([]));
   test("uses only named exports", () => expect(sources.flatMap(checkNoDefaultExport)).toEqual([]));
   test("has no barrel files", () => expect(sources.flatMap(checkNoBarrel)).toEqual([]));

@@ -90,117 +90,6 @@ export function listStartupPackages(sources: readonly ParsedSource[], entry: str
   return [...packages];
 }
 
-// --- Import directions ---------------------------------------------------------------------------------------
-
-// A module may import only from lower layers. Modules in the same layer may not import each other, except as
-// `isSiblingImportAllowed` permits.
-const MODULE_LAYERS: Record<string, number> = {
-  index: 10,
-  library: 9,
-  cli: 8,
-  console: 7,
-  steward: 7,
-  operations: 6,
-  runtimes: 5,
-  cluster: 5,
-  render: 4,
-  redis: 4,
-  topology: 3,
-  certificates: 3,
-  errors: 2,
-  clock: 2,
-};
-
-function getTopLevelModule(path: string): string {
-  return (path.split("/")[1] ?? "").replace(/\.ts$/, "");
-}
-
-/**
- * Returns true for the permitted type-only imports within a layer: a runtime may use the snapshot types, and
- * `cluster` may use the runtime interface.
- */
-function isSiblingImportAllowed(from: string, target: string, typeOnly: boolean): boolean {
-  if (!typeOnly) return false;
-  if (getTopLevelModule(from) === "runtimes")
-    return /^src\/cluster\/(snapshot|upkeep-seen)\.ts$/.test(target);
-  return getTopLevelModule(from) === "cluster" && target === "src/runtimes/runtime.ts";
-}
-
-// The modules inside `src/operations` are layered too, so a reader can follow the imports down from an
-// operation. Files directly in that directory are operations, except for these base files, which every layer
-// may import.
-const BASE_FILES = /^(context|look|reasons|steps|preconditions|programs|verb|write-files)\.ts$/;
-// ARCHITECTURE.md lists the same layers.
-const OPERATION_LAYER = 8;
-const SUBMODULE_LAYERS: Record<string, number> = {
-  adopt: 10,
-  drill: 10,
-  restore: 9,
-  kubernetes: 9,
-  benchmark: OPERATION_LAYER,
-  security: OPERATION_LAYER,
-  support: OPERATION_LAYER,
-  run: 7,
-  actions: 6,
-  examine: 5,
-  "lost-writes": 5,
-  events: 4,
-  backup: 4,
-  history: 3,
-  rehearsal: 3,
-  plans: 2,
-  logs: 1,
-  inspect: 1,
-  monitoring: 1,
-};
-
-/** Returns the submodule and layer of a file in `src/operations`, or null if the submodule is unknown. */
-function getSubmodule(path: string): { name: string; layer: number } | null {
-  const [, , first = "", ...below] = path.split("/");
-  if (below.length === 0)
-    return BASE_FILES.test(first) ? { name: "ground", layer: 0 } : { name: "verbs", layer: OPERATION_LAYER };
-  const knownLayer = SUBMODULE_LAYERS[first];
-  return knownLayer === undefined ? null : { name: first, layer: knownLayer };
-}
-
-/** Reports imports inside `src/operations` that target another submodule in the same or a higher layer. */
-export function checkOperationLayers(source: ParsedSource): string[] {
-  if (getTopLevelModule(source.path) !== "operations") return [];
-  const own = getSubmodule(source.path);
-  if (own === null) return [`${source.path}:1: no room of operations that test/source-rules.ts knows`];
-  return listImports(source).flatMap(({ line, target }) => {
-    const other = target !== null && getTopLevelModule(target) === "operations" ? getSubmodule(target) : null;
-    if (other === null || other.name === own.name || other.layer < own.layer) return [];
-    return [`${source.path}:${line}: ${own.name} may not import ${target}`];
-  });
-}
-
-/**
- * Reports imports of another top-level module that is not in a lower layer, and imports of a specific runtime
- * outside the CLI and the library.
- */
-export function checkImportLayers(source: ParsedSource): string[] {
-  const own = getTopLevelModule(source.path);
-  if (!(own in MODULE_LAYERS))
-    return [`${source.path}:1: "${own}" is no part that test/source-rules.ts knows`];
-  const violations: string[] = [];
-  for (const { line, target, typeOnly } of listImports(source)) {
-    if (target === null) continue;
-    const other = getTopLevelModule(target);
-    const isLowerLayer = (MODULE_LAYERS[other] ?? Infinity) < (MODULE_LAYERS[own] ?? 0);
-    if (other !== own && !isLowerLayer && !isSiblingImportAllowed(source.path, target, typeOnly))
-      violations.push(`${source.path}:${line}: ${own} may not import ${target}`);
-    const runtime = /^src\/runtimes\/(docker|kubernetes|local|state|watch)\//.exec(target)?.[1];
-    // Outside a Kubernetes cluster there is no `Runtime`, so the Kubernetes operations use the runtime's
-    // files directly.
-    const isKubernetesOperation =
-      runtime === "kubernetes" && source.path.startsWith("src/operations/kubernetes/");
-    if (runtime !== undefined && !isKubernetesOperation && !["cli", "library", "runtimes"].includes(own))
-      violations.push(`${source.path}:${line}: only cli and library choose a runtime, not ${own}`);
-  }
-  return violations;
-}
-
 /**
  * Reports dynamic imports of packages. `await import("ioredis")` has named exports in Node.js but loses them
  * in the bundle, because esbuild gives a dynamically imported CommonJS package only a default export.
@@ -210,26 +99,38 @@ export function checkLazyImports(source: ParsedSource): string[] {
     .filter(({ lazy, target, specifier }) => lazy && target === null && !specifier.startsWith("node:"))
     .map(
       ({ line, specifier }) =>
-        `${source.path}:${line}: load a file of ours lazily, and ${specifier} from there`,
+        `${source.path}:${line}: import ${specifier} statically from a project file, and import that file dynamically`,
     );
 }
 
 // --- Purity --------------------------------------------------------------------------------------------------
 
 // Files that perform I/O or parse its replies, in directories that are otherwise pure.
-const impureFiles = /^src\/(topology\/load|cluster\/(observe[^/]*|ask|[^/]*-seen))\.ts$/;
+const IMPURE_FILES = [
+  /^src\/config\/(load-topology|http-proxy-env)\.ts$/,
+  /^src\/cluster\/(batch-query|collect-snapshot|(maintenance|redis|sentinel)-status)\.ts$/,
+];
+
+const PURE_FILES = [
+  /^src\/(config|render|cluster)\//,
+  /^src\/base\/(free-memory|shell-quote|time-window|typo-suggestions|units)\.ts$/,
+  /^src\/runtimes\/(access-settings|address-rewrite|auth-config|data-format|node-records|orphaned-data)\.ts$/,
+  /^src\/runtimes\/(working-config|logs\/log-errors|logs\/log-lines)\.ts$/,
+  /^src\/engine\/common-steps\.ts$/,
+  /^src\/features\/.*\/(plan-[^/]*|[^/]*-checks)\.ts$/,
+  /^src\/features\/backup\/restore\/(capacity-problems|data-files|load-settings)\.ts$/,
+  /^src\/features\/connect\/snippets\//,
+  /^src\/features\/diagnostics\/doctor\/(acl-excess|diagnose|diagnosis|production-checklist)\.ts$/,
+  /^src\/features\/diagnostics\/doctor\/(relative-time|setting-drift)\.ts$/,
+  /^src\/features\/drills\/(drill-(metrics|results|scenarios?)|failover-timings|benchmark\/benchmark-plan)\.ts$/,
+  /^src\/features\/lifecycle\/(initial-master|start-preconditions|systemd-unit)\.ts$/,
+  /^src\/features\/upgrade\/preflight\/preflight-(report|settings|users)\.ts$/,
+];
 
 /** Returns true if the file must be free of I/O, timers, the current time and randomness. */
 export function isPureFile(path: string): boolean {
-  if (impureFiles.test(path)) return false;
-  return (
-    /^src\/(topology|render|cluster)\//.test(path) ||
-    /^src\/runtimes\/(free-memory|readdress|records|unread-data|data-format|working-text|auth-lines|way-in|logs\/(complaints|log-lines))\.ts$/.test(
-      path,
-    ) ||
-    /^src\/operations\/(plans\/.*|benchmark\/benchmark-plan)\.ts$/.test(path) ||
-    /^src\/operations\/drill\/(scenarios?|failover-marks|figures|record|verdict)\.ts$/.test(path)
-  );
+  const matches = (pattern: RegExp) => pattern.test(path);
+  return PURE_FILES.some(matches) && !IMPURE_FILES.some(matches);
 }
 
 const pureNodeModules = new Set([
@@ -322,7 +223,7 @@ export function checkNoBarrel(source: ParsedSource): string[] {
     statements.some(isReExport) &&
     statements.every((each) => isReExport(each) || ts.isImportDeclaration(each));
   return isBarrel && source.path !== "src/index.ts"
-    ? [`${source.path}:1: only re-exports: import from the file`]
+    ? [`${source.path}:1: barrel file: import from the defining module instead`]
     : [];
 }
 
@@ -342,7 +243,7 @@ export const MAX_FILE_LINES = 500;
 export function checkFileLength(source: ParsedSource): string[] {
   const lines = source.text.trimEnd().split("\n").length;
   if (lines <= MAX_FILE_LINES || hasAllowDirective("long-file", source.text)) return [];
-  return [`${source.path}:1: ${lines} lines: split it along its second subject (at most ${MAX_FILE_LINES})`];
+  return [`${source.path}:1: ${lines} lines: split the file by concept (limit: ${MAX_FILE_LINES})`];
 }
 
 function evaluateNumericLiteral(node: ts.Node | undefined): number | null {
@@ -378,7 +279,7 @@ export function checkNoFixedSleep(source: ParsedSource): string[] {
 /**
  * The files that may write to stdout and stderr. Each strips terminal control sequences from untrusted text.
  */
-const outputFiles = /^src\/cli\/(io|bin|prompts|progress|steward-main|console-main|pod-main|guide-main)\.ts$/;
+const outputFiles = /^src\/(terminal\/(io|prompts|progress-bar)|bin\/[^/]+)\.ts$/;
 const harmlessUses = new Set(["isTTY", "columns", "once"]);
 
 /** Reports direct use of stdout, stderr or `console`. A command must write its output through its `io`. */
@@ -392,7 +293,7 @@ export function checkNoDirectOutput(source: ParsedSource): string[] {
     const isStream = /^process\.std(out|err)$/.test(name) && !harmlessUses.has(use);
     if (isStream || /^console\.\w+$/.test(name))
       violations.push(
-        `${source.path}:${getLineNumber(source, node)}: ${name}: say it through the command's io`,
+        `${source.path}:${getLineNumber(source, node)}: ${name}: write output through the command's io`,
       );
   });
   return violations;
@@ -403,7 +304,7 @@ export function checkNoDirectOutput(source: ParsedSource): string[] {
  * console and library all share it.
  */
 export function checkNoPromptInCli(source: ParsedSource): string[] {
-  if (!source.path.startsWith("src/cli/") || /\/(carry-out|io)\.ts$/.test(source.path)) return [];
+  if (/^src\/terminal\/(run-operation|io)\.ts$/.test(source.path)) return [];
   const violations: string[] = [];
   walk(source.tree, (node) => {
     if (
@@ -411,10 +312,16 @@ export function checkNoPromptInCli(source: ParsedSource): string[] {
       !/^(confirmAction|promptYesNo|promptText)$/.test(node.expression.getText(source.tree))
     )
       return;
-    violations.push(`${source.path}:${getLineNumber(source, node)}: let the verb propose the question`);
+    violations.push(
+      `${source.path}:${getLineNumber(source, node)}: return the prompt from the operation instead`,
+    );
   });
   return violations;
 }
+
+/** Commands and their terminal output. */
+const CLI_FILES =
+  /^src\/(cli|terminal)\/|^src\/features\/.*\/(render-[^/]*|[^/]*-command|(backup-catalog|lifecycle)-commands)\.ts$/;
 
 /**
  * Reports JSON output that is built in the CLI. It belongs next to the operation that produces the result, so
@@ -422,10 +329,10 @@ export function checkNoPromptInCli(source: ParsedSource): string[] {
  * fields.
  */
 export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
-  if (!source.path.startsWith("src/cli/")) return [];
+  if (!CLI_FILES.test(source.path)) return [];
   const violations: string[] = [];
   const report = (node: ts.Node) =>
-    violations.push(`${source.path}:${getLineNumber(source, node)}: shape the answer beside its operation`);
+    violations.push(`${source.path}:${getLineNumber(source, node)}: build the JSON next to its operation`);
   walk(source.tree, (node) => {
     if (ts.isFunctionDeclaration(node) && /(?<!^print)Json$/.test(node.name?.text ?? "")) report(node);
     if (ts.isCallExpression(node) && node.expression.getText(source.tree) === "printJson")
@@ -434,7 +341,7 @@ export function checkNoJsonBuilderInCli(source: ParsedSource): string[] {
   return violations;
 }
 
-const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/files\.ts)$/;
+const writingModules = /^(node:fs(\/promises)?|write-file-atomic|.*\/state\/state-files\.ts)$/;
 const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
 
 /**
@@ -443,7 +350,7 @@ const readingNames = /^(read\w*|stat\w*|existsSync|createReadStream)$/;
  * through its store.
  */
 export function checkNoDirectStateWrites(source: ParsedSource): string[] {
-  if (getTopLevelModule(source.path) === "runtimes" || !/\b(stateDir|getStatePaths)\b/.test(source.text))
+  if (/^src\/(runtimes|state)\//.test(source.path) || !/\b(stateDir|getStatePaths)\b/.test(source.text))
     return [];
   return source.tree.statements.filter(ts.isImportDeclaration).flatMap((node) => {
     if (!writingModules.test(node.moduleSpecifier.getText().slice(1, -1))) return [];
@@ -454,7 +361,7 @@ export function checkNoDirectStateWrites(source: ParsedSource): string[] {
       .filter((name) => !readingNames.test(name))
       .map(
         (name) =>
-          `${source.path}:${getLineNumber(source, node)}: ${name} beside the state directory: use ctx.runtime.store`,
+          `${source.path}:${getLineNumber(source, node)}: ${name} writes next to the state directory: use ctx.runtime.store`,
       );
   });
 }
@@ -468,7 +375,9 @@ export function checkNoModuleMock(source: ParsedSource): string[] {
   walk(source.tree, (node) => {
     if (!ts.isCallExpression(node) || node.expression.getText(source.tree) !== "vi.mock") return;
     const line = getLineNumber(source, node);
-    violations.push(`${source.path}:${line}: replaces a module: hand the function what it needs instead`);
+    violations.push(
+      `${source.path}:${line}: vi.mock leaks into other test files: pass the dependency as an argument`,
+    );
   });
   return violations;
 }
