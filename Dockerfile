@@ -1,8 +1,8 @@
 # The supervisor image for clusters that run with Docker Compose alone. See docs/docker.md for its features and limits.
 # On Kubernetes, you can use this image as `kubernetes.vedetteImage` (docs/kubernetes.md).
 #
-#   docker build -t vedette-steward:local .
-#   docker compose --profile steward up -d
+#   docker build -t vedette-supervisor:local .
+#   docker compose --profile supervisor up -d
 
 FROM node:24.22.3-bookworm-slim AS build
 WORKDIR /vedette
@@ -20,4 +20,4 @@ RUN mkdir /cluster /state && chown node:node /state
 USER node
 WORKDIR /cluster
 VOLUME /state
-ENTRYPOINT ["node", "--max-old-space-size=48", "--max-semi-space-size=1", "/vedette/dist/steward.js", "--watch-only"]
+ENTRYPOINT ["node", "--max-old-space-size=48", "--max-semi-space-size=1", "/vedette/dist/supervisor.js", "--watch-only"]

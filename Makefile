@@ -55,7 +55,7 @@ start: | ready ## Lifecycle: Start one node (NODE=redis-slave-1)
 stop: | ready ## Lifecycle: Stop one node (NODE=redis-slave-1)
 	$(needs_node)
 	@$(call vedette,stop $(node))
-pause: | ready ## Lifecycle: Hold failover and the steward for a while (ARGS="--for 30m")
+pause: | ready ## Lifecycle: Hold failover and the supervisor for a while (ARGS="--for 30m")
 	@$(call vedette,pause)
 resume: | ready ## Lifecycle: End a pause
 	@$(call vedette,resume)

@@ -562,13 +562,13 @@ services:
       - redis-grafana-data:/var/lib/grafana
       - ./config/grafana/dashboards:/etc/vedette-dashboards:ro,z
 
-  # Not needed, and not started but by `docker compose --profile steward up -d`: watches, records, and keeps settings as
+  # Not needed, and not started but by `docker compose --profile supervisor up -d`: watches, records, and keeps settings as
   # they should be. It has no socket of Docker's, so a failover takes as long as without it.
-  steward:
+  supervisor:
     profiles:
-      - steward
-    image: vedette-steward:local
-    container_name: redis-steward
+      - supervisor
+    image: vedette-supervisor:local
+    container_name: redis-supervisor
     user: 1000:1000
     init: true
     restart: unless-stopped
@@ -582,7 +582,7 @@ services:
     networks:
       - redis-network
     volumes:
-      - steward-state:/state
+      - supervisor-state:/state
       - ./vedette.yaml:/cluster/vedette.yaml:ro,z
     logging:
       driver: json-file
@@ -649,7 +649,7 @@ volumes:
     name: redis-grafana-data
     labels:
       io.vedette.cluster: mymaster
-  steward-state:
-    name: redis-steward-data
+  supervisor-state:
+    name: redis-supervisor-data
     labels:
       io.vedette.cluster: mymaster

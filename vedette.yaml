@@ -54,7 +54,7 @@ backup:
   # identityFile: ./backup-identity
   # The newest of each of the last so many hours, days, weeks and months stays: vedette backup prune.
   keep: { hourly: 24, daily: 7, weekly: 4, monthly: 12 }
-  # When Vedette's supervisor (steward) makes one and lets old ones go, as cron has it; never, unless set.
+  # When Vedette's supervisor makes one and lets old ones go, as cron has it; never, unless set.
   # schedule: "0 2 * * *"
   # When it drills a restore in a throw-away copy of the cluster (vedette drill restore --sandbox).
   # drill: "0 3 1 * *"
@@ -158,8 +158,8 @@ monitoring:
   exporters:
     # The first one's; there is one for each Redis node and then one for each Sentinel.
     port: 9121
-  steward:
-    # Where the steward tells its own figures.
+  supervisor:
+    # Where the supervisor tells its own figures.
     port: 9120
   prometheus:
     port: 9092
@@ -223,7 +223,7 @@ kubernetes:
   # namespace: data
   # storageClass: fast-ssd # of all disks; by default Kubernetes' own
   storage: 8Gi # of each data node
-  stewardStorage: 8Gi # of Vedette's own pod, where backups are made and kept
+  supervisorStorage: 8Gi # of Vedette's own pod, where backups are made and kept
   # With the Node.js that Vedette runs on; and one with Vedette in it, else its program comes with the cluster's objects.
   # image: node:24.22.3-bookworm-slim
   # vedetteImage: registry.example/vedette:1

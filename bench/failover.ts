@@ -18,7 +18,7 @@ const MIN_RUNS = 15;
 const WARM_UP_WRITES = 50;
 /** Timeout for one failover, in ms. Allows for a second attempt by Sentinel. */
 const FAILOVER_TIMEOUT_MS = 60_000;
-const NO_SUPERVISOR_FLAG = "--no-steward";
+const NO_SUPERVISOR_FLAG = "--no-supervisor";
 
 const MILESTONES = ["first acknowledged write", "all Sentinels agree", "all replicas linked"] as const;
 type Milestone = (typeof MILESTONES)[number];
@@ -51,7 +51,7 @@ export async function benchFailover(bench: BenchContext): Promise<Measurement[]>
     supervisedRuns.push(await killMaster(supervised, []));
     unsupervisedRuns.push(await killMaster(unsupervised, [NO_SUPERVISOR_FLAG]));
     bench.log(
-      `turn ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | steward off: ${formatRun(unsupervisedRuns.at(-1))}`,
+      `turn ${run + 1}: ${formatRun(supervisedRuns.at(-1))} | supervisor off: ${formatRun(unsupervisedRuns.at(-1))}`,
     );
   }
   await Promise.all([supervised.destroy(), unsupervised.destroy()]);
@@ -59,9 +59,9 @@ export async function benchFailover(bench: BenchContext): Promise<Measurement[]>
   return [
     ...MILESTONES.map((milestone) => compareMilestone(milestone, supervisedRuns, unsupervisedRuns)),
     summarizeTotal("promotions beyond one a kill", supervisedRuns, countExtraPromotions),
-    summarizeTotal("promotions beyond one a kill, steward off", unsupervisedRuns, countExtraPromotions),
+    summarizeTotal("promotions beyond one a kill, supervisor off", unsupervisedRuns, countExtraPromotions),
     summarizeTotal("acknowledged writes lost", supervisedRuns, ({ lost }) => lost),
-    summarizeTotal("acknowledged writes lost, steward off", unsupervisedRuns, ({ lost }) => lost),
+    summarizeTotal("acknowledged writes lost, supervisor off", unsupervisedRuns, ({ lost }) => lost),
   ];
 }
 
@@ -71,7 +71,7 @@ function compareMilestone(
   unsupervisedRuns: FailoverRun[],
 ): Measurement {
   const samples = supervisedRuns.map((run) => run[milestone]);
-  const baseline = { label: "steward off", samples: unsupervisedRuns.map((run) => run[milestone]) };
+  const baseline = { label: "supervisor off", samples: unsupervisedRuns.map((run) => run[milestone]) };
   return createMeasurement("failover", `kill -9: ${milestone}`, "ms", samples, {
     baseline,
     targets: TARGETS[milestone],
@@ -252,6 +252,6 @@ function logSpeedup(
     supervisedRuns.map((run, index) => (unsupervisedRuns[index]?.[milestone] ?? NaN) / run[milestone]),
   );
   bench.log(
-    `${milestone}: ${speedup.toFixed(1)} times sooner than with the steward off (median of ${supervisedRuns.length})`,
+    `${milestone}: ${speedup.toFixed(1)} times sooner than with the supervisor off (median of ${supervisedRuns.length})`,
   );
 }

@@ -75,7 +75,7 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
           }),
           createMeasurement(
             "kubernetes",
-            "the same with the steward on it: gap",
+            "the same with the supervisor on it: gap",
             "ms",
             getGaps("nodeLossWithSupervisor"),
             {
@@ -111,17 +111,17 @@ async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
   const crash = await measureMasterFault((node) => cluster.signalServer(node, "KILL"));
   const deletion = await measureMasterFault((node) => cluster.kubectl("delete", "pod", `cache-${node}`));
   const scaleSupervisor = (count: number) =>
-    cluster.kubectl("scale", "statefulset/cache-steward", `--replicas=${count}`);
+    cluster.kubectl("scale", "statefulset/cache-supervisor", `--replicas=${count}`);
   const sentinelOnly = await measureMasterFault(
     async (node) => {
       await scaleSupervisor(0);
-      await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0");
+      await cluster.kubectl("wait", "--for=delete", "pod/cache-supervisor-0");
       await cluster.signalServer(node, "STOP"); // a killed process would be restarted
     },
     async (node) => void (await Promise.all([cluster.signalServer(node, "KILL"), scaleSupervisor(1)])),
   );
   const measureNodeLoss = async (
-    placement: "apart" | "with the steward",
+    placement: "apart" | "with the supervisor",
     method: "drain" | "stop" = "stop",
   ) =>
     NODE_CONTROL_COMMAND === undefined
@@ -134,7 +134,7 @@ async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
   const drain = await measureNodeLoss("apart", "drain");
   const [nodeLoss, nodeLossWithSupervisor] = [
     await measureNodeLoss("apart"),
-    await measureNodeLoss("with the steward"),
+    await measureNodeLoss("with the supervisor"),
   ];
   const firstWriteMs = (firstWriter.writes[0]?.at ?? NaN) - startedAt;
   return { firstWriteMs, crash, deletion, sentinelOnly, drain, nodeLoss, nodeLossWithSupervisor };

@@ -30,7 +30,7 @@ const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>
   up: benchUpAndDown,
   rehearsal: benchConfigDryRun,
   status: benchCliStartup,
-  steward: benchSupervisor,
+  supervisor: benchSupervisor,
   adopted: benchSupervisorRestart,
   switchover: benchSwitchover,
   rolling: benchRollingOperations,

@@ -156,7 +156,7 @@ export class ManagedCluster {
 
   async getSupervisorPid(): Promise<number> {
     const { pid } = await this.runtime.getSupervisorStatus();
-    if (pid === null) throw new Error(`the cluster in ${this.dir} has no steward`);
+    if (pid === null) throw new Error(`the cluster in ${this.dir} has no supervisor`);
     return pid;
   }
 

@@ -20,7 +20,7 @@ const NODE = "redis-master";
  */
 export async function benchMonitoring(bench: BenchContext): Promise<Measurement[]> {
   const ports = await reservePorts(9, Date.now());
-  const monitoringYaml = `exporters: { port: ${ports.first} }, steward: { port: ${ports.first + 7} }, prometheus: { port: ${ports.first + 8} }, grafana: off`;
+  const monitoringYaml = `exporters: { port: ${ports.first} }, supervisor: { port: ${ports.first + 7} }, prometheus: { port: ${ports.first + 8} }, grafana: off`;
   const cluster = await ManagedCluster.create(bench.cleanup, {}, `monitoring: { ${monitoringYaml} }`);
   await cluster.timeCommand("up");
   const scrapes = bench.quick ? 20 : SCRAPE_COUNT;

@@ -11,9 +11,9 @@ const WARM_UP_WRITES = 50 * CLIENT_COUNT;
 const FREEZE_HOLD_MS = 1_000;
 
 const VARIANTS = [
-  { name: "steward", up: ["up"], yaml: "" },
-  { name: "no steward", up: ["up", "--no-steward"], yaml: "" },
-  { name: "no steward, durability: fenced", up: ["up", "--no-steward"], yaml: "durability: fenced\n" },
+  { name: "supervisor", up: ["up"], yaml: "" },
+  { name: "no supervisor", up: ["up", "--no-supervisor"], yaml: "" },
+  { name: "no supervisor, durability: fenced", up: ["up", "--no-supervisor"], yaml: "durability: fenced\n" },
 ] as const;
 
 const SCENARIOS = {

@@ -13,7 +13,7 @@ export async function benchSupervisorRestart(bench: BenchContext): Promise<Measu
   await cluster.timeCommand("up");
   const times: number[] = [];
   for (let run = 0; run < bench.runs; run++) times.push(await cluster.replaceSupervisor());
-  const restartTime = createMeasurement("adopted", "up after kill -9 of the steward", "ms", times);
+  const restartTime = createMeasurement("adopted", "up after kill -9 of the supervisor", "ms", times);
   const idleUsage = await measureIdleUsage(bench, "adopted", [cluster]);
   const throughputResults = await compareThroughput(bench, "adopted", cluster, false);
   await cluster.destroy();

@@ -16,7 +16,7 @@ export async function benchSupervisor(bench: BenchContext): Promise<Measurement[
       await cluster.timeCommand("up");
       clusters.push(cluster);
     }
-    measurements.push(...(await measureIdleUsage(bench, "steward", clusters)));
+    measurements.push(...(await measureIdleUsage(bench, "supervisor", clusters)));
   }
   await Promise.all(clusters.map((cluster) => cluster.destroy()));
   return measurements;
@@ -56,6 +56,6 @@ export async function measureIdleUsage(
 
 function requireProcessUsage(pid: number) {
   const processUsage = getProcessUsage(pid);
-  if (processUsage === null) throw new Error(`the steward (pid ${pid}) is gone`);
+  if (processUsage === null) throw new Error(`the supervisor (pid ${pid}) is gone`);
   return processUsage;
 }

@@ -33,7 +33,7 @@ export async function benchSwitchover(bench: BenchContext): Promise<Measurement[
     bench,
     "SENTINEL FAILOVER",
     baselineRunCount,
-    ["up", "--no-steward"],
+    ["up", "--no-supervisor"],
     runSentinelFailover,
   );
   const toBaseline = (samples: number[]) => ({ label: "SENTINEL FAILOVER", samples });

@@ -99,7 +99,7 @@ scrape_configs:
       - target_label: cluster
         replacement: mymaster
       - target_label: instance
-        replacement: steward
+        replacement: supervisor
   - job_name: prometheus
     static_configs:
       - targets:

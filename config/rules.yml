@@ -99,7 +99,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer"
-          description: Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the steward tries one that keeps ending again and again, `vedette start NODE` at once.
+          description: Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once.
           runbook_url: docs/runbooks/RedisNodeDown.md
       - alert: RedisSentinelDown
         expr: |-
@@ -326,15 +326,15 @@ groups:
           summary: alerts of {{ $labels.cluster }} do not reach all who are to get them
           description: Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways.
           runbook_url: docs/runbooks/VedetteAlertsUndelivered.md
-      - alert: VedetteStewardDown
+      - alert: VedetteSupervisorDown
         expr: up{job="vedette"} == 0
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: the steward of {{ $labels.cluster }} does not answer
+          summary: the supervisor of {{ $labels.cluster }} does not answer
           description: "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it."
-          runbook_url: docs/runbooks/VedetteStewardDown.md
+          runbook_url: docs/runbooks/VedetteSupervisorDown.md
       - alert: VedetteFindingError
         expr: max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0
         for: 2m
@@ -342,7 +342,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}"
-          description: The steward judges the cluster unwell. `vedette status` has the finding in words and what to do.
+          description: The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do.
           runbook_url: docs/runbooks/VedetteFindingError.md
       - alert: VedetteNodeStopped
         expr: max by (cluster, node) (vedette_node_wanted{job="vedette"}) == 0

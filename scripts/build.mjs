@@ -21,10 +21,10 @@ const stampFile = join(dist, ".stamp");
 const programs = {
   vedette: "src/bin/vedette.ts",
   "kubectl-vedette": "src/bin/kubectl-vedette.ts",
-  steward: "src/bin/supervisor.ts",
+  supervisor: "src/bin/supervisor.ts",
   console: "src/bin/console.ts",
   pod: "src/bin/pod.ts",
-  guide: "src/bin/role-labeler.ts",
+  "role-labeler": "src/bin/role-labeler.ts",
 };
 
 // Some bundled packages are CommonJS. They use require() for built-in modules and __filename for unique temporary file

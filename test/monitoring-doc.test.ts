@@ -34,7 +34,7 @@ const SECTIONS: Record<string, () => Promise<string>> = {
         return `### ${rule.alert}\n\n_${rule.severity}_, ${delay}${limit}. ${rule.description} ${runbookLink}.\n\n\`\`\`promql\n${rule.expr}\n\`\`\``;
       })
       .join("\n\n"),
-  steward: async () => {
+  supervisor: async () => {
     const metrics = new SupervisorMetrics("0.0.0", "local");
     metrics.recordBackup({ time: 0, bytes: 0 });
     metrics.recordBackupPeriod(0);

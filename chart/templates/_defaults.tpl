@@ -7,7 +7,7 @@
   },
   "nodeImage": "node:24.22.3-bookworm-slim",
   "storage": "8Gi",
-  "stewardStorage": "8Gi",
+  "supervisorStorage": "8Gi",
   "redis": {
     "replicas": 3,
     "port": 6379

@@ -1,8 +1,8 @@
 {{- /* The topology file that the values come to. What they leave empty is left to Vedette. */}}
 {{- define "vedette.topology" }}
 {{- $name := .Values.fullnameOverride | default .Release.Name }}
-{{- if not (regexMatch "^[a-z0-9]([a-z0-9-]{0,43}[a-z0-9])?$" $name) }}
-{{- fail (printf "%s: the release's name, or fullnameOverride, must be lower-case letters, digits and dashes, 45 at most" $name) }}
+{{- if not (regexMatch "^[a-z0-9]([a-z0-9-]{0,39}[a-z0-9])?$" $name) }}
+{{- fail (printf "%s: the release's name, or fullnameOverride, must be lower-case letters, digits and dashes, 41 at most" $name) }}
 {{- end }}
 {{- if and (dig "redis" "config" "maxmemory" "" .Values.config) (not .Values.resources) }}
 {{- fail "config.redis.config.maxmemory: set resources as well; a node's limit should be twice that and 128Mi" }}
@@ -41,7 +41,7 @@
   "kubernetes.resources" .Values.resources
   "kubernetes.storage" .Values.replica.persistence.size
   "kubernetes.environmentSecret" .Values.vedette.environmentSecret
-  "kubernetes.stewardStorage" .Values.vedette.storage
+  "kubernetes.supervisorStorage" .Values.vedette.storage
   "kubernetes.storageClass" .Values.replica.persistence.storageClass
   "kubernetes.tlsSecret" .Values.tls.existingSecret
   "kubernetes.usersSecret" .Values.auth.usersExistingSecret
@@ -97,7 +97,7 @@
   "nodeImage" ($there.vedetteImage | default $there.image | default $usual.nodeImage)
   "vedetteImage" $there.vedetteImage
   "storage" ($there.storage | default $usual.storage)
-  "stewardStorage" ($there.stewardStorage | default $usual.stewardStorage)
+  "supervisorStorage" ($there.supervisorStorage | default $usual.supervisorStorage)
   "storageClass" $there.storageClass
   "environmentSecret" $there.environmentSecret
   "tlsSecret" $there.tlsSecret

@@ -4,14 +4,14 @@
 apiVersion: "apps/v1"
 kind: "Deployment"
 metadata:
-  name: "{{ $v.name }}-guide"
+  name: "{{ $v.name }}-role-labeler"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "guide"
+    app.kubernetes.io/component: "role-labeler"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 spec:
   replicas: 1
@@ -19,7 +19,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: "vedette"
       app.kubernetes.io/instance: "{{ $v.name }}"
-      app.kubernetes.io/component: "guide"
+      app.kubernetes.io/component: "role-labeler"
   template:
     metadata:
       labels:
@@ -28,7 +28,7 @@ spec:
         {{- end }}
         app.kubernetes.io/name: "vedette"
         app.kubernetes.io/instance: "{{ $v.name }}"
-        app.kubernetes.io/component: "guide"
+        app.kubernetes.io/component: "role-labeler"
       annotations:
         vedette.io/program: "{{ $v.program }}"
         vedette.io/topology: "{{ $v.topology }}"
@@ -53,7 +53,7 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: "vedette"
                     app.kubernetes.io/instance: "{{ $v.name }}"
-                    app.kubernetes.io/component: "steward"
+                    app.kubernetes.io/component: "supervisor"
                 topologyKey: "kubernetes.io/hostname"
             - weight: 50
               podAffinityTerm:
@@ -61,7 +61,7 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: "vedette"
                     app.kubernetes.io/instance: "{{ $v.name }}"
-                    app.kubernetes.io/component: "steward"
+                    app.kubernetes.io/component: "supervisor"
                 topologyKey: "topology.kubernetes.io/zone"
       initContainers:
         - name: "prepare"
@@ -97,13 +97,13 @@ spec:
               readOnly: true
             {{- end }}
       containers:
-        - name: "guide"
+        - name: "role-labeler"
           image: "{{ $v.image }}"
           workingDir: "/state"
           command:
             - "/vedette/node"
             - "--max-semi-space-size=1"
-            - "/vedette/dist/guide.js"
+            - "/vedette/dist/role-labeler.js"
           env:
             - name: "VEDETTE_NAMESPACE"
               valueFrom:
@@ -135,7 +135,7 @@ spec:
               drop:
                 - "ALL"
             readOnlyRootFilesystem: true
-      serviceAccountName: "{{ $v.name }}-guide"
+      serviceAccountName: "{{ $v.name }}-role-labeler"
       terminationGracePeriodSeconds: 1
       {{- with $v.pods }}
       {{- toYaml . | nindent 6 }}

@@ -34,7 +34,7 @@ spec:
           replacement: "redis-sentinel"
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"
-          regex: "steward"
+          regex: "supervisor"
           targetLabel: "job"
           replacement: "vedette"
         - sourceLabels:
@@ -44,9 +44,9 @@ spec:
           replacement: "$1"
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"
-          regex: "steward"
+          regex: "supervisor"
           targetLabel: "instance"
-          replacement: "steward"
+          replacement: "supervisor"
         - targetLabel: "cluster"
           replacement: "{{ $v.name }}"
       metricRelabelings:
@@ -77,7 +77,7 @@ spec:
           replacement: "redis-sentinel"
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"
-          regex: "steward"
+          regex: "supervisor"
           targetLabel: "job"
           replacement: "vedette"
         - sourceLabels:
@@ -87,9 +87,9 @@ spec:
           replacement: "$1"
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"
-          regex: "steward"
+          regex: "supervisor"
           targetLabel: "instance"
-          replacement: "steward"
+          replacement: "supervisor"
         - targetLabel: "cluster"
           replacement: "{{ $v.name }}"
       metricRelabelings:

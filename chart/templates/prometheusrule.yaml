@@ -118,7 +118,7 @@ spec:
             severity: "warning"
           annotations:
             summary: "{{`{{`}} $labels.instance }} of {{`{{`}} $labels.cluster }} does not answer"
-            description: "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the steward tries one that keeps ending again and again, `vedette start NODE` at once."
+            description: "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once."
             runbook_url: "docs/runbooks/RedisNodeDown.md"
         {{- end }}
         {{- if (not (has "RedisSentinelDown" $v.silent)) }}
@@ -446,18 +446,18 @@ spec:
             description: "Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways."
             runbook_url: "docs/runbooks/VedetteAlertsUndelivered.md"
         {{- end }}
-        {{- if (not (has "VedetteStewardDown" $v.silent)) }}
-        - alert: "VedetteStewardDown"
+        {{- if (not (has "VedetteSupervisorDown" $v.silent)) }}
+        - alert: "VedetteSupervisorDown"
           expr: "up{job=\"vedette\"} == 0"
-          {{- with dig `VedetteStewardDown` `for` `1m` $v.alerts }}
+          {{- with dig `VedetteSupervisorDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
             severity: "warning"
           annotations:
-            summary: "the steward of {{`{{`}} $labels.cluster }} does not answer"
+            summary: "the supervisor of {{`{{`}} $labels.cluster }} does not answer"
             description: "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it."
-            runbook_url: "docs/runbooks/VedetteStewardDown.md"
+            runbook_url: "docs/runbooks/VedetteSupervisorDown.md"
         {{- end }}
         {{- if (not (has "VedetteFindingError" $v.silent)) }}
         - alert: "VedetteFindingError"
@@ -469,7 +469,7 @@ spec:
             severity: "critical"
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: {{`{{`}} $labels.code }} {{`{{`}} $labels.node }}"
-            description: "The steward judges the cluster unwell. `vedette status` has the finding in words and what to do."
+            description: "The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do."
             runbook_url: "docs/runbooks/VedetteFindingError.md"
         {{- end }}
         {{- if (not (has "VedetteNodeStopped" $v.silent)) }}

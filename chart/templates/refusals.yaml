@@ -19,7 +19,7 @@
 {{- end }}
 
 {{- if and $had $ran }}
-{{- range $key, $value := dict "storage" "replica.persistence.size" "storageClass" "replica.persistence.storageClass" "stewardStorage" "vedette.storage" }}
+{{- range $key, $value := dict "storage" "replica.persistence.size" "storageClass" "replica.persistence.storageClass" "supervisorStorage" "vedette.storage" }}
 {{- if ne (dig "kubernetes" $key (get $usual $key) $ran | toString) (get $v $key | default "" | toString) }}
 {{- fail (printf "%s: Kubernetes changes the disks of no StatefulSet; nothing was touched. Put it back: a disk grows by its PersistentVolumeClaim (kubectl edit pvc)" $value) }}
 {{- end }}

@@ -4,14 +4,14 @@
 apiVersion: "rbac.authorization.k8s.io/v1"
 kind: "Role"
 metadata:
-  name: "{{ $v.name }}-steward"
+  name: "{{ $v.name }}-supervisor"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "steward"
+    app.kubernetes.io/component: "supervisor"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 rules:
   - apiGroups:
@@ -69,7 +69,7 @@ rules:
     resources:
       - "leases"
     resourceNames:
-      - "{{ $v.name }}-steward"
+      - "{{ $v.name }}-supervisor"
     verbs:
       - "get"
       - "create"
@@ -87,14 +87,14 @@ rules:
 apiVersion: "rbac.authorization.k8s.io/v1"
 kind: "Role"
 metadata:
-  name: "{{ $v.name }}-guide"
+  name: "{{ $v.name }}-role-labeler"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "guide"
+    app.kubernetes.io/component: "role-labeler"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 rules:
   - apiGroups:

@@ -4,25 +4,25 @@
 apiVersion: "v1"
 kind: "ServiceAccount"
 metadata:
-  name: "{{ $v.name }}-steward"
+  name: "{{ $v.name }}-supervisor"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "steward"
+    app.kubernetes.io/component: "supervisor"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 ---
 apiVersion: "v1"
 kind: "ServiceAccount"
 metadata:
-  name: "{{ $v.name }}-guide"
+  name: "{{ $v.name }}-role-labeler"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "guide"
+    app.kubernetes.io/component: "role-labeler"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"

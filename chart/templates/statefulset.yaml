@@ -567,14 +567,14 @@ spec:
 apiVersion: "apps/v1"
 kind: "StatefulSet"
 metadata:
-  name: "{{ $v.name }}-steward"
+  name: "{{ $v.name }}-supervisor"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
     app.kubernetes.io/name: "vedette"
     app.kubernetes.io/instance: "{{ $v.name }}"
-    app.kubernetes.io/component: "steward"
+    app.kubernetes.io/component: "supervisor"
     app.kubernetes.io/managed-by: "{{ $.Release.Service }}"
 spec:
   serviceName: "{{ $v.name }}-pods"
@@ -583,7 +583,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: "vedette"
       app.kubernetes.io/instance: "{{ $v.name }}"
-      app.kubernetes.io/component: "steward"
+      app.kubernetes.io/component: "supervisor"
   template:
     metadata:
       labels:
@@ -592,7 +592,7 @@ spec:
         {{- end }}
         app.kubernetes.io/name: "vedette"
         app.kubernetes.io/instance: "{{ $v.name }}"
-        app.kubernetes.io/component: "steward"
+        app.kubernetes.io/component: "supervisor"
       annotations:
         vedette.io/program: "{{ $v.program }}"
         vedette.io/topology: "{{ $v.topology }}"
@@ -617,7 +617,7 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: "vedette"
                     app.kubernetes.io/instance: "{{ $v.name }}"
-                    app.kubernetes.io/component: "steward"
+                    app.kubernetes.io/component: "supervisor"
                 topologyKey: "kubernetes.io/hostname"
             - weight: 50
               podAffinityTerm:
@@ -625,7 +625,7 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: "vedette"
                     app.kubernetes.io/instance: "{{ $v.name }}"
-                    app.kubernetes.io/component: "steward"
+                    app.kubernetes.io/component: "supervisor"
                 topologyKey: "topology.kubernetes.io/zone"
       initContainers:
         - name: "prepare"
@@ -661,13 +661,13 @@ spec:
               readOnly: true
             {{- end }}
       containers:
-        - name: "steward"
+        - name: "supervisor"
           image: "{{ $v.image }}"
           workingDir: "/state"
           command:
             - "/vedette/node"
             - "--max-semi-space-size=1"
-            - "/vedette/dist/steward.js"
+            - "/vedette/dist/supervisor.js"
             - "-f"
             - "/state/vedette.yaml"
             - "--runtime"
@@ -694,7 +694,7 @@ spec:
                 - "sh"
                 - "-c"
                 - "[ ! -e \"$0\" ] || { [ ! -s \"$0\" ] && echo asked >\"$0\"; }"
-                - "/tmp/steward.alive"
+                - "/tmp/supervisor.alive"
             periodSeconds: 20
             timeoutSeconds: 10
             failureThreshold: 4
@@ -732,7 +732,7 @@ spec:
               mountPath: "/run/vedette-tls"
               readOnly: true
             {{- end }}
-      serviceAccountName: "{{ $v.name }}-steward"
+      serviceAccountName: "{{ $v.name }}-supervisor"
       terminationGracePeriodSeconds: 10
       {{- with $v.pods }}
       {{- toYaml . | nindent 6 }}
@@ -775,7 +775,7 @@ spec:
         labels:
           app.kubernetes.io/name: "vedette"
           app.kubernetes.io/instance: "{{ $v.name }}"
-          app.kubernetes.io/component: "steward"
+          app.kubernetes.io/component: "supervisor"
       spec:
         accessModes:
           - "ReadWriteOnce"
@@ -784,4 +784,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: "{{ $v.stewardStorage }}"
+            storage: "{{ $v.supervisorStorage }}"

@@ -47,7 +47,7 @@ const WATCH_ONLY_NOTICE =
   "watches only: from here no process is seen to end, so fast failover is off and nothing is restarted but by Docker (docs/docker.md)";
 
 /**
- * Runs the supervisor: `node dist/steward.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
+ * Runs the supervisor: `node dist/supervisor.js [-f FILE] [--runtime RUNTIME]`. `vedette up` or systemd starts
  * it. Docker Compose starts it in its own container with `--watch-only`.
  */
 async function runSupervisor(args: string[], signal: AbortSignal): Promise<number> {
@@ -65,13 +65,13 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
     : openManagedCluster(values.file ?? null, values.runtime, (line) => log(line));
   if (runtime instanceof KubernetesRuntime) await acquireSupervisorLease(runtime);
   const lock = tryAcquireLock(
-    runtime.paths.lockDir("steward"),
+    runtime.paths.lockDir("supervisor"),
     getSupervisorLockName(topology, secrets),
     Date.now(),
   );
   if (!isLockAcquired(lock)) {
     process.stdout.write(
-      `${formatLogLine(`cluster ${topology.name} has a steward already (pid ${lock.pid})`)}\n`,
+      `${formatLogLine(`cluster ${topology.name} has a supervisor already (pid ${lock.pid})`)}\n`,
     );
     return 0;
   }
@@ -79,7 +79,7 @@ async function runSupervisor(args: string[], signal: AbortSignal): Promise<numbe
   const log = (line: string) => {
     const dir = runtime.paths.logs;
     if (watchOnly || runtime instanceof KubernetesRuntime) process.stdout.write(`${formatLogLine(line)}\n`);
-    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/steward.log`, `${formatLogLine(line)}\n`);
+    if (!watchOnly && existsSync(dir)) appendIfPossible(`${dir}/supervisor.log`, `${formatLogLine(line)}\n`);
   };
   // Log unhandled errors and keep running. The cluster needs the supervisor even if some files are
   // unreadable, for example after a command run by another user.
@@ -281,7 +281,7 @@ async function runWithReloads(args: string[]): Promise<number> {
 }
 
 function exitWithError(error: unknown): never {
-  process.stdout.write(`${formatLogLine(`steward: ${describeError(error)}`)}\n`);
+  process.stdout.write(`${formatLogLine(`supervisor: ${describeError(error)}`)}\n`);
   process.exit(1);
 }
 

@@ -17,10 +17,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--from <node>", "from this node"],
       TO_OPTION,
       FULL_OPTION,
-      [
-        "--scheduled",
-        "have Vedette's supervisor (steward) make the scheduled one now, with its own credentials",
-      ],
+      ["--scheduled", "have Vedette's supervisor make the scheduled one now, with its own credentials"],
       ["--cron", "print lines for cron and units for systemd that do it by a schedule, instead"],
       JSON_OPTION,
     ],
@@ -38,7 +35,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
   },
   {
     usage: "backup archive",
-    summary: "add what is new in append-only files to the archive, as the steward does all the time",
+    summary: "add what is new in append-only files to the archive, as the supervisor does all the time",
     options: [TO_OPTION, JSON_OPTION],
     load: async () => (await import("../features/backup/backup-archive-command.ts")).runBackupArchiveCommand,
   },

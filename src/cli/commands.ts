@@ -11,7 +11,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     common: true,
     options: [
       ["--force-master <node>", "start with this node as master, whatever the records say"],
-      ["--no-steward", "do not start Vedette's supervisor (steward)"],
+      ["--no-supervisor", "do not start Vedette's supervisor"],
       ["--finish", "let clients come in the way of before no more, though some may"],
       ["--stand-in", "only unless the cluster was stopped (an up that is cut short has this called)"],
       DRY_RUN_OPTION,
@@ -73,7 +73,7 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   },
   {
     usage: "pause",
-    summary: "hold failover and Vedette's supervisor (steward) for a while, for maintenance",
+    summary: "hold failover and Vedette's supervisor for a while, for maintenance",
     options: [
       ["--for <duration>", "how long, such as 30m or 2h; it ends by itself then"],
       ["--reason <text>", "the reason: shown wherever the cluster is"],

@@ -46,7 +46,7 @@ describe("shell completion", () => {
       ["monitor", ""],
       ["redis-master", "redis-slave-1"],
     ],
-    [["logs", "--follow", "redis-master", "ste"], ["steward"]],
+    [["logs", "--follow", "redis-master", "sup"], ["supervisor"]],
     [["config", ""], ["show"]],
     [["config", "show", "--js"], ["--json"]],
     [["service", "install", "--pr"], ["--print"]],

@@ -62,7 +62,7 @@ function getArgumentValues(
   if (command === "drill") return ["all", ...DRILL_SCENARIOS.map(({ id }) => id)];
   if (!placeholder.includes("node")) return [];
   const nodes = [...redis, ...sentinels];
-  return command === "logs" ? [...nodes, "steward"] : nodes;
+  return command === "logs" ? [...nodes, "supervisor"] : nodes;
 }
 
 /** Builds the completion tree from the same command table as the argument parser. */

@@ -151,7 +151,12 @@ describe("vedette ps output", () => {
       rssBytes: 14_020_000,
       cpuSeconds: 7.01,
     });
-    expect(processes.at(-1)).toMatchObject({ node: "steward", kind: "steward", shouldRun: true, pid: 900 });
+    expect(processes.at(-1)).toMatchObject({
+      node: "supervisor",
+      kind: "supervisor",
+      shouldRun: true,
+      pid: 900,
+    });
   });
 
   it("does not expect a supervisor if no node should be running", () => {
@@ -163,7 +168,7 @@ describe("vedette ps output", () => {
       getUsage,
     );
     expect(rows.at(-1)).toMatchObject({
-      node: "steward",
+      node: "supervisor",
       state: "stopped",
       shouldRun: false,
       rssBytes: null,

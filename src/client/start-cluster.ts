@@ -42,7 +42,7 @@ export interface StartOptions {
    * Runs the supervisor, which restarts processes that exit. Default false, so that a node killed by a test
    * stays down.
    */
-  steward?: boolean;
+  supervisor?: boolean;
   /** The parent of the cluster's directory; default is the system's temporary directory. */
   dir?: string;
   /** Called with a progress message for each startup step. */
@@ -72,7 +72,7 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
     const runtime = new LocalRuntime(topology, secrets);
     const ctx = createContext(topology, runtime, secrets, options.report);
     const temporaryCluster = await TemporaryCluster.createWithReaper(dir, ports, runtime);
-    return await bringUpOrCleanUp(new OwnedCluster(ctx, dir, temporaryCluster), options.steward === true);
+    return await bringUpOrCleanUp(new OwnedCluster(ctx, dir, temporaryCluster), options.supervisor === true);
   } catch (error) {
     ports?.release();
     await removeTree(dir);
@@ -82,7 +82,7 @@ export async function startCluster(options: StartOptions = {}): Promise<RunningC
 
 async function bringUpOrCleanUp(cluster: OwnedCluster, withSupervisor: boolean): Promise<RunningCluster> {
   try {
-    await bringClusterUp(cluster.ctx, { force: null, steward: withSupervisor });
+    await bringClusterUp(cluster.ctx, { force: null, supervisor: withSupervisor });
     return cluster;
   } catch (error) {
     await cluster.stop();

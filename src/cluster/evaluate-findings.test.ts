@@ -514,7 +514,7 @@ describe("cluster-wide findings", () => {
 
   it("reports a supervisor that is not running", () => {
     expect(listProblems(buildDefaultCluster().supervisor({ running: false, pid: null }))).toEqual([
-      "STEWARD_DOWN",
+      "SUPERVISOR_DOWN",
     ]);
   });
 

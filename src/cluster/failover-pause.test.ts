@@ -82,7 +82,7 @@ describe("a failover pause", () => {
       .paused();
     const getMessage = (code: string) => getFindings(builder).find((each) => each.code === code)?.message;
     expect(getMessage("MASTER_DOWN")).toContain("nobody is promoted: paused by ann");
-    expect(getMessage("NODE_DOWN")).not.toContain("the steward restarts it");
+    expect(getMessage("NODE_DOWN")).not.toContain("the supervisor restarts it");
   });
 });
 

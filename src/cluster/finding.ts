@@ -11,7 +11,7 @@ export type HealthCheckGroup =
   | "memory"
   | "application"
   | "versions"
-  | "steward"
+  | "supervisor"
   | "proxy"
   | "monitoring"
   | "backups"
@@ -131,8 +131,8 @@ export const FINDING_CATALOG = {
   },
   SENTINEL_TIMING: { group: "node", risk: "failovers come earlier or later than vedette.yaml says" },
   SENTINEL_QUORUM: { group: "node", risk: "failovers come too early, or not at all" },
-  STEWARD_DOWN: {
-    group: "steward",
+  SUPERVISOR_DOWN: {
+    group: "supervisor",
     risk: "a node that dies stays dead, and failover takes Sentinel's own time",
   },
   PROXY_DOWN: { group: "proxy", risk: "clients that know the proxy alone reach nothing" },

@@ -34,7 +34,7 @@ describe("auxiliary services", () => {
   it.each([
     ["monitoring: { exporters: { port: 6379 } }", "have the same port"],
     ["monitoring: { exporters: { port: 65533 } }", "leaves no port"],
-    ["monitoring: { steward: { port: 9092 } }", "have the same port"],
+    ["monitoring: { supervisor: { port: 9092 } }", "have the same port"],
     ["console: { port: 6381 }", "redis-console and redis-slave-2 have the same port"],
     ["console: { bind: 10.0.0.5 }", "would have passwords read on their way"],
     ["monitoring: { prometheus: { scrapeInterval: 5m } }", "must be from 250ms to 1m"],

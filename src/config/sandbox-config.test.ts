@@ -50,7 +50,7 @@ describe("sandbox configuration", () => {
     const text = `monitoring: { prometheus: { port: 7000 }, grafana: on, alertmanager: { webhook: "http://127.0.0.1:1/x" }, alerts: ${alerts} }`;
     expect(loadSandbox(text).monitoring).toBeNull();
     const { monitoring } = loadSandbox(text, true);
-    expect(monitoring).toMatchObject({ exporterPort: 21_007, stewardPort: 21_014, grafana: null });
+    expect(monitoring).toMatchObject({ exporterPort: 21_007, supervisorPort: 21_014, grafana: null });
     expect(monitoring).toMatchObject({ prometheus: { port: 21_015 }, alertmanager: null });
     expect(monitoring?.pace).toBeLessThan(0.1);
     expect(monitoring?.alerts).toMatchObject({

@@ -134,7 +134,7 @@ function createMonitoringSection(
 ): Record<string, unknown> {
   return {
     exporters: { port },
-    steward: { port: port + nodeCount },
+    supervisor: { port: port + nodeCount },
     prometheus: { port: port + nodeCount + 1, scrapeInterval: `${SCRAPE_INTERVAL_MS}ms` },
     grafana: "off",
     pace: ALERT_TIME_SCALE,

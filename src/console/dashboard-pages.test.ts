@@ -35,7 +35,7 @@ const FAILOVER: FailoverRecord = {
   from: "redis-slave-1",
   to: "redis-master",
   epoch: 1,
-  initiator: "steward",
+  initiator: "supervisor",
   cause: "its process died",
   leader: null,
   attempts: null,
@@ -52,7 +52,7 @@ const FAILOVER: FailoverRecord = {
   },
   writeGapMs: null,
   promotion: { rule: "only-one", reason: "the only one", behindBytes: null, candidates: null },
-  sources: ["steward"],
+  sources: ["supervisor"],
 };
 
 function createView(fixture = buildDefaultCluster(), overrides: Partial<ConsoleView> = {}): ConsoleView {
@@ -99,11 +99,11 @@ it("shows write outages, the reason for the replica choice, and user actions in 
   const createEvent = (minutesAgo: number, fields: Partial<HistoryEvent>): HistoryEvent => ({
     time: FIXTURE_NOW - minutesAgo * 60_000,
     kind: "node-down",
-    by: "steward",
+    by: "supervisor",
     ...fields,
   });
   const history = [
-    createEvent(50, { kind: "steward" }),
+    createEvent(50, { kind: "supervisor" }),
     createEvent(30, { node: "redis-slave-1" }),
     createEvent(29.9, { kind: "failover", from: "redis-slave-1", to: "redis-master" }),
     createEvent(20, { kind: "node-up", node: "redis-slave-1" }),
@@ -228,7 +228,7 @@ it("renders a self-contained monthly report and states when a month has no data"
   const { snapshot } = buildDefaultCluster();
   const span = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 };
   const failed = { time: FIXTURE_NOW - 60_000, kind: "drill", cause: "<b>kill: FAILED", by: "x" } as const;
-  const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "steward", by: "steward" } as const, failed];
+  const history = [{ time: FIXTURE_NOW - 3_600_000, kind: "supervisor", by: "supervisor" } as const, failed];
   const report = await renderMonthlyReport(buildMonthlyReport(snapshot, history, [FAILOVER], span));
   expect(report).toMatch(/99\.993 % available/);
   expect(report).toMatch(/badge bad">failed<.*&lt;b&gt;kill: FAILED/s);

@@ -109,7 +109,7 @@ export function getRolesAndOutages({ snapshot, history, failovers }: ConsoleView
  */
 function toActionMarkers(entry: HistoryEntry): RoleSeries["periods"] {
   const { time } = entry;
-  if ("failover" in entry || ["node-down", "node-up", "steward"].includes(entry.event.kind)) return [];
+  if ("failover" in entry || ["node-down", "node-up", "supervisor"].includes(entry.event.kind)) return [];
   const { kind, nodes, details } = formatHistoryRow(entry);
   const tooltip = [kind, nodes, details].filter((part) => part !== "").join(" ");
   return [{ fromMs: time, toMs: time, state: "event", tooltip }];

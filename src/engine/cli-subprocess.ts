@@ -24,7 +24,7 @@ export async function runDetachedCliCommand(
 ): Promise<string | null> {
   const logFd = openSync(logFile, "w", 0o600);
   const stdio = ["ignore", "ignore", logFd] satisfies StdioOptions;
-  const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "steward" } };
+  const options = { cwd: topology.baseDir, stdio, env: { ...process.env, VEDETTE_VIA: "supervisor" } };
   const child = spawnDetached(process.execPath, buildCliArgs(topology, command), options);
   closeSync(logFd);
   const failure = await new Promise<string | null>((resolve) => {
@@ -38,7 +38,7 @@ export async function runDetachedCliCommand(
 
 /** Returns true if the supervisor started the current command. */
 export function isStartedBySupervisor(): boolean {
-  return process.env["VEDETTE_VIA"] === "steward";
+  return process.env["VEDETTE_VIA"] === "supervisor";
 }
 
 /**

@@ -62,12 +62,12 @@ it("reports the lease holder while waiting for the lease", async () => {
   const lines: string[] = [];
   const runtime: Partial<Runtime> = {
     acquireLease: async (name, _, wait) => {
-      wait?.onWait?.("the steward, which is at work: restart of redis-slave-2");
+      wait?.onWait?.("the supervisor, which is at work: restart of redis-slave-2");
       return createFakeLease();
     },
   };
   const { topology } = createClusterBuilder().master("redis-master").sentinels(1);
   const ctx = createContext(topology, runtime as Runtime, NO_SECRETS, (line) => lines.push(line));
   expect(await withLease(ctx, "up", "change", async ({ token }) => token)).toBe(1);
-  expect(lines).toEqual(["waiting for the steward, which is at work: restart of redis-slave-2 ..."]);
+  expect(lines).toEqual(["waiting for the supervisor, which is at work: restart of redis-slave-2 ..."]);
 });

@@ -167,7 +167,7 @@ export function requireNode(topology: Topology, id: NodeId): ClusterNode {
   const names = [...topology.redis.nodes, ...topology.sentinel.nodes].map((each) => each.id).join(", ");
   if (listAuxServices(topology).some((auxService) => auxService.id === id))
     throw new UsageError(`looking for node ${id}: it stands beside the cluster, and is none of its nodes`, {
-      next: `the steward restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
+      next: `the supervisor restarts it when it ends; vedette up takes over what has changed; vedette logs ${id}`,
     });
   throw new UsageError(`looking for node ${id}: cluster ${topology.name} has none of that name`, {
     next: `its nodes are ${names}`,

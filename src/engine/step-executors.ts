@@ -92,13 +92,13 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
   reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
-  "start-steward": async (ctx) => {
+  "start-supervisor": async (ctx) => {
     // a running supervisor restarts if its configuration has changed
     const { running } = await ctx.runtime.getSupervisorStatus();
     const { pid, alreadyRunning } = await ctx.runtime.startSupervisor();
-    if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor (steward) started (pid ${pid})`);
+    if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor started (pid ${pid})`);
   },
-  "stop-steward": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
+  "stop-supervisor": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
   "prepare-companions": prepareAuxServices,
   "start-companion": async (ctx, step) => startAuxService(ctx, step.node),
   "reload-companion": async (ctx, step) => reloadAuxService(ctx, step.node),

@@ -42,8 +42,8 @@ export type Step =
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
-  | { do: "start-steward" }
-  | { do: "stop-steward"; timeoutMs: number }
+  | { do: "start-supervisor" }
+  | { do: "stop-supervisor"; timeoutMs: number }
   | { do: "prepare-companions" }
   | { do: "start-companion"; node: NodeId }
   | { do: "reload-companion"; node: NodeId }
@@ -144,10 +144,10 @@ export function describeStep(step: Step): string {
       return `set ${step.settings.map(([name, value]) => `${name} ${value === "" ? '""' : value}`).join(", ")} at ${step.node}`;
     case "set-sentinel":
       return `set ${step.option} ${step.value} at ${step.node}`;
-    case "start-steward":
-      return "start Vedette's supervisor (steward)";
-    case "stop-steward":
-      return "stop the steward";
+    case "start-supervisor":
+      return "start Vedette's supervisor";
+    case "stop-supervisor":
+      return "stop the supervisor";
     case "prepare-companions":
       return "update the configuration of monitoring, proxy and console, where enabled";
     case "start-companion":

@@ -81,7 +81,7 @@ export interface AccessMigrationHost {
    * Starts a watchdog that reruns `up` with these options if this process exits for any reason before
    * `dismiss()` is called.
    */
-  startRecoveryProcess(options: { steward: boolean; finish?: boolean }): RecoveryProcess;
+  startRecoveryProcess(options: { supervisor: boolean; finish?: boolean }): RecoveryProcess;
   /**
    * Preloads the results of `AccessMigrationHost.getPendingMigration`, because the later steps are
    * time-critical.

@@ -28,7 +28,7 @@ export interface HistoryEvent {
   /** The time of the event (Unix ms). */
   time: number;
   kind:
-    | "steward"
+    | "supervisor"
     | "node-down"
     | "node-up"
     | "gave-up"
@@ -64,7 +64,7 @@ export interface HistoryEvent {
   candidates?: HistoryCandidate[];
   /** For a failover, set if an operator had explicitly stopped the old master. */
   onRequest?: true;
-  /** The initiator, such as `vedette up` or `steward`. */
+  /** The initiator, such as `vedette up` or `supervisor`. */
   by: string;
 }
 

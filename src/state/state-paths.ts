@@ -27,7 +27,7 @@ export function getStatePaths(topology: Topology) {
     desiredState: join(run, "wanted.json"),
     restartState: join(run, "supervision.json"),
     marker: join(root, "cluster.json"),
-    lockDir: (name: "operation" | "repair" | "steward" | "notes" | "proxy" | ExclusiveTask) =>
+    lockDir: (name: "operation" | "repair" | "supervisor" | "notes" | "proxy" | ExclusiveTask) =>
       join(run, "claims", name),
     pid: (node: NodeId) => join(run, `${node}.pid`),
     wait: (node: NodeId) => join(run, `${node}.wait`),

@@ -131,13 +131,13 @@ export class Supervisor {
 
   /** Runs the supervision loop until `signal` aborts or the supervisor loses its lock. */
   async run(signal: AbortSignal): Promise<void> {
-    this.recordEvent({ kind: "steward", cause: "started" });
+    this.recordEvent({ kind: "supervisor", cause: "started" });
     while (!signal.aborted && this.environment.holdsLock()) {
       await this.runPass();
       await this.passSleep.sleep(PASS_INTERVAL_MS, signal);
     }
     this.failoverListener.close();
-    if (this.environment.holdsLock()) this.recordEvent({ kind: "steward", cause: "stopped" });
+    if (this.environment.holdsLock()) this.recordEvent({ kind: "supervisor", cause: "stopped" });
   }
 
   /** Starts the next pass early because a node's process changed. */
@@ -359,7 +359,7 @@ export class Supervisor {
         time: this.ctx.clock.now(),
         ...event,
         ...getRequestedFailoverFlag(event, this.snapshot),
-        by: "steward",
+        by: "supervisor",
       })
       .catch((error: unknown) =>
         this.ctx.report(`could not write into the history: ${describeError(error)}`),

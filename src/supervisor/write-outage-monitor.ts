@@ -92,7 +92,7 @@ export class WriteOutageMonitor {
     this.firstFailure = ok ? null : (this.firstFailure ?? { at: now, reason: reason ?? "" });
     const before = this.outage ?? (await store.read(WRITE_OUTAGE_RECORD));
     const { events, outage } = trackWriteOutage(before, this.firstFailure, now);
-    for (const event of events) await store.appendEvent({ ...event, by: "steward" });
+    for (const event of events) await store.appendEvent({ ...event, by: "supervisor" });
     if (outage !== before) await store.write(WRITE_OUTAGE_RECORD, outage, { synced: false });
     if (before !== null && outage === null) this.firstFailure = null;
     this.outage = outage;

@@ -15,8 +15,8 @@ export interface CliOptions {
   force?: boolean;
   /** A node name for `up --force-master NODE`, or a flag for `start`. */
   forceMaster?: string | boolean;
-  /** False with `--no-steward`. */
-  steward?: boolean;
+  /** False with `--no-supervisor`. */
+  supervisor?: boolean;
   watch?: boolean | string;
   role?: string;
   fault?: string;

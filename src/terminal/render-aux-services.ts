@@ -60,7 +60,7 @@ export function renderAuxServiceUrls(
       const hint = hints[service.kind] ?? "";
       return `  ${service.kind.padEnd(13)}${service.url}${hint}`;
     }),
-    ...(supervisor.metricsError == null ? [] : [`  ${"steward".padEnd(13)}${supervisor.metricsError}`]),
+    ...(supervisor.metricsError == null ? [] : [`  ${"supervisor".padEnd(13)}${supervisor.metricsError}`]),
     ...(blocked == null ? [] : [`  ${"exporters".padEnd(13)}not started: ${blocked}`]),
     ...absent.map(
       (service) =>

@@ -25,7 +25,7 @@ describe.skipIf(dockerSkipReason !== null)(
       },
       async (composeCluster) => {
         await composeCluster.runtime.stopSupervisor(5_000);
-        await dockerEnv.engine().compose(composeCluster.dir, "--profile", "steward", "down", "--volumes");
+        await dockerEnv.engine().compose(composeCluster.dir, "--profile", "supervisor", "down", "--volumes");
         rmSync(composeCluster.dir, { recursive: true, force: true });
       },
     );
@@ -187,14 +187,14 @@ monitoring: off
     itExtended(
       "offers an optional supervisor that observes and records failovers without the Docker socket",
       async () => {
-        await importSupervisorImage(dockerEnv.engine(), "vedette-steward:local");
-        await compose("--profile", "steward", "up", "-d", "steward");
-        const name = getContainerName("redis-steward");
+        await importSupervisorImage(dockerEnv.engine(), "vedette-supervisor:local");
+        await compose("--profile", "supervisor", "up", "-d", "supervisor");
+        const name = getContainerName("redis-supervisor");
         const readLog = async () => docker("logs", name);
         const waitForLog = (pattern: RegExp) =>
           pollUntil(async () => pattern.test(await readLog()), { timeoutMs: 30_000, intervalMs: 100 });
         expect(await waitForLog(/watches only: .* fast failover is off/)).not.toBeNull();
-        expect(await waitForLog(/steward started/)).not.toBeNull();
+        expect(await waitForLog(/supervisor started/)).not.toBeNull();
         expect(await docker("inspect", "-f", "{{json .Mounts}}", name)).not.toContain("docker.sock");
         expect(await docker("exec", name, "id", "-u")).toBe("1000");
         const oldMaster = await cluster.getMaster();
@@ -207,7 +207,7 @@ monitoring: off
         expect(history).toContain('"kind":"failover"');
         await docker("start", getContainerName(oldMaster));
         await waitUntilSettled();
-        await compose("--profile", "steward", "rm", "--stop", "--force", "steward");
+        await compose("--profile", "supervisor", "rm", "--stop", "--force", "supervisor");
       },
     );
 

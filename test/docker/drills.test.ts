@@ -9,4 +9,4 @@ it("includes a drill scenario that only containers support", () => {
 
 // These drills inject their faults differently in containers. The others run with local processes, and
 // `make soak` also runs them in containers.
-defineDockerDrillTests(["unplugged", "steward-loss"]);
+defineDockerDrillTests(["unplugged", "supervisor-loss"]);

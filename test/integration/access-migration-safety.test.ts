@@ -143,7 +143,7 @@ it("fails health and the security checks after an interrupted up --finish, until
     await write(record, value, options);
     if (record.name === "old-way") throw new Error("interrupted");
   };
-  await expect(bringClusterUp(cluster.ctx, { force: null, steward: false, finish: true })).rejects.toThrow(
+  await expect(bringClusterUp(cluster.ctx, { force: null, supervisor: false, finish: true })).rejects.toThrow(
     "could not",
   );
   const anonymous = { ...NO_CREDENTIALS, tls: cluster.ctx.access.tls };

@@ -126,7 +126,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("does not page for an intentionally stopped node, but pages for an additional failure", () => {
     const desiredStateMetric = (node: string, kind: string) =>
-      `vedette_node_wanted{job="vedette", instance="steward", node="${node}", kind="${kind}"}`;
+      `vedette_node_wanted{job="vedette", instance="supervisor", node="${node}", kind="${kind}"}`;
     const cluster = {
       ...createTargets("redis", "a", "b", "c"),
       ...createTargets("redis-sentinel", "s", "t", "u"),
@@ -176,9 +176,9 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports a failover that happened before the first scrape, although its counter never increases", () => {
     const series = {
-      'up{job="vedette", instance="steward"}': "1x80",
-      'vedette_failovers_total{job="vedette", instance="steward"}': "1x80",
-      'vedette_last_move_timestamp_seconds{job="vedette", instance="steward", from="a", to="b", kind="failover"}':
+      'up{job="vedette", instance="supervisor"}': "1x80",
+      'vedette_failovers_total{job="vedette", instance="supervisor"}': "1x80",
+      'vedette_last_move_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="failover"}':
         "1x80",
     };
     expectFiring(series, "15s", "RedisFailoverHappened", []);
@@ -191,9 +191,9 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
       `redis_sentinel_master_status{job="redis-sentinel", instance="s", master_name="m", master_address="${from}", master_status="ok"}`;
     const moved = { [status("1.1.1.1:1")]: "1x4 stale", [status("1.1.1.1:2")]: "_x5 1x80" };
     const supervisor = {
-      'up{job="vedette", instance="steward"}': "1x80",
-      'vedette_switchovers_total{job="vedette", instance="steward"}': "0x4 1x80",
-      'vedette_last_move_timestamp_seconds{job="vedette", instance="steward", from="a", to="b", kind="switchover"}':
+      'up{job="vedette", instance="supervisor"}': "1x80",
+      'vedette_switchovers_total{job="vedette", instance="supervisor"}': "0x4 1x80",
+      'vedette_last_move_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="switchover"}':
         "_x4 60x80",
     };
     expectFiring({ ...moved, ...supervisor }, "4m", "RedisFailoverHappened", []);
@@ -201,7 +201,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     expectFiring({ ...moved, ...supervisor }, "12m", "VedetteMasterMoved", []);
     expectFiring(moved, "4m", "RedisFailoverHappened", [{}]);
     // After a brief outage, the supervisor still identifies the switchover from the history.
-    const restartedSupervisor = { ...supervisor, 'up{job="vedette", instance="steward"}': "1x6 0 1x80" };
+    const restartedSupervisor = { ...supervisor, 'up{job="vedette", instance="supervisor"}': "1x6 0 1x80" };
     expectFiring({ ...moved, ...restartedSupervisor }, "4m", "RedisFailoverHappened", []);
   });
 
@@ -324,7 +324,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     expectFiring({ [up("redis")]: "0x40" }, "3m", "RedisExporterDown", [{ instance: "x" }]);
     expectFiring({ [up("redis-sentinel")]: "0x40" }, "3m", "RedisExporterDown", [{ instance: "x" }]);
     expectFiring({ [up("vedette")]: "0x40" }, "3m", "RedisExporterDown", []);
-    expectFiring({ [up("vedette")]: "0x40" }, "3m", "VedetteStewardDown", [{ instance: "x" }]);
+    expectFiring({ [up("vedette")]: "0x40" }, "3m", "VedetteSupervisorDown", [{ instance: "x" }]);
     const peers = 'redis_sentinel_master_ok_sentinels{job="redis-sentinel", instance="x", master_name="m"}';
     const threeSentinels = createTargets("redis-sentinel", "x", "y", "z");
     expectFiring({ ...threeSentinels, [peers]: "3x40" }, "3m", "RedisSentinelPeersLost", []);
@@ -365,17 +365,17 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports low available memory on the host", () => {
     const memory = (available: number) => ({
-      'vedette_machine_memory_available_bytes{job="vedette", instance="steward"}': `${available}x40`,
-      'vedette_machine_memory_total_bytes{job="vedette", instance="steward"}': "100x40",
+      'vedette_machine_memory_available_bytes{job="vedette", instance="supervisor"}': `${available}x40`,
+      'vedette_machine_memory_total_bytes{job="vedette", instance="supervisor"}': "100x40",
     });
     expectFiring(memory(11), "8m", "VedetteMemoryLow", []);
     expectFiring(memory(9), "8m", "VedetteMemoryLow", [{}]);
   });
 
   it("reports missed scheduled backups, and a missing or old backup in the store profile", () => {
-    const supervisor = { 'up{job="vedette", instance="steward"}': "1x1000" };
-    const lastSuccess = 'vedette_backup_last_success_timestamp_seconds{job="vedette", instance="steward"}';
-    const hourly = { 'vedette_backup_period_seconds{job="vedette", instance="steward"}': "3600x1000" };
+    const supervisor = { 'up{job="vedette", instance="supervisor"}': "1x1000" };
+    const lastSuccess = 'vedette_backup_last_success_timestamp_seconds{job="vedette", instance="supervisor"}';
+    const hourly = { 'vedette_backup_period_seconds{job="vedette", instance="supervisor"}': "3600x1000" };
     expectFiring({ ...supervisor, ...hourly, [lastSuccess]: "0x1000" }, "2h", "VedetteBackupOld", []);
     expectFiring({ ...supervisor, ...hourly, [lastSuccess]: "0x1000" }, "130m", "VedetteBackupOld", [{}]);
     expectFiring(
@@ -408,7 +408,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     // If the exporter is not allowed to read `maxclients`, the rule uses the supervisor's metric.
     const withSupervisorLimit = (count: number) => ({
       [`redis_connected_clients${a}`]: `${count}x80`,
-      'vedette_max_clients{job="vedette", instance="steward", node="a"}': "1000x80",
+      'vedette_max_clients{job="vedette", instance="supervisor", node="a"}': "1000x80",
     });
     expectFiring(withSupervisorLimit(790), "8m", "RedisClientsHigh", []);
     expectFiring(withSupervisorLimit(810), "8m", "RedisClientsHigh", [{ instance: "a" }]);
@@ -422,8 +422,8 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports three failovers within an hour, but not two, and ignores switchovers", () => {
     const moves = (failovers: string, switchovers: string) => ({
-      'vedette_failovers_total{job="vedette", instance="steward"}': failovers,
-      'vedette_switchovers_total{job="vedette", instance="steward"}': switchovers,
+      'vedette_failovers_total{job="vedette", instance="supervisor"}': failovers,
+      'vedette_switchovers_total{job="vedette", instance="supervisor"}': switchovers,
     });
     expectFiring(moves("0x40 1x200", "0x80 1x160"), "50m", "RedisFailoverStorm", []);
     expectFiring(moves("0x40 1x40 2x160", "0x120 3x120"), "50m", "RedisFailoverStorm", []);
@@ -443,7 +443,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports an expiring certificate until it is renewed", () => {
     const finding = (code: string) =>
-      `vedette_findings{job="vedette", instance="steward", severity="warning", code="${code}", node="a"}`;
+      `vedette_findings{job="vedette", instance="supervisor", severity="warning", code="${code}", node="a"}`;
     const expires = finding("CERTIFICATE_EXPIRES");
     expectFiring({ [expires]: "1x8 0x40" }, "90s", "VedetteCertificateExpires", [{ node: "a" }]);
     expectFiring({ [expires]: "1x8 0x40" }, "5m", "VedetteCertificateExpires", []);
@@ -452,14 +452,14 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports writes lost in a failover until the finding is cleared", () => {
     const dropped =
-      'vedette_findings{job="vedette", instance="steward", severity="warning", code="WRITES_DROPPED", node="a"}';
+      'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="WRITES_DROPPED", node="a"}';
     expectFiring({ [dropped]: "1x4 0x40" }, "30s", "VedetteWritesDropped", [{ node: "a" }]);
     expectFiring({ [dropped]: "1x4 0x40" }, "3m", "VedetteWritesDropped", []);
   });
 
   it("reports the supervisor's error findings by code and node, and selected warnings", () => {
     const backup =
-      'vedette_findings{job="vedette", instance="steward", severity="warning", code="BACKUP_FAILED"}';
+      'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="BACKUP_FAILED"}';
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);
     expectFiring({ [backup]: "0x40" }, "4m", "VedetteBackupFailed", []);
     expectFiring({ [backup.replace("BACKUP_FAILED", "KEYS_FELL")]: "0x3 1x40" }, "1m", "VedetteKeysFell", [
@@ -470,7 +470,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const undelivered = backup.replace("BACKUP_FAILED", "ALERTS_UNDELIVERED");
     expectFiring({ [undelivered]: "0x3 1x40" }, "1m", "VedetteAlertsUndelivered", [{}]);
     const finding = (severity: string) =>
-      `vedette_findings{job="vedette", instance="steward", severity="${severity}", code="NODE_DOWN", node="a"}`;
+      `vedette_findings{job="vedette", instance="supervisor", severity="${severity}", code="NODE_DOWN", node="a"}`;
     expectFiring({ [finding("warning")]: "1x40" }, "4m", "VedetteFindingError", []);
     expectFiring({ [finding("error")]: "1x3 0x40" }, "4m", "VedetteFindingError", []);
     expectFiring({ [finding("error")]: "1x40" }, "4m", "VedetteFindingError", [

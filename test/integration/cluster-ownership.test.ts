@@ -113,7 +113,7 @@ it("treats a copied directory as a separate cluster, which can start on its own 
   try {
     await cluster.writeReplicated("kept", "1");
     const processes = await cluster.runtime.inspect();
-    const steward = await cluster.runtime.getSupervisorStatus();
+    const supervisor = await cluster.runtime.getSupervisorStatus();
     cpSync(cluster.dir, copy, { recursive: true });
     for (const args of [["up"], ["down"], ["flush-all", "--yes"], ["stop", "redis-master", "--yes"]]) {
       const refused = await runVedetteInProcess(copy, ...args);
@@ -130,7 +130,7 @@ it("treats a copied directory as a separate cluster, which can start on its own 
     expect(await copiedCluster.call(await copiedCluster.getMaster(), "GET", "kept")).toBe("1");
     expect((await runVedetteInProcess(copy, "clean", "--yes")).code).toBe(0);
     expect(await cluster.runtime.inspect()).toEqual(processes);
-    expect(await cluster.runtime.getSupervisorStatus()).toEqual(steward);
+    expect(await cluster.runtime.getSupervisorStatus()).toEqual(supervisor);
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   } finally {
     await cluster.destroy();

@@ -55,7 +55,7 @@ describe.skipIf(shouldSkipBrowserTests())("console page layout", () => {
       findings: evaluateFindings(topology, snapshot),
       writes: { ok: isUp, reason: isUp ? null : "the master is down", since: null, latencyMs: null },
       writeLatencyMs: null,
-      history: [{ time: snapshot.observedAt - 600_000, kind: "steward", by: "steward" } as const],
+      history: [{ time: snapshot.observedAt - 600_000, kind: "supervisor", by: "supervisor" } as const],
       unresponsive: [],
       failovers: null,
       clients: null,

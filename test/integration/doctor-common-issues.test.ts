@@ -38,7 +38,7 @@ function collapseWhitespace(text: string): string {
   return text.replaceAll(/\s+/g, " ");
 }
 
-/** Waits until no warning or error remains except `STEWARD_DOWN`. These tests run without a supervisor. */
+/** Waits until no warning or error remains except `SUPERVISOR_DOWN`. These tests run without a supervisor. */
 async function expectResolved(): Promise<void> {
   let problemCodes: string[] = [];
   const resolved = await pollUntil(
@@ -46,7 +46,7 @@ async function expectResolved(): Promise<void> {
       const { out } = await runVedetteInProcess(cluster.dir, "doctor", "--json");
       const { findings } = JSON.parse(out) as { findings: { code: string; severity: string }[] };
       problemCodes = findings.filter(({ severity }) => severity !== "info").map(({ code }) => code);
-      return problemCodes.every((code) => code === "STEWARD_DOWN") ? true : null;
+      return problemCodes.every((code) => code === "SUPERVISOR_DOWN") ? true : null;
     },
     { timeoutMs: 60_000, intervalMs: 500 },
   );
@@ -98,12 +98,12 @@ describe("vedette doctor on common issues", () => {
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
     writeFileSync(file, text.replace("256mb", "40mb"));
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward", "--yes")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--yes")).code).toBe(0);
     const output = await waitForDoctorFinding("MEMORY_HIGH");
     expect(output).toMatch(/MiB of 40(\.0)? MiB maxmemory/);
     expect(output).toContain("raise maxmemory in vedette.yaml, then vedette up");
     writeFileSync(file, text);
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     await expectResolved();
   });
 });

@@ -60,7 +60,7 @@ async function applySetting(name: string, value: string, resolvedCode?: string):
   const file = join(cluster.dir, "vedette.yaml");
   const text = readFileSync(file, "utf8");
   writeFileSync(file, text.replace(new RegExp(`${name}: .*`), `${name}: ${value}`));
-  const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
+  const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
   expect(up.err, up.out).not.toContain("restart");
   expect(up.code).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
@@ -96,7 +96,7 @@ const THROTTLE_COMMAND: [string, ...(string | number)[]] = ["BLPOP", "nothing", 
 
 describe("vedette doctor on a problematic configuration", () => {
   it("reports MEMORY_OVERCOMMITTED, which the recommended maxmemory resolves", async () => {
-    harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN", "MEMORY_OVERCOMMITTED"]);
+    harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN", "MEMORY_OVERCOMMITTED"]);
     const finding = (await harness.listFindings()).find(({ code }) => code === "MEMORY_OVERCOMMITTED");
     const [, recommended] = /maxmemory to (\d+mb)/.exec(finding?.action ?? "") ?? [];
     await applySetting("maxmemory", recommended ?? "", "MEMORY_OVERCOMMITTED");

@@ -12,7 +12,7 @@ let harness: DoctorHarness;
 beforeAll(async () => {
   cluster = await LiveCluster.createAndStart("security: { auth: acl, tls: on }\n");
   await cluster.waitForConvergence();
-  harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
+  harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
 });
 afterAll(() => cluster.destroy());
 
@@ -97,7 +97,7 @@ describe("vedette doctor with ACL users and TLS", () => {
     expect(finding.message).toContain(file);
     expect(JSON.stringify(finding)).not.toContain("chosen-by-somebody");
     expect(finding.action).toMatch(/^vedette up,/);
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     await reloadedHarness.waitForBaseline();
   });
 

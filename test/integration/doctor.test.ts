@@ -40,20 +40,20 @@ describe("vedette doctor on a healthy cluster", () => {
     await cluster.runtime.killSupervisor();
     expect((await runVedetteInProcess(cluster.dir, "doctor")).code).toBe(1);
     const unconfirmed = await runVedetteInProcess(cluster.dir, "doctor", "--fix");
-    expect(unconfirmed.err).toContain("start Vedette's supervisor (steward)");
+    expect(unconfirmed.err).toContain("start Vedette's supervisor");
     expect(unconfirmed.code, "the fix was not confirmed").toBe(2);
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(false);
     const fixed = runVedetteSync(cluster.dir, "doctor", "--fix", "--yes", "--json");
     expect(fixed.code).toBe(0);
     expect(JSON.parse(fixed.out)).toMatchObject({
       healthy: true,
-      fixed: ["start Vedette's supervisor (steward)"],
+      fixed: ["start Vedette's supervisor"],
     });
     expect((await cluster.runtime.getSupervisorStatus()).running).toBe(true);
     // Stop the supervisor, so that it does not repair the faults that the following tests expect `doctor` to
     // report.
     await cluster.runtime.stopSupervisor(10_000);
-    harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
+    harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
   });
 
   it("evaluates the production checklist", async () => {
@@ -269,7 +269,7 @@ describe("host problems", () => {
       writeFileSync(join(root, file), `${text}\n`);
     };
     writeKernelSetting(good);
-    const hostHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"], { root });
+    const hostHarness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"], { root });
     writeKernelSetting(bad);
     const finding = await hostHarness.waitForOnlyFinding(code);
     expect(finding.severity).toBe("info");
@@ -283,7 +283,7 @@ describe("backup problems", () => {
   it("reports NO_BACKUP, BACKUP_UNVERIFIED, BACKUP_OLD and BACKUP_IN_FUTURE", async () => {
     expect((await harness.listFindings()).map(({ code }) => code)).toContain("NO_BACKUP");
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
-    const backupHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
+    const backupHarness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
     const { backupDir } = cluster.topology;
     const [name = ""] = readdirSync(backupDir).filter((each) => /^dump-.*\.json$/.test(each));
     const manifest = join(backupDir, name);
@@ -333,7 +333,7 @@ describe("disk problems", () => {
   it.skipIf(slowDiskSkipReason !== null)(
     "reports DISK_SLOW for ten minutes after a slow disk write",
     async () => {
-      const diskHarness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]); // new baseline, because a backup now exists
+      const diskHarness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]); // new baseline, because a backup now exists
       const pid = (await cluster.observe()).nodes[1]?.pid ?? NaN;
       const write = (redis: RedisConnection, n: number) =>
         redis.callPipelined([

@@ -55,7 +55,7 @@ describe("running a drill", () => {
   const runnable = DRILL_SCENARIOS.filter(
     ({ id, requirements }) =>
       id !== "replica-loss" &&
-      !requirements.some((need) => ["steward", "small-disk", "network", "throw-away"].includes(need)),
+      !requirements.some((need) => ["supervisor", "small-disk", "network", "throw-away"].includes(need)),
   );
 
   it.each(runnable.map(({ id }) => id))("produces the expected outcome for the %s scenario", async (id) => {
@@ -184,7 +184,7 @@ describe("running a drill suite", () => {
     const suite = await runDrillSuite(
       ctx,
       {
-        scenarios: [requireDrillScenario("replica-loss"), requireDrillScenario("steward-loss")],
+        scenarios: [requireDrillScenario("replica-loss"), requireDrillScenario("supervisor-loss")],
         runs: 2,
         environment: { hasSupervisor: false, hasSmallDisk: false, isDisposable: false },
         sandbox: false,
@@ -204,11 +204,11 @@ describe("running a drill suite", () => {
     expect(suite.ok).toBe(false);
     expect(suite.scenarios.map(({ id, ok, runs }) => [id, ok, runs.length])).toEqual([
       ["replica-loss", false, 2],
-      ["steward-loss", null, 0],
+      ["supervisor-loss", null, 0],
     ]);
     for (const { checks } of suite.scenarios[0]?.runs ?? [])
       expect(checks.filter((check) => check.ok === false).map((check) => check.id)).toEqual(["writeGap"]);
-    expect(skipped).toEqual(["steward-loss: no steward runs that could be killed"]);
+    expect(skipped).toEqual(["supervisor-loss: no supervisor runs that could be killed"]);
     expect(suite.scenarios[0]?.summary.writeGapMs).toMatchObject({ runs: 2 });
     const drillEvents = readHistoryFile(cluster.runtime.paths.history).filter(
       (event) => event.kind === "drill",

@@ -80,7 +80,7 @@ describe("automatic Sentinel failover", () => {
     cluster = await LiveCluster.createAndStart(LONG_FAILOVER_TIMEOUT_YAML, { supervisor: true });
     const firstEvents = [findFirstPromotionEvent(await hangMaster())];
     expect(listFailovers()).toHaveLength(1);
-    expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "steward" });
+    expect(listFailovers()[0]).toMatchObject({ from: "redis-master", by: "supervisor" });
     expect(listFailovers()[0]?.cause).toContain("spread");
 
     // All three Sentinels restart without subscribers, so the supervisor must subscribe again.

@@ -71,7 +71,7 @@ describe("the fast failover profile", () => {
     // The supervisor raises down-after before it changes the periods, and lowers it afterward. It logs the
     // steps after all have completed.
     const readLoggedSteps = () => {
-      const logLines = readFileSync(`${cluster.runtime.paths.logs}/steward.log`, "utf8").split("\n");
+      const logLines = readFileSync(`${cluster.runtime.paths.logs}/supervisor.log`, "utf8").split("\n");
       const sentinelLines = logLines.filter((line) => line.includes("redis-sentinel-2: "));
       return sentinelLines.map((line) => line.replace(/^.*redis-sentinel-2: /, "").slice(0, 15));
     };

@@ -130,7 +130,7 @@ describe("recommended actions of findings", () => {
   });
 
   it.each<[code: FindingCode, node: string | null, harm: (cluster: LiveCluster) => Promise<unknown>]>([
-    ["STEWARD_DOWN", null, async () => {}],
+    ["SUPERVISOR_DOWN", null, async () => {}],
     ["ALL_DOWN", null, (target) => target.killAll()],
     ["NO_QUORUM", null, (target) => target.kill("redis-sentinel-1", "redis-sentinel-2")],
     ["SENTINEL_DOWN", "redis-sentinel-3", (target) => target.runtime.injectFault("redis-sentinel-3", "hang")],
@@ -230,7 +230,7 @@ describe("a single node without replicas", () => {
     await corruptIncrementalAof(cluster, "redis-master");
     const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
     expect(finding.message).toMatch(
-      /does not stay up: Bad file format reading the append only file \S+; the steward tries again in \S+( \S+)?$/,
+      /does not stay up: Bad file format reading the append only file \S+; the supervisor tries again in \S+( \S+)?$/,
     );
     const up = await runVedetteInProcess(cluster.dir, "up");
     expect(up.code).toBe(1);

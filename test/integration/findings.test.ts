@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.destroy());
 
 beforeEach(async () => {
-  harness = await DoctorHarness.create(cluster, ["STEWARD_DOWN"]);
+  harness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
 });
 
 async function runCommand(...args: string[]): Promise<void> {
@@ -48,11 +48,11 @@ async function occupyPort(port: number): Promise<Server> {
   return server;
 }
 
-/** Runs `vedette up` without a supervisor. The tests expect the resulting `STEWARD_DOWN` finding. */
-const runUp = () => runCommand("up", "--no-steward");
+/** Runs `vedette up` without a supervisor. The tests expect the resulting `SUPERVISOR_DOWN` finding. */
+const runUp = () => runCommand("up", "--no-supervisor");
 
 it("reports only informational findings for a healthy cluster", async () => {
-  const advice = (await harness.listFindings()).filter(({ code }) => code !== "STEWARD_DOWN");
+  const advice = (await harness.listFindings()).filter(({ code }) => code !== "SUPERVISOR_DOWN");
   expect(advice.map(({ code, severity }) => `${severity} ${code}`)).toEqual(
     ["ONE_HOST", "EVICTION", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
   );
@@ -68,7 +68,7 @@ it("dismisses only informational findings, and requires and records a reason", a
   const warning = await runVedetteInProcess(
     cluster.dir,
     "dismiss",
-    "STEWARD_DOWN",
+    "SUPERVISOR_DOWN",
     "--reason",
     "it is a test",
   );
@@ -238,18 +238,18 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "proxy"))(
       small = await LiveCluster.createAndStart(
         `redis: { port: BASE, replicas: 0, config: { appendonly: no, save: "" } }
 sentinel: { port: SENTINELS, count: 1, quorum: 1 }
-monitoring: { exporters: { port: ${port} }, steward: { port: ${port + 2} }, prometheus: off, grafana: off }
+monitoring: { exporters: { port: ${port} }, supervisor: { port: ${port + 2} }, prometheus: off, grafana: off }
 proxy: { writePort: ${port + 3}, readPort: ${port + 4} }
 ${NO_AUTH_YAML}`,
       );
-      smallHarness = await DoctorHarness.create(small, ["STEWARD_DOWN"]);
+      smallHarness = await DoctorHarness.create(small, ["SUPERVISOR_DOWN"]);
     });
     afterAll(() => small?.destroy());
 
     const inspectAuxService = async (id: string) =>
       (await small.runtime.auxServices.inspect()).find(({ node }) => node === id);
     const startSmallCluster = async () => {
-      const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-steward");
+      const { code, err } = await runVedetteInProcess(small.dir, "up", "--no-supervisor");
       expect(code, err).toBe(0);
     };
 

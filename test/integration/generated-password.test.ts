@@ -23,7 +23,7 @@ describe("generated password", () => {
 
   beforeAll(async () => {
     const port = await reserveTestPorts(7);
-    const exporters = `exporters: { port: ${port} }, steward: { port: ${port + 6} }`;
+    const exporters = `exporters: { port: ${port} }, supervisor: { port: ${port + 6} }`;
     const created = await LiveCluster.create(
       `security: { auth: password }\nmonitoring: { ${exporters}, prometheus: off, grafana: off }`,
     );

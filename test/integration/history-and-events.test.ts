@@ -69,7 +69,7 @@ describe("vedette history", () => {
     const supervised = await killMaster(false);
     const [, second, ...more] = readFailovers();
     expect(more).toEqual([]);
-    expect(second).toMatchObject({ from: supervised.from, to: supervised.to, initiator: "steward" });
+    expect(second).toMatchObject({ from: supervised.from, to: supervised.to, initiator: "supervisor" });
     expectPhasesInOrder(second, ["detected", "promoted", "switched"]);
     expect(second?.promotion.candidates).toHaveLength(2);
     // A Sentinel hello message that is still being replicated during the last observation makes one replica

@@ -156,7 +156,7 @@ describe("ps", () => {
     for (const { node, pid, state, shouldRun, rssBytes, uptimeSeconds } of processes) {
       expect({ node, state, shouldRun }).toEqual({ node, state: "running", shouldRun: true });
       expect(readFileSync(`/proc/${pid}/cmdline`, "utf8")).toMatch(
-        node === "steward" ? /steward\.js/ : /redis-server/,
+        node === "supervisor" ? /supervisor\.js/ : /redis-server/,
       );
       expect(rssBytes).toBeGreaterThan(1_000_000);
       expect(uptimeSeconds).toBeLessThan(600);
@@ -185,12 +185,12 @@ describe("logs", () => {
   it("lists the valid names when given an unknown node", async () => {
     const { code, err } = await runInline("logs", "redis-slave-9");
     expect(code).toBe(1);
-    expect(err).toContain("redis-slave-3, redis-sentinel-1, redis-sentinel-2, redis-sentinel-3, steward");
+    expect(err).toContain("redis-slave-3, redis-sentinel-1, redis-sentinel-2, redis-sentinel-3, supervisor");
   });
 
   it("follows a log across a rotation until Ctrl-C, without losing or repeating lines", async () => {
     const log = join(cluster.topology.stateDir, "log", "redis-slave-3.log");
-    const command = new StreamingCommand("logs", "-F", "-n", "1", "redis-slave-3", "steward");
+    const command = new StreamingCommand("logs", "-F", "-n", "1", "redis-slave-3", "supervisor");
     await command.waitForLine(/./);
     const appendLogLine = (text: string) => appendFileSync(log, `1:S 23 Nov 2026 09:02:05.123 * ${text}\n`);
     appendLogLine("before the rotation");

@@ -34,7 +34,7 @@ it("runs a command in the supervisor's pod and passes through its stdout, stderr
     "--json",
   );
   expect(result).toMatchObject({ code: 1, out: "{}\n", err: "not well\n" });
-  expect(result.calls()).toMatch(/^--namespace data exec .*cache-steward-0 .* status --json\n$/);
+  expect(result.calls()).toMatch(/^--namespace data exec .*cache-supervisor-0 .* status --json\n$/);
 });
 
 it("suggests checking the kubectl context when the Kubernetes API is unreachable", () => {
@@ -157,7 +157,7 @@ it.each([
   "observes from another Kubernetes node when Kubernetes %s cannot reach the supervisor's node",
   (_, stderr) => {
     const result = runWithFakeKubectl(
-      `case "$*" in *steward*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
+      `case "$*" in *supervisor*) echo '${stderr}' >&2; exit 1 ;; esac; echo seen`,
       "status",
     );
     expect(result).toMatchObject({

@@ -171,7 +171,7 @@ describe("the installed package", () => {
     const dir = mkdtempSync(join(project, "clusters-"));
     const script = `
       import { startCluster } from "vedette";
-      const cluster = await startCluster({ replicas: 1, sentinels: 1, steward: true, dir: ${JSON.stringify(dir)} });
+      const cluster = await startCluster({ replicas: 1, sentinels: 1, supervisor: true, dir: ${JSON.stringify(dir)} });
       console.log(JSON.stringify((await cluster.status()).nodes.map(({ port }) => port)));
       setInterval(() => {}, 1000);`;
     const caller = spawn(process.execPath, [writeScript(script)], { stdio: ["ignore", "pipe", "inherit"] });
@@ -188,7 +188,7 @@ describe("the installed package", () => {
     expect(await pollUntil(isCleanedUp, { timeoutMs: 10_000 })).toBe(true);
     expect(pids.filter(readCommandLine)).toEqual([]);
     const supervisors = readdirSync("/proc").filter(
-      (pid) => /steward\.js/.test(readCommandLine(pid)) && readCommandLine(pid).includes(dir),
+      (pid) => /supervisor\.js/.test(readCommandLine(pid)) && readCommandLine(pid).includes(dir),
     );
     expect(supervisors).toEqual([]);
   });

@@ -199,7 +199,7 @@ it("refuses a changed dataDir on a stopped cluster until the data has been moved
   await cluster.writeReplicated("kept", "yes");
   expect((await runVedetteInProcess(cluster.dir, "down")).code).toBe(0);
   editConfig((text) => text.replace("replicas: 1", "replicas: 1, dataDir: data"));
-  const refused = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
+  const refused = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
   expect(refused.code).toBe(2);
   expect(refused.err).toContain("it would not read the data that it has written");
   // Move the data as the error message advises.
@@ -209,7 +209,7 @@ it("refuses a changed dataDir on a stopped cluster until the data has been moved
     mkdirSync(join(to, ".."), { recursive: true });
     renameSync(from, to);
   }
-  const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
+  const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
   expect(up.code, up.err).toBe(0);
   cluster = LiveCluster.open(cluster.dir);
   expect(await cluster.call("redis-master", "GET", "kept")).toBe("yes");
@@ -260,7 +260,7 @@ describe("configuration changes", () => {
   it("reverts a change while part of it is waiting for a restart", async () => {
     cluster = await LiveCluster.createAndStart(`redis: { port: BASE, replicas: 0 }\n${ONE_SENTINEL_YAML}`);
     const { dir } = cluster;
-    const up = () => runVedetteInProcess(dir, "up", "--no-steward");
+    const up = () => runVedetteInProcess(dir, "up", "--no-supervisor");
     const readPolicy = () => cluster?.call("redis-master", "CONFIG", "GET", "maxmemory-policy");
     const readLimits = () => cluster?.call("redis-master", "CONFIG", "GET", "client-output-buffer-limit");
     const originalLimits = await readLimits();
@@ -288,7 +288,7 @@ describe("configuration changes", () => {
         .replace("downAfter: 5s", "downAfter: 2500ms")
         .replace("redis: { ", "redis: { config: { maxmemory: 100mb, hz: 20 }, "),
     );
-    const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain("→ 100mb on 2 nodes, no interruption");
     expect(await cluster.call(promoted, "CONFIG", "GET", "maxmemory")).toEqual([
@@ -306,7 +306,7 @@ describe("configuration changes", () => {
     expect(readNodeConf("redis-sentinel-1")).toContain(knownReplicaLine);
     expect(readNodeConf(promoted)).not.toMatch(/^replicaof/m);
     expect(readNodeConf("redis-master")).toMatch(/^replicaof/m);
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).err).not.toContain("is now");
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).err).not.toContain("is now");
 
     await cluster.call(promoted, "SET", "large", "x".repeat(8 * 1024 * 1024));
     editConfig((text) => text.replace("maxmemory: 100mb", "maxmemory: 4mb"));
@@ -318,10 +318,10 @@ describe("configuration changes", () => {
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
     // With `noeviction`, no confirmation is needed because no keys are evicted.
     editConfig((text) => text.replace("maxmemory: 4mb", "maxmemory: 4mb, maxmemory-policy: noeviction"));
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(1);
     editConfig((text) => text.replace(", maxmemory-policy: noeviction", ""));
-    expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward", "--yes")).code).toBe(0);
+    expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor", "--yes")).code).toBe(0);
     expect(await cluster.call(promoted, "EXISTS", "large")).toBe(0);
   });
 
@@ -329,7 +329,7 @@ describe("configuration changes", () => {
     cluster = await LiveCluster.createAndStart("redis: { port: BASE, replicas: 2 }\n");
     const removedPid = (await cluster.runtime.inspect()).find((each) => each.node === "redis-slave-2")?.pid;
     editConfig((text) => text.replace("replicas: 2", "replicas: 1"));
-    const up = await runVedetteInProcess(cluster.dir, "up", "--no-steward");
+    const up = await runVedetteInProcess(cluster.dir, "up", "--no-supervisor");
     expect(up.code, up.err).toBe(0);
     expect(up.err).toContain("redis-slave-2 stopped");
     expect(getProcessIdentity(removedPid ?? 0)).toBeNull();
@@ -385,7 +385,7 @@ describe("nodes with individual settings", () => {
     const { nodes, findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "status", "--json")).out);
     expect(nodes[2]).toMatchObject({ node: "redis-slave-2", role: "replica", hidden: true });
     const problems = (findings as Finding[]).filter(({ severity }) => severity !== "info");
-    expect(problems.map(({ code }) => code)).toEqual(["STEWARD_DOWN"]);
+    expect(problems.map(({ code }) => code)).toEqual(["SUPERVISOR_DOWN"]);
 
     for (const node of ["redis-slave-1", "redis-sentinel-1"]) {
       await cluster.call(node, "ACL", "SETUSER", "default", "nopass");

@@ -138,7 +138,7 @@ describe("lost writes with the AOF enabled", () => {
 
     // The supervisor collects lost writes with this command, so an error here would make every collection
     // appear to fail.
-    vi.stubEnv("VEDETTE_VIA", "steward");
+    vi.stubEnv("VEDETTE_VIA", "supervisor");
     expect(await run("lost-writes").finally(vi.unstubAllEnvs)).toEqual({ code: 0, out: "", err: "" });
 
     const file = join(getCluster().dir, "saved.aof");

@@ -181,7 +181,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     const match = encodeURIComponent('{job=~"redis|redis-sentinel|vedette"}');
     const federated = await (await fetch(`http://127.0.0.1:${port}/federate?match[]=${match}`)).text();
     const { name } = cluster.topology;
-    for (const instance of ["redis-slave-1", "redis-sentinel-1", "steward"])
+    for (const instance of ["redis-slave-1", "redis-sentinel-1", "supervisor"])
       expect(federated).toMatch(new RegExp(`\\{[^}]*cluster="${name}"[^}]*instance="${instance}"`));
   });
 
@@ -269,7 +269,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     "exposes supervisor metrics that pass promtool check metrics",
     async () => {
       const { monitoring } = cluster.topology;
-      const text = await (await fetch(`http://127.0.0.1:${monitoring?.stewardPort}/metrics`)).text();
+      const text = await (await fetch(`http://127.0.0.1:${monitoring?.supervisorPort}/metrics`)).text();
       expect(text).toContain("vedette_build_info");
       const { status, stdout, stderr } = spawnSync("promtool", ["check", "metrics"], {
         input: text,
@@ -422,7 +422,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
       "RedisSentinelQuorumLost",
       "RedisSentinelDown",
       "RedisSentinelPeersLost",
-      "VedetteStewardDown",
+      "VedetteSupervisorDown",
     ]);
     await cluster.start("redis-sentinel-1", "redis-sentinel-2");
     const replica = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node;

@@ -200,7 +200,7 @@ describe("pause without a supervisor", () => {
       await setDownAfter(cluster.ctx, 60_000);
       await cluster.waitFor("the pause has expired", (snapshot) => snapshot.pause === null);
       expect(hasDownAfter(60_000)(await cluster.observe())).toBe(true);
-      expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
+      expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
       expect(isResumed(await cluster.observe())).toBe(true);
     });
 
@@ -227,7 +227,7 @@ describe("pause without a supervisor", () => {
         // If the command was killed before it started the timer, only the next command can end the pause.
         // Retry, because a late timer can block that command.
         const tryEndPause = async () =>
-          !isPauseRecorded() || (await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code === 0;
+          !isPauseRecorded() || (await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code === 0;
         expect(await pollUntil(tryEndPause, { timeoutMs: 20_000 }), `killed ${killDelayMs} ms later`).toBe(
           true,
         );
@@ -244,7 +244,7 @@ describe("pause with a supervisor", () => {
     await recordPauseWithoutTimer(2_000);
     await setDownAfter(cluster.ctx, 2_000);
     await cluster.waitFor("down-after is restored", isResumed);
-    expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "steward" });
+    expect(readHistoryEntries("resume").at(-1)).toMatchObject({ by: "supervisor" });
   });
 
   it("corrects a wrong down-after, both during and outside a pause", async () => {

@@ -143,7 +143,7 @@ async function runFailingUp(): Promise<void> {
     messages.push(line);
     if (line.includes("redis-master listens")) throw new Error("too late");
   };
-  await expect(bringClusterUp({ ...ctx, report }, { force: null, steward: true })).rejects.toThrow(
+  await expect(bringClusterUp({ ...ctx, report }, { force: null, supervisor: true })).rejects.toThrow(
     "could not",
   );
   expect(messages.at(-1)).toMatch(/goes on from here by itself.*stand-in\.log/);

@@ -22,8 +22,8 @@ async function getDataId() {
 /**
  * Starts a cluster in which one replica has a key that the master lacks. Only a full resync removes that key.
  */
-async function startDivergedCluster(steward = false) {
-  cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: steward });
+async function startDivergedCluster(supervisor = false) {
+  cluster = await LiveCluster.createAndStart(ONE_SENTINEL_YAML, { supervisor: supervisor });
   await cluster.writeReplicated("a", "1");
   await cluster.writeReplicated("b", "2");
   await cluster.call(NODE, "CONFIG", "SET", "replica-read-only", "no");

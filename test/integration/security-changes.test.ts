@@ -77,10 +77,10 @@ describe("changing the security settings of a running cluster", () => {
       const [node] = cluster.topology.redis.nodes;
       const pingWithPassword = (password: string) =>
         tryNodeCommand(node, { ...cluster.ctx.access, password });
-      expect(run("up", "--no-steward").code).toBe(0);
+      expect(run("up", "--no-supervisor").code).toBe(0);
       await LiveCluster.open(cluster.dir).waitForConvergence();
       expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual(["PONG", "PONG"]);
-      expect(run("up", "--no-steward", "--finish").code).toBe(0);
+      expect(run("up", "--no-supervisor", "--finish").code).toBe(0);
       expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
         expect.stringMatching(/refused/),
         "PONG",
@@ -100,11 +100,11 @@ describe("changing the security settings of a running cluster", () => {
         tryNodeCommand(master, cluster.ctx.getAccess("application"), ["SET", "other:1", "x"]);
       expect(await trySet()).toMatch(/NOPERM/);
       writeFileSync(file, readFileSync(file, "utf8").replace("['app:*']", "['app:*', 'other:*']"));
-      const result = runVedetteSync(cluster.dir, "up", "--no-steward");
+      const result = runVedetteSync(cluster.dir, "up", "--no-supervisor");
       expect(result.code, result.err).toBe(0);
       expect(await trySet()).toBe("OK");
       await cluster.kill(...cluster.listDataNodeIds(), ...cluster.listSentinelIds());
-      expect(runVedetteSync(cluster.dir, "up", "--no-steward").code).toBe(0);
+      expect(runVedetteSync(cluster.dir, "up", "--no-supervisor").code).toBe(0);
       expect(await trySet()).toBe("OK");
     } finally {
       await cluster.destroy();
@@ -168,7 +168,7 @@ it.skipIf(lanAddress === undefined || shouldSkipForMissingBinary("exporter", "pr
         expect(await tryNodeCommand(externalNode, cluster.ctx.access)).toBe("PONG");
       }
       const auxServicePorts = listAuxServices(cluster.topology).map(({ port }) => port);
-      for (const port of [...auxServicePorts, cluster.topology.monitoring?.stewardPort ?? 0])
+      for (const port of [...auxServicePorts, cluster.topology.monitoring?.supervisorPort ?? 0])
         expect([port, await canConnect(port, lanAddress ?? ""), await canConnect(port, "127.0.0.1")]).toEqual(
           [port, false, true],
         );

@@ -10,7 +10,7 @@ it("survives a kill of a replica, the master, a Sentinel and the supervisor", as
     "killed redis-slave-2",
     "killed redis-master (master)",
     "killed redis-sentinel-1",
-    "killed steward",
+    "killed supervisor",
   ]);
   expect(result.confirmed).toBeGreaterThan(50);
 });

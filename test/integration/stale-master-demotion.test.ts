@@ -52,7 +52,7 @@ async function withStickyClients(
 async function waitForDemotionSent(oldMaster: NodeId): Promise<void> {
   const { master, epoch } = await cluster().waitForNewMaster(oldMaster);
   const expectedLine = `${oldMaster}: is told that ${master?.node} was named in its place (config epoch ${epoch})`;
-  const log = join(cluster().runtime.paths.logs, "steward.log");
+  const log = join(cluster().runtime.paths.logs, "supervisor.log");
   const isLogged = async () => readFileSync(log, "utf8").includes(expectedLine);
   expect(await pollUntil(isLogged, { timeoutMs: 30_000 }), expectedLine).toBe(true);
 }

@@ -58,7 +58,7 @@ async function waitForRestart(node: string, previousPid: number | null | undefin
 
 async function killSupervisor(): Promise<number> {
   const { pid } = await cluster.runtime.getSupervisorStatus();
-  if (pid === null) throw new Error("no steward runs");
+  if (pid === null) throw new Error("no supervisor runs");
   process.kill(pid, "SIGKILL");
   await pollUntil(async () => !(await cluster.runtime.getSupervisorStatus()).running, {
     timeoutMs: 5_000,
@@ -161,11 +161,15 @@ describe("supervisor on a shared cluster", () => {
 
   it("exits if the cluster already has a supervisor", async () => {
     const { pid } = await cluster.runtime.getSupervisorStatus();
-    const second = spawnSync(process.execPath, ["dist/steward.js", "-f", join(cluster.dir, "vedette.yaml")], {
-      encoding: "utf8",
-    });
+    const second = spawnSync(
+      process.execPath,
+      ["dist/supervisor.js", "-f", join(cluster.dir, "vedette.yaml")],
+      {
+        encoding: "utf8",
+      },
+    );
     expect(second.status).toBe(0);
-    expect(second.stdout).toContain(`has a steward already (pid ${pid})`);
+    expect(second.stdout).toContain(`has a supervisor already (pid ${pid})`);
     expect((await cluster.runtime.getSupervisorStatus()).pid).toBe(pid);
   });
 
@@ -192,7 +196,7 @@ describe("supervisor on a shared cluster", () => {
     const supervisorPid = await killSupervisor();
     await writer.waitForWrite();
     expect(evaluateFindings(cluster.topology, await cluster.observe()).map((each) => each.code)).toContain(
-      "STEWARD_DOWN",
+      "SUPERVISOR_DOWN",
     );
     await cluster.up({ supervisor: true });
     expect(await getNodePids()).toEqual(before);
@@ -257,7 +261,7 @@ describe("supervisor on a new cluster for each test", () => {
     );
     expect(findCrashLoopFinding(crashLooping)).toMatchObject({ severity: "error", node: "redis-slave-1" });
     expect(findCrashLoopFinding(crashLooping)?.message).toMatch(
-      /ended 3 times within 60 s.*; the steward tries again (in \d+s|now)/,
+      /ended 3 times within 60 s.*; the supervisor tries again (in \d+s|now)/,
     );
     expect(listHistoryLines()).toContain("gave-up redis-slave-1"); // recorded before it appears in a snapshot
     const recovered = await cluster.waitForConvergence();
@@ -369,14 +373,14 @@ describe("cluster started without a supervisor", () => {
       process.execPath,
       [
         `--import=data:text/javascript,${encodeURIComponent(injectedScript)}`,
-        "dist/steward.js",
+        "dist/supervisor.js",
         "-f",
         join(cluster.dir, "vedette.yaml"),
       ],
       { stdio: "ignore" },
     );
     try {
-      const log = `${cluster.runtime.paths.logs}/steward.log`;
+      const log = `${cluster.runtime.paths.logs}/supervisor.log`;
       const listLoggedErrors = () =>
         (existsSync(log) ? readFileSync(log, "utf8") : "").match(/(first|second) unheard/g);
       const hasLoggedBothOrExited = async () =>

@@ -141,7 +141,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
     expect(bundle.missing.map(({ path }) => path)).toEqual([
       "nodes/redis-slave-2",
       "nodes/redis-sentinel-3",
-      "logs/steward.log",
+      "logs/supervisor.log",
     ]);
     expect(bundle.missing[1]?.reason).toMatch(/timed out/);
     expect(readJson("findings.json")["findings"]).toContainEqual(

@@ -99,7 +99,7 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   expect(await getNodeVersions()).not.toContain(newerVersion);
   // A node that is started later uses the version configured in `vedette.yaml`.
   await cluster.kill("redis-slave-1");
-  expect((await runVedetteInProcess(cluster.dir, "up", "--no-steward")).code).toBe(0);
+  expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
   expect(await getNodeVersions()).not.toContain(newerVersion);
   // The rollback is idempotent, because an operator may rerun it without knowing whether it finished.
   const again = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");

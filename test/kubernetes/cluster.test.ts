@@ -95,21 +95,21 @@ describe("cluster on Kubernetes", () => {
   });
 
   it("stops the supervisor and all commands in its pod when it loses its Lease", async () => {
-    const waiting = cluster.kubectl("exec", "cache-steward-0", "--", "sleep", "120").then(
+    const waiting = cluster.kubectl("exec", "cache-supervisor-0", "--", "sleep", "120").then(
       () => "went on",
       () => "ended",
     );
     const setLeaseHolder = (holderIdentity: string) =>
       cluster.kubectl(
         "patch",
-        "lease/cache-steward",
+        "lease/cache-supervisor",
         "--type=merge",
         "-p",
         JSON.stringify({ spec: { holderIdentity } }),
       );
     // Follow the log now. Reading it later with `--previous` can fail, because the kubelet may have removed
     // the container.
-    const supervisorLog = cluster.kubectl("logs", "--follow", "cache-steward-0", "-c", "steward");
+    const supervisorLog = cluster.kubectl("logs", "--follow", "cache-supervisor-0", "-c", "supervisor");
     await cluster.vedette("ps");
     await setLeaseHolder("another pod");
     expect(await waiting).toBe("ended");
@@ -119,15 +119,15 @@ describe("cluster on Kubernetes", () => {
   });
 
   it("routes the master Service to the new master while the supervisor is down", async () => {
-    await cluster.kubectl("scale", "statefulset/cache-steward", "--replicas=0");
-    await cluster.kubectl("wait", "--for=delete", "pod/cache-steward-0", "--timeout=60s");
+    await cluster.kubectl("scale", "statefulset/cache-supervisor", "--replicas=0");
+    await cluster.kubectl("wait", "--for=delete", "pod/cache-supervisor-0", "--timeout=60s");
     const before = await cluster.getMasterEndpoint();
     await cluster.kubectl("delete", "pod", "-l", "vedette.io/role=master");
     const hasMasterMoved = async () => !["", before].includes(await cluster.getMasterEndpoint());
     expect(await pollUntil(hasMasterMoved, { timeoutMs: 60_000, intervalMs: 500 })).toBe(true);
     const next = await cluster.getMasterEndpoint();
-    await cluster.kubectl("scale", "statefulset/cache-steward", "--replicas=1");
-    await cluster.kubectl("rollout", "status", "statefulset/cache-steward", "--timeout=3m");
+    await cluster.kubectl("scale", "statefulset/cache-supervisor", "--replicas=1");
+    await cluster.kubectl("rollout", "status", "statefulset/cache-supervisor", "--timeout=3m");
     await cluster.waitUntilHealthy();
     expect(await cluster.getPodIp(await cluster.getMaster())).toBe(next);
   });
@@ -145,7 +145,7 @@ describe("cluster on Kubernetes", () => {
     };
     expect(await fetchMetrics("redis-1", 9121)).toMatch(/^redis_up 1$/m);
     expect(await fetchMetrics("sentinel-0", 9121)).toMatch(/^redis_sentinel_masters 1$/m);
-    expect(await fetchMetrics("steward-0", 9120)).toMatch(/^vedette_/m);
+    expect(await fetchMetrics("supervisor-0", 9120)).toMatch(/^vedette_/m);
     await cluster.vedette("rotate", "password", "--yes");
     // Kubernetes updates the Secret in the pod and restarts the exporter.
     const isExporterAuthenticated = async () => /^redis_up 1$/m.test(await fetchMetrics("redis-1", 9121));
@@ -242,7 +242,7 @@ describe("cluster on Kubernetes", () => {
   it("starts pods and fails over while DNS is unavailable", async () => {
     // The name server is a documentation address (RFC 5737), so it never replies.
     const spec = { dnsPolicy: "None", dnsConfig: { nameservers: ["192.0.2.1"] } };
-    const sets = ["sentinel", "redis", "steward"].map((set) => `statefulset/cache-${set}`);
+    const sets = ["sentinel", "redis", "supervisor"].map((set) => `statefulset/cache-${set}`);
     await expectGracefulSwitchover(async () => {
       await cluster.kubectl("patch", ...sets, "-p", JSON.stringify({ spec: { template: { spec } } }));
       await cluster.waitForRollout();

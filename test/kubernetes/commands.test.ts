@@ -25,7 +25,7 @@ afterAll(() => cluster.destroy());
 it("runs logs and doctor, and rejects commands that are unsupported on Kubernetes", async () => {
   expect(await cluster.vedette("logs", "redis-1")).toContain("MASTER <-> REPLICA sync");
   expect(JSON.parse(runVedetteSync(cluster.dir, "doctor", "--json").out)).toMatchObject({ cluster: "cache" });
-  const drill = runVedetteSync(cluster.dir, "drill", "steward-loss", "--yes");
+  const drill = runVedetteSync(cluster.dir, "drill", "supervisor-loss", "--yes");
   expect(drill.out + drill.err).toContain("would end with it");
   for (const commandLine of [
     "up --force-master redis-1",
@@ -58,7 +58,7 @@ it("copies output files to the workstation and leaves none in the pod", async ()
   );
   expect(readFileSync(toLocalPath("a.html"), "utf8")).toContain("</html>");
   expect(JSON.parse(readFileSync(toLocalPath("a.json"), "utf8"))).toMatchObject({ schema: 1 });
-  expect(await cluster.kubectl("exec", "cache-steward-0", "--", "ls", "visitors")).toBe("");
+  expect(await cluster.kubectl("exec", "cache-supervisor-0", "--", "ls", "visitors")).toBe("");
 });
 
 it("reads a password file and a dump from the workstation", async () => {
@@ -86,7 +86,7 @@ it("reads a password file and a dump from the workstation", async () => {
   expect(
     await cluster.kubectl(
       "exec",
-      "cache-steward-0",
+      "cache-supervisor-0",
       "--",
       "find",
       "visitors",
@@ -107,11 +107,11 @@ it("rebuilds a replica with reinit", async () => {
 
 it("restarts a frozen supervisor", async () => {
   const getRestartCount = () =>
-    cluster.getField("pod/cache-steward-0", ".status.containerStatuses[0].restartCount");
+    cluster.getField("pod/cache-supervisor-0", ".status.containerStatuses[0].restartCount");
   const before = await getRestartCount();
   expect(before).toBe("0"); // not restarted while it was responsive
   const freeze = 'kill -STOP $(grep -l "dist/[s]teward.js" /proc/[0-9]*/cmdline | cut -d/ -f3)';
-  await cluster.kubectl("exec", "cache-steward-0", "--", "sh", "-c", freeze);
+  await cluster.kubectl("exec", "cache-supervisor-0", "--", "sh", "-c", freeze);
   await retryUntilResolved(async () => expect(await getRestartCount()).toBe("1"));
   await cluster.waitUntilHealthy();
 });

@@ -53,7 +53,7 @@ it("reloads a renewed certificate from an externally managed Secret without chan
       cluster.kubectl("exec", `cache-${id}`, "--", "cat", CONTAINER_TLS_FILES.cert);
     await retryUntilResolved(async () => expect(await readMountedCert()).toBe(renewed));
   }
-  await cluster.kubectl("delete", "pod", "cache-steward-0"); // the supervisor checks at startup, then hourly
+  await cluster.kubectl("delete", "pod", "cache-supervisor-0"); // the supervisor checks at startup, then hourly
   await retryUntilResolved(async () => {
     expect(await listServedExpiries()).toEqual([getValidityPeriod(120).notAfter]);
     expect(await cluster.getMaster()).toBe(master);

@@ -48,7 +48,7 @@ it("enables ACL users and removes the network policy of a stopped cluster, but r
   await cluster.vedette("down");
   cluster.configure("redis: { replicas: 1 }\n");
   expect(runVedetteSync(cluster.dir, "up")).toMatchObject(matchRefusal("redis.replicas: 2 first"));
-  cluster.configure(NO_AUTH_CONFIG, ", stewardStorage: 2Gi");
+  cluster.configure(NO_AUTH_CONFIG, ", supervisorStorage: 2Gi");
   expect(runVedetteSync(cluster.dir, "up")).toMatchObject(matchRefusal("--cascade=orphan"));
 
   cluster.configure("redis: { replicas: 2 }\n");
@@ -81,7 +81,7 @@ it("keeps the master and the data after the Services are recreated with new addr
 });
 
 it("applies a new volume size after the StatefulSets are deleted with --cascade=orphan", async () => {
-  cluster.configure("redis: { replicas: 2 }\n", ", stewardStorage: 2Gi");
+  cluster.configure("redis: { replicas: 2 }\n", ", supervisorStorage: 2Gi");
   await cluster.kubectl(
     "delete",
     "statefulset",
@@ -90,8 +90,8 @@ it("applies a new volume size after the StatefulSets are deleted with --cascade=
     "app.kubernetes.io/instance=cache",
   );
   await cluster.vedette("up");
-  expect(await cluster.getField("statefulset/cache-steward", ".spec.volumeClaimTemplates[0]..storage")).toBe(
-    "2Gi",
-  );
+  expect(
+    await cluster.getField("statefulset/cache-supervisor", ".spec.volumeClaimTemplates[0]..storage"),
+  ).toBe("2Gi");
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("1");
 });

@@ -69,7 +69,7 @@ it.runIf(BUCKET !== null)("restores a backup from S3 after the supervisor's volu
   await cluster.vedette("connect-master", "--", "SET", "kept", "before");
   expect(await cluster.vedette("backup")).toContain("s3://");
   await cluster.vedette("connect-master", "--", "SET", "kept", "after");
-  await cluster.loseDisk("state", "steward-0");
+  await cluster.loseDisk("state", "supervisor-0");
   await cluster.waitUntilHealthy();
   await cluster.vedette("restore", "latest", "--yes");
   expect(await cluster.vedette("connect-master", "--", "GET", "kept")).toBe("before");

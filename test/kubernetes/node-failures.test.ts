@@ -24,28 +24,28 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
   afterAll(() => cluster.destroy());
 
   it("switches over when the master's Kubernetes node is drained, even if the supervisor and a Sentinel are evicted too", async () => {
-    const { kubernetesNode } = await cluster.placeMaster("with the steward");
+    const { kubernetesNode } = await cluster.placeMaster("with the supervisor");
     const { lost, longestGapMs } = await measureWritesInNodeOutage(cluster, kubernetesNode, "drain");
     expect(lost).toBe(0);
     expect(longestGapMs).toBeLessThan(cluster.topology.sentinel.downAfterMs);
   });
 
   it("loses no confirmed write and routes the master Service to the new master when the master's Kubernetes node stops", async () => {
-    const { node: oldMaster, kubernetesNode } = await cluster.placeMaster("with the steward");
+    const { node: oldMaster, kubernetesNode } = await cluster.placeMaster("with the supervisor");
     const { confirmedLost, longestGapMs } = await measureWritesInNodeOutage(
       cluster,
       kubernetesNode,
       "stop",
       async () => {
         const status = await runVedetteAsync(cluster.dir, "status", "--json");
-        expect(status.err).toContain("the machine with the steward does not answer");
+        expect(status.err).toContain("the machine with the supervisor does not answer");
         const { node } = (JSON.parse(status.out) as { master: { node: string } }).master;
         expect(node).not.toBe(oldMaster);
         await retryUntilResolved(
           async () => expect(await cluster.getMasterEndpoint()).toBe(await cluster.getPodIp(node)),
           30_000,
         );
-        expect(await cluster.kubectl("logs", "deployment/cache-guide")).toMatch(
+        expect(await cluster.kubectl("logs", "deployment/cache-role-labeler")).toMatch(
           /has told the others|told of the promotion itself/,
         );
       },
@@ -120,16 +120,16 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
     await cluster.placeMaster("apart");
     await cluster.vedette("dismiss", "EVICTION", "--reason", "it is a cache");
     const readClusterId = () =>
-      cluster.kubectl("exec", "cache-steward-0", "--", "grep", '^  "id"', ".vedette/cache/cluster.json");
-    const [machine, before] = [await cluster.getKubernetesNode("steward-0"), await readClusterId()];
+      cluster.kubectl("exec", "cache-supervisor-0", "--", "grep", '^  "id"', ".vedette/cache/cluster.json");
+    const [machine, before] = [await cluster.getKubernetesNode("supervisor-0"), await readClusterId()];
     await controlKubernetesNode("cut", machine);
     try {
       // Follows the procedure in `docs/kubernetes.md`.
       await cluster.kubectl("cordon", machine);
-      await cluster.loseDisk("state", "steward-0");
-      const readSupervisorLog = () => cluster.kubectl("logs", "cache-steward-0", "-c", "steward");
+      await cluster.loseDisk("state", "supervisor-0");
+      const readSupervisorLog = () => cluster.kubectl("logs", "cache-supervisor-0", "-c", "supervisor");
       await retryUntilResolved(async () =>
-        expect(await readSupervisorLog()).toMatch(/waits for the Lease[^]*steward started/),
+        expect(await readSupervisorLog()).toMatch(/waits for the Lease[^]*supervisor started/),
       );
       expect(await readClusterId()).toBe(before);
     } finally {

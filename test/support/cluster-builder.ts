@@ -199,7 +199,7 @@ class ClusterBuilder {
         namespace: null,
         storageClass: null,
         storage: "8Gi",
-        stewardStorage: "8Gi",
+        supervisorStorage: "8Gi",
         image: NODE_IMAGE,
         vedetteImage: null,
         usersSecret: null,

@@ -205,7 +205,7 @@ class FailoverSoakRunner {
 }
 
 function readSupervisorLog(cluster: LiveCluster): string {
-  return readFileSync(`${cluster.runtime.paths.logs}/steward.log`, "utf8");
+  return readFileSync(`${cluster.runtime.paths.logs}/supervisor.log`, "utf8");
 }
 
 function shuffle<T>(items: readonly T[], random: () => number): T[] {

@@ -31,7 +31,7 @@ export function defineNodeHostContract(
 
   const findProcess = async (id: string) => (await host.inspect()).find(({ node }) => node === id);
   const start = async () => {
-    await bringClusterUp(ctx, { force: null, steward: false });
+    await bringClusterUp(ctx, { force: null, supervisor: false });
     await cluster.waitForConvergence();
   };
 

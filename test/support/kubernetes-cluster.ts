@@ -192,7 +192,7 @@ export class KubernetesCluster {
   }
 
   async waitForRollout(): Promise<void> {
-    for (const set of ["sentinel", "redis", "steward"])
+    for (const set of ["sentinel", "redis", "supervisor"])
       await this.kubectl("rollout", "status", `statefulset/cache-${set}`, "--timeout=5m");
     await this.waitUntilHealthy();
   }
@@ -229,9 +229,9 @@ export class KubernetesCluster {
    * switchover if needed. Returns the master and its Kubernetes node.
    */
   async placeMaster(
-    placement: "with the steward" | "apart",
+    placement: "with the supervisor" | "apart",
   ): Promise<{ node: string; kubernetesNode: string }> {
-    const supervisorNode = await this.getKubernetesNode("steward-0");
+    const supervisorNode = await this.getKubernetesNode("supervisor-0");
     const currentMaster = await this.getMaster();
     for (const node of [currentMaster, ...this.topology.redis.nodes.map(({ id }) => id)]) {
       const kubernetesNode = await this.getKubernetesNode(node);

@@ -154,7 +154,7 @@ export class LiveCluster {
    * their own.
    */
   async up(options: { supervisor?: boolean; force?: NodeId } = {}): Promise<void> {
-    await bringClusterUp(this.ctx, { force: options.force ?? null, steward: options.supervisor ?? false });
+    await bringClusterUp(this.ctx, { force: options.force ?? null, supervisor: options.supervisor ?? false });
   }
 
   observe(): Promise<Snapshot> {
@@ -332,7 +332,7 @@ export class LiveCluster {
     const { runtime } = this;
     const readLogTail = (node: NodeId) =>
       runtime instanceof LocalRuntime ? runtime.formatLogTail(node) : "";
-    const serviceLogs = ["steward", ...listContainerAuxServices(this.topology).map(({ id }) => id)].map(
+    const serviceLogs = ["supervisor", ...listContainerAuxServices(this.topology).map(({ id }) => id)].map(
       (name) => {
         const file = join(runtime.paths.logs, `${name}.log`);
         const logTail = existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(-30).join("\n") : "";

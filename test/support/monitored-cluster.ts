@@ -29,7 +29,7 @@ export async function createMonitoredCluster(
   extraYaml = "",
 ): Promise<LiveCluster> {
   const port = await reserveTestPorts(12);
-  const services = `exporters: { port: ${port} }, steward: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
+  const services = `exporters: { port: ${port} }, supervisor: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }`;
   const extraSettings =
     monitoringYaml === "" ? "" : `, ${monitoringYaml.replaceAll("PORT", String(port + 10))}`;
   return LiveCluster.create(

@@ -49,7 +49,7 @@ function createInaccessibleFileFault(cluster: LiveCluster, master: NodeId, rando
   const file = files[Math.floor(random() * files.length)] ?? paths.history;
   const movedPath = `${file}.away`;
   return {
-    description: `killed ${master} while the steward was without ${file.slice(paths.root.length + 1)}`,
+    description: `killed ${master} while the supervisor was without ${file.slice(paths.root.length + 1)}`,
     inject: async () => {
       const stats = statSync(file, { throwIfNoEntry: false });
       if (stats !== undefined) renameSync(file, movedPath);

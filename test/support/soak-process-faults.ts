@@ -13,7 +13,7 @@ export interface SoakFault {
   heal(): Promise<void>;
 }
 
-const SUPERVISOR_ID = "steward";
+const SUPERVISOR_ID = "supervisor";
 const noop = async () => {};
 /** Long enough for the Sentinels to make several failover attempts. */
 const PROMOTION_TIMEOUT_MS = 120_000;
@@ -114,7 +114,7 @@ async function waitForPromotion(cluster: LiveCluster, oldMaster: NodeId): Promis
 async function killAndRestartSupervisor(cluster: LiveCluster): Promise<void> {
   await cluster.runtime.killSupervisor();
   // No process restarts the supervisor. Run `up` to start a new one, which takes over the running processes.
-  await bringClusterUp(cluster.ctx, { force: null, steward: true });
+  await bringClusterUp(cluster.ctx, { force: null, supervisor: true });
 }
 
 async function killNode(cluster: LiveCluster, victim: NodeId): Promise<void> {

@@ -94,14 +94,14 @@ scrape_configs:
   - job_name: vedette
     dns_sd_configs:
       - names:
-          - steward
+          - supervisor
         type: A
         port: 9120
     relabel_configs:
       - target_label: cluster
         replacement: mymaster
       - target_label: instance
-        replacement: steward
+        replacement: supervisor
   - job_name: prometheus
     static_configs:
       - targets:

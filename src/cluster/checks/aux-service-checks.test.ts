@@ -41,7 +41,7 @@ describe("auxiliary service checks", () => {
     };
     expect(evaluateServices(createStopped({ isInBackoff: true, crashLoop })).found).toMatchObject([
       {
-        message: `redis-prometheus does not stay up: ${crashLoop.reason}; the steward tries again in 20s`,
+        message: `redis-prometheus does not stay up: ${crashLoop.reason}; the supervisor tries again in 20s`,
         action: expect.stringContaining("vedette logs"),
       },
     ]);

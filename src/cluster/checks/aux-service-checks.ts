@@ -44,8 +44,8 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
 function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
   if (!running || reason == null) return null;
   return createFinding("COMPANION_BLOCKED", "warning", null, {
-    message: `Prometheus cannot ask the steward: ${reason}`,
-    action: "set monitoring.steward.port to another and type vedette up",
+    message: `Prometheus cannot ask the supervisor: ${reason}`,
+    action: "set monitoring.supervisor.port to another and type vedette up",
   });
 }
 

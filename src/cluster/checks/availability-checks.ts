@@ -121,7 +121,7 @@ function createNotRunningFinding(
   const reasonSuffix = formatReasonSuffix(shouldRun ? reason : stoppedReason);
   const willBeRestarted = shouldRun && snapshot.supervisor.running && snapshot.pause === null;
   return createFinding(code, "warning", node, {
-    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the steward restarts it" : ""}`,
+    message: `${node} is not running${reasonSuffix}${willBeRestarted ? "; the supervisor restarts it" : ""}`,
     action:
       getExitHint(view, status) ??
       (willBeRestarted ? `vedette logs ${node}` : shouldRun ? "vedette up" : `vedette start ${node}`),
@@ -172,10 +172,10 @@ export function describeCrashLoop({ node, reason, crashLoop }: ProcessSummary, s
 }
 
 function describeNextRetry(crashLoop: CrashLoop | null, { supervisor, pause, observedAt }: Snapshot): string {
-  if (!supervisor.running) return "nobody tries again, as the steward is not running";
-  if (pause !== null) return "the steward tries again after the pause";
+  if (!supervisor.running) return "nobody tries again, as the supervisor is not running";
+  if (pause !== null) return "the supervisor tries again after the pause";
   const remainingMs = (crashLoop?.nextRetryAt ?? observedAt) - observedAt;
   return remainingMs < 1_000
-    ? "the steward tries again now"
-    : `the steward tries again in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;
+    ? "the supervisor tries again now"
+    : `the supervisor tries again in ${prettyMs(Math.round(remainingMs / 1_000) * 1_000)}`;
 }

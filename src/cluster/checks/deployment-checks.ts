@@ -26,9 +26,9 @@ export function checkDeployment(view: ClusterView): Finding[] {
 
 function checkSupervisorRunning({ snapshot }: ClusterView): Finding | null {
   if (snapshot.supervisor.running) return null;
-  return createFinding("STEWARD_DOWN", "warning", null, {
+  return createFinding("SUPERVISOR_DOWN", "warning", null, {
     message:
-      "Vedette's supervisor (steward) is not running: nobody restarts a node that dies, and failover takes Sentinel's own pace",
+      "Vedette's supervisor is not running: nobody restarts a node that dies, and failover takes Sentinel's own pace",
     action: "vedette up",
   });
 }

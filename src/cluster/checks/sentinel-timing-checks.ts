@@ -111,7 +111,7 @@ export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterVie
     return createFinding("SENTINEL_CLOCK", "error", sentinel.node, {
       message: `the clock of ${sentinel.node} was set back${amountText}: for as long it asks nobody, and would not replace a master that hangs`,
       action: willBeRestarted
-        ? `vedette status --watch: the steward restarts it`
+        ? `vedette status --watch: the supervisor restarts it`
         : `vedette restart ${sentinel.node}`,
     });
   });

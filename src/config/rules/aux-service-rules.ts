@@ -33,9 +33,9 @@ function listListeners(topology: Topology): Listener[] {
     ...proxyAndConsole,
     ...monitoringListeners,
     {
-      service: "Vedette's supervisor (steward)",
-      port: monitoring.stewardPort,
-      key: "monitoring.steward.port",
+      service: "Vedette's supervisor",
+      port: monitoring.supervisorPort,
+      key: "monitoring.supervisor.port",
     },
   ];
 }

@@ -7,7 +7,7 @@ import { getNodeSettingKey, type RuleContext } from "./validation-rule.ts";
 
 export function checkKubernetesClusterName({ runtime, name }: Topology, { problems }: RuleContext): void {
   if (runtime !== "kubernetes" || isValidKubernetesPrefix(name)) return;
-  problems.error("name", "must be at most 45 lower-case letters, digits and dashes on Kubernetes", {
+  problems.error("name", "must be at most 41 lower-case letters, digits and dashes on Kubernetes", {
     found: name,
     hint: "pods and services are called after it",
   });

@@ -66,7 +66,7 @@ export const ALERT_DEFAULTS = {
   VedetteMemoryLow: { ...defineAlert("warning", 5 * MIN, 0.1), isRatio: true },
   VedetteCertificateExpires: defineAlert("warning", MIN),
   VedetteAlertsUndelivered: defineAlert("warning", 0),
-  VedetteStewardDown: defineAlert("warning", MIN),
+  VedetteSupervisorDown: defineAlert("warning", MIN),
   VedetteFindingError: defineAlert("critical", 2 * MIN),
   VedetteNodeStopped: defineAlert("info", MIN),
   VedetteMasterMoved: defineAlert("info", 0),

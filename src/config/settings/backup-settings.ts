@@ -114,8 +114,8 @@ const BACKUP_KEYS = {
     },
     "The newest backup of each of the last so many hours, days, weeks and months",
   ),
-  schedule: cronKey("When the steward makes a backup", "0 2 * * *"),
-  drill: cronKey("When the steward drills a restore in a sandbox", "0 3 1 * *"),
+  schedule: cronKey("When the supervisor makes a backup", "0 2 * * *"),
+  drill: cronKey("When the supervisor drills a restore in a sandbox", "0 3 1 * *"),
   timeZone: optionalKey(
     () => stringSchema("a time zone such as Europe/Berlin", isTimeZone),
     "this machine's",

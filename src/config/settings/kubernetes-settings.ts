@@ -86,7 +86,7 @@ const KEYS = {
     "Of each node's disk",
   ),
   storage: keyWithDefault(quantitySchema, "8Gi", "Size of each data node's disk"),
-  stewardStorage: keyWithDefault(
+  supervisorStorage: keyWithDefault(
     quantitySchema,
     "8Gi",
     "Size of Vedette's own disk, on which backups are made and kept",
@@ -127,11 +127,11 @@ export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(
 );
 
 /**
- * Returns whether a cluster name is a valid prefix for Kubernetes object names. The longest suffix has 16
- * characters.
+ * Returns whether a cluster name is a valid prefix for Kubernetes object names. A StatefulSet's name
+ * may have 52 characters, because it is part of a pod label, and the longest suffix is `-supervisor`.
  */
 export function isValidKubernetesPrefix(cluster: string): boolean {
-  return DNS_LABEL.test(cluster) && cluster.length <= 45;
+  return DNS_LABEL.test(cluster) && cluster.length <= 41;
 }
 
 /**

@@ -146,7 +146,7 @@ const KEYS = {
   prometheus: switchableSection(prometheusSection, "on"),
   grafana: switchableSection(defineSection(GRAFANA_KEYS), "on"),
   alertmanager: alertmanagerKey,
-  stewardPort: portSectionKey("steward", 9120, "Where the steward tells its figures"),
+  supervisorPort: portSectionKey("supervisor", 9120, "Where the supervisor tells its figures"),
   alerts: defineSection(
     Object.fromEntries(ALERT_NAMES.map((name) => [name, alertKey(ALERT_DEFAULTS[name])])) as Record<
       AlertName,

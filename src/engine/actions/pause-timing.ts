@@ -87,7 +87,7 @@ export async function startPauseTimer(ctx: Context): Promise<void> {
     await ctx.runtime.startPauseTimer();
   } catch (error) {
     ctx.report(
-      `the pause has no timer of its own (${describeError(error)}): the steward or the next command ends it`,
+      `the pause has no timer of its own (${describeError(error)}): the supervisor or the next command ends it`,
     );
   }
 }

@@ -27,9 +27,9 @@ async function requestScheduledBackup({ io, options }: Invocation): Promise<numb
   );
   if (conflicting.length > 0)
     throw new UsageError(
-      `having the steward back up: ${conflicting.join(" and ")} does not go with --scheduled`,
+      `having the supervisor back up: ${conflicting.join(" and ")} does not go with --scheduled`,
       {
-        next: "the steward makes it as the next one by schedule; leave that out",
+        next: "the supervisor makes it as the next one by schedule; leave that out",
       },
     );
   const ctx = openContext(io, options);

@@ -36,7 +36,9 @@ export class KeyCountTask {
     const nodeField = master?.node == null ? {} : { node: master.node };
     store
       .write(KEY_COUNTS_RECORD, { ...keyBaseline, drop: { time: observedAt, keys: drop.actual } })
-      .then(() => store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "steward" }))
+      .then(() =>
+        store.appendEvent({ time: observedAt, kind: "flush", ...nodeField, cause, by: "supervisor" }),
+      )
       .then(() => this.log(cause))
       .catch((error: unknown) => this.log(`could not note that ${cause}: ${describeError(error)}`));
   }

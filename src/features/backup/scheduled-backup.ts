@@ -35,7 +35,7 @@ export async function triggerScheduledBackup(
   signal: AbortSignal,
 ): Promise<ScheduledTaskStatus> {
   const { clock, runtime, topology } = ctx;
-  const action = `having the steward back up ${topology.name}`;
+  const action = `having the supervisor back up ${topology.name}`;
   const { schedule, jitterMs } = topology.backup;
   if (schedule === null)
     throw new UsageError(`${action}: backup.schedule is not set`, {
@@ -61,9 +61,9 @@ export async function triggerScheduledBackup(
   const options = { intervalMs: POLL_INTERVAL_MS, clock, signal };
   if ((await pollUntil(readStartedRun, { ...options, timeoutMs: START_TIMEOUT_MS + jitterMs })) === null) {
     signal.throwIfAborted();
-    throw new VedetteError(`${action}: it did not begin`, { next: "vedette logs steward" });
+    throw new VedetteError(`${action}: it did not begin`, { next: "vedette logs supervisor" });
   }
-  ctx.report("the steward makes it; should you leave, it goes on");
+  ctx.report("the supervisor makes it; should you leave, it goes on");
   const readFinishedRun = async () => {
     if (!(await runtime.getSupervisorStatus()).running)
       throw new VedetteError(`${action}: it has ended, and the backup goes on without it`, {
@@ -80,7 +80,7 @@ export async function triggerScheduledBackup(
   const result = await pollIndefinitely(options, readFinishedRun);
   if (result.error !== null)
     throw new VedetteError(`${action}: ${result.error}`, {
-      next: "fix that; vedette up gives the steward what your shell has now",
+      next: "fix that; vedette up gives the supervisor what your shell has now",
     });
   return result;
 }

@@ -18,7 +18,7 @@ export type ScenarioId =
   | "unplugged"
   | "slow-replica"
   | "disk-full"
-  | "steward-loss"
+  | "supervisor-loss"
   | "switchover"
   | "restore";
 
@@ -54,7 +54,7 @@ export type DrillStep =
   | { do: "unplug" }
   /** Fills the file system that holds the master's data. */
   | { do: "fill-disk" }
-  | { do: "kill-steward" }
+  | { do: "kill-supervisor" }
   /** Creates a full backup from a replica. */
   | { do: "back-up" }
   /** Kills every process and deletes the data of every node. */
@@ -178,9 +178,9 @@ const REQUIREMENT_CHECKS = {
     redis.nodes.every((node) => node.appendOnly)
       ? null
       : "a node keeps no append-only file: what it holds ends with its process, as vedette.yaml says",
-  steward: ({ runtime }, environment) => {
-    if (runtime === "kubernetes") return "the drill runs in the steward's pod, and would end with it";
-    return environment.hasSupervisor ? null : "no steward runs that could be killed";
+  supervisor: ({ runtime }, environment) => {
+    if (runtime === "kubernetes") return "the drill runs in the supervisor's pod, and would end with it";
+    return environment.hasSupervisor ? null : "no supervisor runs that could be killed";
   },
   "small-disk": (_, environment) =>
     environment.hasSmallDisk

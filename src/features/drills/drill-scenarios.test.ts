@@ -91,9 +91,9 @@ describe("drill scenarios", () => {
         ),
     ],
     [
-      "steward-loss",
-      /no steward/,
-      () => getSkipReason("steward-loss", undefined, { ...FULL_ENVIRONMENT, hasSupervisor: false }),
+      "supervisor-loss",
+      /no supervisor/,
+      () => getSkipReason("supervisor-loss", undefined, { ...FULL_ENVIRONMENT, hasSupervisor: false }),
     ],
     [
       "disk-full",

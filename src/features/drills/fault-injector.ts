@@ -115,10 +115,10 @@ export class FaultInjector {
         return this.disaster.destroy();
       case "restore":
         return this.disaster.restore();
-      case "kill-steward":
+      case "kill-supervisor":
         this.isSupervisorKilled = true;
         await this.ctx.runtime.killSupervisor();
-        this.recordEvent("fault", null, "the steward is killed (SIGKILL)");
+        this.recordEvent("fault", null, "the supervisor is killed (SIGKILL)");
     }
   }
 
@@ -146,7 +146,7 @@ export class FaultInjector {
     await attempt(`letting others reach ${this.master.id} again`, async () => this.rejoin());
     for (const node of this.listStoppedNodes("redis"))
       await attempt(`starting ${node.id}`, () => this.start(node, isUndecided));
-    if (this.isSupervisorKilled) await attempt("starting the steward", () => this.startSupervisor());
+    if (this.isSupervisorKilled) await attempt("starting the supervisor", () => this.startSupervisor());
     if (failures.length === 0) return;
     throw new VedetteError(`taking faults back:\n${failures.map((failure) => `  ${failure}`).join("\n")}`, {
       next: "vedette up, then vedette status",
@@ -271,7 +271,7 @@ export class FaultInjector {
   private async startSupervisor(): Promise<void> {
     await this.ctx.runtime.startSupervisor();
     this.isSupervisorKilled = false;
-    this.recordEvent("heal", null, "the steward is started");
+    this.recordEvent("heal", null, "the supervisor is started");
   }
 
   private getTargetNodes(target: DrillTarget): ClusterNode[] {

@@ -22,7 +22,7 @@ export function renderFailoverTestPlan(
   colors: Colors,
 ): string {
   const timing = expected.fast
-    ? "at once, since its process ends: the steward asks Sentinel"
+    ? "at once, since its process ends: the supervisor asks Sentinel"
     : `after about ${expected.downAfterMs / 1000} s of silence; writes fail until then`;
   const recoveryStep = fault === "hang" ? "let it go on" : "start it again";
   return [

@@ -44,7 +44,7 @@ export async function startDrillSandbox(
     const ctx = await createSandboxContext(topology, dir, { firstPort: ports.first, monitored }, report);
     tempCluster = await TemporaryCluster.createWithReaper(dir, ports, ctx.runtime);
     const smallDisk = options.smallDisk && ctx.topology.redis.nodes.every(tryMountSmallDisk);
-    await bringClusterUp(ctx, { force: null, steward: true });
+    await bringClusterUp(ctx, { force: null, supervisor: true });
     const created = tempCluster;
     return { ctx, smallDisk, destroy: () => created.destroy() };
   } catch (error) {

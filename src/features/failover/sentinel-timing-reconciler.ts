@@ -100,7 +100,7 @@ export async function reconcilePause(ctx: Context): Promise<PauseStatus | null> 
   if (activePause !== null) return activePause;
   if ((await runtime.store.getOperation()) !== null) return null;
   try {
-    await withLease(ctx, "resume", "change", () => endExpiredPause(ctx, "steward"));
+    await withLease(ctx, "resume", "change", () => endExpiredPause(ctx, "supervisor"));
   } catch (error) {
     ctx.report(`could not end the pause yet: ${describeError(error)}`);
   }

@@ -7,7 +7,7 @@ import { mergeLogsByTime, parseLogLine, type LogLine } from "../../runtimes/logs
 import { LogReader } from "../../runtimes/logs/log-reader.ts";
 
 /** The name under which the supervisor's log is listed among the node logs. */
-const SUPERVISOR_LOG_NAME: NodeId = "steward";
+const SUPERVISOR_LOG_NAME: NodeId = "supervisor";
 
 /** How often followed logs are checked for new lines. */
 const POLL_INTERVAL_MS = 250;

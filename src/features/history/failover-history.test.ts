@@ -107,7 +107,7 @@ const createFailoverEvent = (time: string, overrides: Partial<HistoryEvent> = {}
   to: "redis-slave-1",
   epoch: 1,
   cause: "the Sentinels moved the master",
-  by: "steward",
+  by: "supervisor",
   ...overrides,
 });
 
@@ -214,7 +214,7 @@ describe("failover recorded by several sources", () => {
       time: toTimestamp("12:33:32.076"),
       initiator: "sentinel",
       cause: "the Sentinels heard nothing of redis-master (3 agreed, 2 had to)",
-      sources: ["steward", "redis-sentinel-3", "redis-sentinel-1", "redis-sentinel-2", "redis-slave-1"],
+      sources: ["supervisor", "redis-sentinel-3", "redis-sentinel-1", "redis-sentinel-2", "redis-slave-1"],
     });
   });
 
@@ -254,7 +254,7 @@ describe("failover recorded by several sources", () => {
     expect(result).toMatchObject({
       time: toTimestamp("12:33:32.070"),
       timeOrigin: "fault",
-      initiator: "steward",
+      initiator: "supervisor",
       cause:
         "master process died; failover started immediately; test-failover (kill): 0 of 204 acknowledged writes lost",
       durationsMs: {
@@ -274,7 +274,7 @@ describe("failover recorded by several sources", () => {
         reason: "equal priorities; most advanced offset (120 bytes ahead of redis-slave-2)",
         behindBytes: 20,
       },
-      sources: ["steward", "vedette test-failover"],
+      sources: ["supervisor", "vedette test-failover"],
     });
   });
 

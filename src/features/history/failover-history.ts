@@ -31,7 +31,7 @@ export interface FailoverRecord {
   to: NodeId | null;
   epoch: number | null;
   /**
-   * Who initiated the failover: `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover,
+   * Who initiated the failover: `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover,
    * or `unknown` for a request from outside Vedette.
    */
   initiator: string | null;
@@ -45,7 +45,7 @@ export interface FailoverRecord {
   /** How long no write was acknowledged. Only tests, drills and switchovers measure this. */
   writeGapMs: number | null;
   promotion: PromotionExplanation;
-  /** The sources that recorded the failover: Sentinels, nodes, the supervisor (`steward`) or commands. */
+  /** The sources that recorded the failover: Sentinels, nodes, the supervisor or commands. */
   sources: string[];
 }
 

@@ -21,7 +21,7 @@ export const DEFAULT_FAILOVER_CAUSE = "the Sentinels moved the master";
  * Determines who initiated a failover.
  *
  * @param requestedAt when the failover was requested (Unix ms), or null if it was not requested
- * @returns `steward` or `vedette …` for Vedette, `sentinel` for an automatic failover, `unknown` for a
+ * @returns `supervisor` or `vedette …` for Vedette, `sentinel` for an automatic failover, `unknown` for a
  *   request from outside Vedette, or null if no source records it
  */
 export function findFailoverInitiator(

@@ -119,7 +119,7 @@ function formatEventRow({ kind, node, from, to, epoch, cause, durationsMs, by }:
     details: joinNonEmpty([
       kind === "node-up" ? "runs again" : (cause?.split("\n")[0] ?? ""),
       times.join(", "),
-      by === "steward" ? "" : `by ${by}`,
+      by === "supervisor" ? "" : `by ${by}`,
     ]),
   };
 }

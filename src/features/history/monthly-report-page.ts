@@ -57,7 +57,7 @@ export function renderMonthlyReport(month: MonthlyReport): Promise<string> {
             </section>`
       }
       ${renderEventCard("Moves of the master", failoverRows)} ${renderEventCard("Drills", drillRows)}`,
-    "Made by Vedette from the cluster's own history. Times in which it was stopped by name count for nothing. A gap was measured, or seen by Vedette's supervisor (steward), which looks every two seconds: shorter ones that nobody measured are not in it.",
+    "Made by Vedette from the cluster's own history. Times in which it was stopped by name count for nothing. A gap was measured, or seen by Vedette's supervisor, which looks every two seconds: shorter ones that nobody measured are not in it.",
   );
 }
 

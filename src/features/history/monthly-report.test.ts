@@ -8,8 +8,8 @@ const month = parseMonthSpan(formatMonth(FIXTURE_NOW)) ?? { fromMs: 0, toMs: 0 }
 const HOUR = 3_600_000;
 const createEvent = (hoursIntoMonth: number, overrides: Partial<HistoryEvent>): HistoryEvent => ({
   time: month.fromMs + hoursIntoMonth * HOUR,
-  kind: "steward",
-  by: "steward",
+  kind: "supervisor",
+  by: "supervisor",
   ...overrides,
 });
 

@@ -66,7 +66,7 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
       return `${kind} ${from ?? "?"} → ${to ?? "?"}${epochSuffix}${causeSuffix}`;
     }
     case "operation":
-    case "steward":
+    case "supervisor":
       return cause?.split("\n")[0] ?? kind;
     default:
       return `${kind}${node === undefined ? "" : ` ${node}`}${causeSuffix}`;

@@ -19,15 +19,15 @@ const EVENTS: HistoryEvent[] = [
     kind: "node-down",
     node: "redis-master",
     cause: "ended by SIGKILL",
-    by: "steward",
+    by: "supervisor",
   },
-  { time: START_TIME + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "steward" },
+  { time: START_TIME + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "supervisor" },
   {
     time: START_TIME + 90_000,
     kind: "gave-up",
     node: "redis-slave-3",
     cause: "it ended 6 times within 60 s",
-    by: "steward",
+    by: "supervisor",
   },
 ];
 
@@ -38,7 +38,7 @@ const TEST_FAILOVER: FailoverRecord = {
   from: "redis-master",
   to: "redis-slave-1",
   epoch: 1,
-  initiator: "steward",
+  initiator: "supervisor",
   cause:
     "master process died; failover started immediately; test-failover (kill): 0 of 204 acknowledged writes lost",
   leader: "redis-sentinel-3",
@@ -64,7 +64,7 @@ const TEST_FAILOVER: FailoverRecord = {
       { node: "redis-slave-3", priority: 100, offset: 380, runId: "9bc2", linked: true, lagBytes: 140 },
     ],
   },
-  sources: ["steward", "vedette test-failover", "redis-sentinel-3", "redis-slave-1"],
+  sources: ["supervisor", "vedette test-failover", "redis-sentinel-3", "redis-slave-1"],
 };
 
 const OBSERVED_FAILOVER: FailoverRecord = {
@@ -91,7 +91,7 @@ const OBSERVED_FAILOVER: FailoverRecord = {
   },
   writeGapMs: null,
   promotion: { rule: null, reason: null, behindBytes: null, candidates: null },
-  sources: ["steward"],
+  sources: ["supervisor"],
 };
 
 const HISTORY_ENTRIES: HistoryEntry[] = [
@@ -119,7 +119,7 @@ it("omits first starts and exporter restarts, but keeps exporters that keep cras
     time: START_TIME,
     kind,
     node,
-    by: "steward",
+    by: "supervisor",
   });
   const [first, ...others] = [
     createEvent("node-up", "redis-master"),
@@ -189,7 +189,7 @@ const STREAM: ClusterEvent[] = [
       to: "redis-slave-1",
       epoch: 1,
       cause: "the Sentinels moved the master",
-      by: "steward",
+      by: "supervisor",
     },
   },
 ];

@@ -9,7 +9,7 @@ const { snapshot } = buildDefaultCluster();
 const createEvent = (ago: number, overrides: Partial<HistoryEvent>): HistoryEvent => ({
   time: FIXTURE_NOW - ago,
   kind: "node-up",
-  by: "steward",
+  by: "supervisor",
   ...overrides,
 });
 /** Formats a node's timeline as `master 60-20, down 20-15, …`, with times in ms before now. */
@@ -37,7 +37,9 @@ it("reconstructs earlier roles backward from the current roles", () => {
 });
 
 it("starts the timeline at the first history entry", () => {
-  expect(describeTimeline([createEvent(30, { kind: "steward" })], "redis-master")).toEqual(["master 30-0"]);
+  expect(describeTimeline([createEvent(30, { kind: "supervisor" })], "redis-master")).toEqual([
+    "master 30-0",
+  ]);
   expect(describeTimeline([], "redis-master")).toEqual([]);
 });
 
@@ -88,7 +90,7 @@ const createFailover = (ago: number, overrides: Partial<FailoverRecord> = {}) =>
 
 it("finds the write gaps of a failover and of a master that recovered without one", () => {
   const history = [
-    createEvent(60 * MINUTE_MS, { kind: "steward" }),
+    createEvent(60 * MINUTE_MS, { kind: "supervisor" }),
     createEvent(50 * MINUTE_MS, { kind: "node-down", node: "redis-slave-1" }),
     createEvent(49 * MINUTE_MS, { kind: "node-up", node: "redis-slave-1" }),
     createEvent(20 * MINUTE_MS, { kind: "node-down", node: "redis-slave-1" }),

@@ -11,7 +11,7 @@ const createEvent = (
 ): HistoryEvent => ({
   time,
   kind,
-  by: "steward",
+  by: "supervisor",
   ...overrides,
 });
 const writesStoppedAt = (time: number) =>

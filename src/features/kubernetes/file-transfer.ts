@@ -207,7 +207,7 @@ class PodFileCopier {
   }
 
   private async uploadFile(localPath: string, podPath: string): Promise<void> {
-    const activity = `sending ${localPath} to the steward's pod`;
+    const activity = `sending ${localPath} to the supervisor's pod`;
     this.invocation.io.log(`  ${activity} ...`);
     const content = createReadStream(localPath);
     const arrived = await this.kubectl.run(
@@ -268,7 +268,7 @@ class PodFileCopier {
     await this.kubectl
       .run("clearing files away", this.buildExecArgs('rm -rf "$@"', ...dirs))
       .catch((error: unknown) => {
-        this.invocation.io.log(`${describeError(error)}; the steward does it after a day`);
+        this.invocation.io.log(`${describeError(error)}; the supervisor does it after a day`);
       });
   }
 

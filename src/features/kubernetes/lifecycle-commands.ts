@@ -20,10 +20,10 @@ export async function runKubernetesUpCommand(invocation: RemoteInvocation): Prom
       "up --force-master",
       `once its pods are there: vedette start ${options.forceMaster} --force-master`,
     );
-  if (options.steward === false)
+  if (options.supervisor === false)
     throw createNotOnKubernetesError(
-      "up --no-steward",
-      "leave it out: all commands run in the steward's pod",
+      "up --no-supervisor",
+      "leave it out: all commands run in the supervisor's pod",
     );
   if (options.dryRun === true) {
     const changes = await previewDeployChanges(topology);
@@ -89,7 +89,7 @@ export function runKubernetesDownCommand(invocation: RemoteInvocation): Promise<
       "leave it out: Kubernetes kills what does not end in time",
     );
   return runOperationInCli(invocation, createRemoteContext(invocation), stopPodsOperation, null, {
-    plan: () => "the pods of the steward, the Sentinels and the data nodes end; their disks stay",
+    plan: () => "the pods of the supervisor, the Sentinels and the data nodes end; their disks stay",
     result: ({ retainedData }) =>
       `${invocation.topology.name} is down; ${retainedData}. Start it again: vedette up`,
   });

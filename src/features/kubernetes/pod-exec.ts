@@ -46,7 +46,7 @@ export async function runInSupervisorPod(
   };
   const code = await execInPod();
   if (code !== null) return code;
-  const unreachableMessage = "the machine with the steward does not answer";
+  const unreachableMessage = "the machine with the supervisor does not answer";
   // these would not notice that the supervisor is back
   const isLongRunning = argv.some((word) => /^(?:-[Fw]$|--(?:wait|watch|follow)\b)/.test(word));
   if (isLongRunning || !STATELESS_COMMANDS.has(argv[0] ?? ""))

@@ -60,7 +60,7 @@ async function serveConsoleViaPortForward({ io, topology, options }: RemoteInvoc
   if (port === "0")
     throw createNotOnKubernetesError(
       "console --port 0",
-      "name a port: it is the same here and in the steward's pod",
+      "name a port: it is the same here and in the supervisor's pod",
     );
   const kubectl = new Kubectl(topology.kubernetes);
   const activity = `serving the console of ${topology.name}`;
@@ -140,7 +140,7 @@ async function adoptInPod(invocation: RemoteInvocation, argv: readonly string[])
     SAVE_PASSWORD_SCRIPT,
   ];
   await new Kubectl(topology.kubernetes).run(
-    "telling the steward's pod the old server's password",
+    "telling the supervisor's pod the old server's password",
     writePasswordArgs,
     password,
   );

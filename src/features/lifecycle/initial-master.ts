@@ -145,7 +145,7 @@ function chooseFromNodeRecords(
     (records.positions?.epoch ?? 0) >= chosenEpoch
   ) {
     return refuse(
-      `most nodes followed ${chosen}, but the steward's last note says that ${supervisorMaster} was master`,
+      `most nodes followed ${chosen}, but the supervisor's last note says that ${supervisorMaster} was master`,
     );
   }
   return { master: getNodeAddress(topology, chosen), epoch };

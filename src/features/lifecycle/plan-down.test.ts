@@ -16,7 +16,7 @@ describe("shutdown plan", () => {
   it("stops the supervisor first, then the Sentinels, the master and the replicas", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const steps = planDown(topology, snapshot, [], false);
-    expect(steps.slice(0, 2)).toMatchObject([{ do: "want", up: false }, { do: "stop-steward" }]);
+    expect(steps.slice(0, 2)).toMatchObject([{ do: "want", up: false }, { do: "stop-supervisor" }]);
     expect(steps[0]).toMatchObject({ nodes: expect.arrayContaining(["redis-sentinel-3", "redis-slave-3"]) });
     expect(listStopSteps(steps)).toEqual([
       "stop redis-sentinel-1",

@@ -33,7 +33,7 @@ export function planDown(
   const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
     { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
-    { do: "stop-steward", timeoutMs: 10_000 },
+    { do: "stop-supervisor", timeoutMs: 10_000 },
     // Stop the auxiliary services first, so that monitoring raises no alerts.
     ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
     ...sentinels.map((node) => stop(node.id)),

@@ -42,7 +42,7 @@ function plan(topology: Topology, overrides: Partial<UpPlanInputs> = {}): Step[]
     processes: stopped,
     records: createRecords(topology, false),
     changed: [],
-    steward: true,
+    supervisor: true,
     force: null,
     now: 77,
     droppedNodes: [],
@@ -78,7 +78,7 @@ describe("first start", () => {
       ...[...sentinels, ...nodes].map((id) => `prepare ${id}`),
       "want",
       ...sentinels.map((id) => `start ${id}`),
-      "start-steward",
+      "start-supervisor",
       "await sentinels-answer",
       "hurry-sentinels",
       ...nodes.map((id) => `start ${id}`),
@@ -104,7 +104,7 @@ describe("first start", () => {
   });
 
   it("does not start the supervisor if it is disabled", () => {
-    expect(plan(topology, { steward: false }).map(summarizeStep)).not.toContain("start-steward");
+    expect(plan(topology, { supervisor: false }).map(summarizeStep)).not.toContain("start-supervisor");
   });
 });
 

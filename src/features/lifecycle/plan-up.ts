@@ -17,7 +17,7 @@ export interface UpPlanInputs {
   /** Nodes whose running configuration differs from the topology's. */
   changed: NodeId[];
   /** Whether the topology enables the supervisor. If false, the plan does not start it. */
-  steward: boolean;
+  supervisor: boolean;
   force: NodeId | null;
   /** The current time (Unix ms), used to name preserved data. */
   now: number;
@@ -76,7 +76,7 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
     ...findNodesToReset(inputs).map((node): Step => ({ do: "forget", node })),
     { do: "want", nodes: [...nodeIds, ...availableServices], up: true },
     ...createStartSteps(sentinels, null),
-    ...(inputs.steward ? [{ do: "start-steward" } as const] : []),
+    ...(inputs.supervisor ? [{ do: "start-supervisor" } as const] : []),
     { do: "await", condition: "sentinels-answer", stallTimeoutMs: 15_000 },
     { do: "hurry-sentinels" },
     ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),

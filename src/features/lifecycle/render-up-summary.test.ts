@@ -20,7 +20,7 @@ it("shows one line if the cluster was already running", () => {
   expect(renderSummary([{ do: "reconfigure", nodes: ["redis-master"] }])).toBe(
     "mymaster is up after 1.5 s\n",
   );
-  expect(renderSummary([{ do: "start-steward" }])).toBe(
+  expect(renderSummary([{ do: "start-supervisor" }])).toBe(
     "mymaster is up after 1.5 s: no node had to be started or changed\n",
   );
 });

@@ -203,7 +203,7 @@ async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: Abort
       advice,
     });
   if (strategy === "all-at-once") await bringClusterDown(ctx, false);
-  await bringClusterUp(ctx, { force: null, steward: true });
+  await bringClusterUp(ctx, { force: null, supervisor: true });
   return all;
 }
 

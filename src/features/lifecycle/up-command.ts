@@ -23,8 +23,8 @@ export async function runUpCommand(invocation: Invocation): Promise<number> {
       ? openContext(io, options, warn)
       : await openContextForStart(io, options, warn);
   const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
-  const request = { force, steward: options.steward !== false, finish, isRecovery };
-  if (!options.dryRun && request.steward && usesExpiringS3Credentials(ctx.topology, process.env))
+  const request = { force, supervisor: options.supervisor !== false, finish, isRecovery };
+  if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",
     );

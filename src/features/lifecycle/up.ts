@@ -135,10 +135,10 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
     return await runUpSteps(ctx, options, needsMigration, async (step) => {
       // The supervisor and the Sentinels are stopped until the `await` step. A crash here would leave no
       // discovery and no failover, so start the recovery process first.
-      if (step.do === "stop-steward" && !options.isRecovery)
+      if (step.do === "stop-supervisor" && !options.isRecovery)
         recovery = ctx.runtime.accessMigration?.startRecoveryProcess(options);
       if (step.do === "await") recovery?.dismiss();
-      if (step.do === "start-steward" || step.do === "start-again") forwarders?.close();
+      if (step.do === "start-supervisor" || step.do === "start-again") forwarders?.close();
       if (step.do !== "start-again") return;
       forwarders = new PortForwarders(ctx);
       await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? []);

@@ -10,7 +10,7 @@ const parseTestTopology = (text: string) =>
   parseTopology(text, "/nowhere/vedette.yaml", "vedette.yaml").topology;
 
 it("keeps running and logs one error if metrics collection keeps failing", async () => {
-  const topology = parseTestTopology(`monitoring: { steward: { port: ${await reserveTestPorts(1)} } }`);
+  const topology = parseTestTopology(`monitoring: { supervisor: { port: ${await reserveTestPorts(1)} } }`);
   const history = createMemoryStore().followHistory();
   const messages: string[] = [];
   const task = await startMetricsTask(

@@ -61,7 +61,7 @@ export async function startMetricsTask(
   const metrics = new SupervisorMetrics(VERSION, topology.runtime);
   const history = store.followHistory();
   metrics.initLastMasterChange(findLastMasterChange(await history.tail(HISTORY_TAIL_LENGTH)));
-  const listenOptions = getListenOptions(topology, monitoring.stewardPort, listenOnAllInterfaces);
+  const listenOptions = getListenOptions(topology, monitoring.supervisorPort, listenOnAllInterfaces);
   const server = new MetricsServer(
     listenOptions,
     () => metrics.registry.metrics(),

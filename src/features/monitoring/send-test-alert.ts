@@ -53,7 +53,7 @@ export async function sendTestAlert(
     });
   const prometheus = await requirePrometheus(ctx);
   if (!(await runtime.getSupervisorStatus()).running)
-    throw new VedetteError(`${action}: there is no steward, whose figures alerts are made of`, {
+    throw new VedetteError(`${action}: there is no supervisor, whose figures alerts are made of`, {
       next: "vedette up",
     });
   const log = new LogReader(ALERTMANAGER_ID, () => runtime.listLogFiles(ALERTMANAGER_ID));
@@ -100,6 +100,6 @@ async function createUndeliveredError(
         next: "vedette logs redis-prometheus says why",
       })
     : new VedetteError(`${action}: Prometheus did not have it fire in time`, {
-        next: "vedette status tells whether it can ask the steward; vedette up renews its rules",
+        next: "vedette status tells whether it can ask the supervisor; vedette up renews its rules",
       });
 }

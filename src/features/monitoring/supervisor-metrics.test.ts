@@ -17,7 +17,7 @@ const masterChange = (
   from: "redis-master",
   to: "redis-slave-1",
   epoch,
-  by: "steward",
+  by: "supervisor",
   ...overrides,
 });
 
@@ -103,7 +103,7 @@ describe("supervisor metrics", () => {
       time: 1,
       kind,
       node: "a",
-      by: "steward",
+      by: "supervisor",
     });
     metrics.recordEvents([
       nodeEvent("node-up"),
@@ -126,7 +126,7 @@ describe("supervisor metrics", () => {
 });
 
 it("finds the last master change that resulted in a new master", () => {
-  const up: HistoryEvent = { time: 1, kind: "node-up", node: "a", to: "b", by: "steward" };
+  const up: HistoryEvent = { time: 1, kind: "node-up", node: "a", to: "b", by: "supervisor" };
   const events = [
     masterChange("failover", 1),
     masterChange("failover", 2),

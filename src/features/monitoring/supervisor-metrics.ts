@@ -51,7 +51,7 @@ export class SupervisorMetrics {
   );
   private readonly quorumReachable = this.gauge(
     "quorum_reachable_sentinels",
-    "Sentinels that answer the steward",
+    "Sentinels that answer the supervisor",
   );
   private readonly paused = this.gauge("paused", "1 while failover is held by a person");
   private readonly testAlert = this.gauge(
@@ -61,9 +61,12 @@ export class SupervisorMetrics {
   );
   private readonly memoryAvailable = this.gauge(
     "machine_memory_available_bytes",
-    "Memory that processes of the steward's machine can still take",
+    "Memory that processes of the supervisor's machine can still take",
   );
-  private readonly memoryTotal = this.gauge("machine_memory_total_bytes", "Memory of the steward's machine");
+  private readonly memoryTotal = this.gauge(
+    "machine_memory_total_bytes",
+    "Memory of the supervisor's machine",
+  );
   private readonly lastObservationTime = this.gauge(
     "last_look_timestamp_seconds",
     "When the whole cluster was last looked at",

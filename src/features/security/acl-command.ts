@@ -34,7 +34,7 @@ export async function runAclCommand(invocation: Invocation): Promise<number> {
 }
 
 const USER_DESCRIPTIONS: Record<AclUser, string> = {
-  operator: "Vedette itself: commands and its supervisor (steward)",
+  operator: "Vedette itself: commands and its supervisor",
   application: "your application",
   replication: "replicas, at their master",
   sentinel: "Sentinels, at nodes and at each other",

@@ -26,7 +26,7 @@ it("delays restarting secret consumers until their connections are clearly young
   const lastChangeIndex = steps.findLastIndex(
     (step) => step.do === "use-passwords" || step.do === "accept-passwords",
   );
-  const firstRestartIndex = steps.findIndex((step) => step.do === "stop" || step.do === "stop-steward");
+  const firstRestartIndex = steps.findIndex((step) => step.do === "stop" || step.do === "stop-supervisor");
   expect([lastChangeIndex < waitIndex, waitIndex < firstRestartIndex]).toEqual([true, true]);
 });
 

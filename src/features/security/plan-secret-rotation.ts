@@ -142,7 +142,7 @@ export function planSecretConsumerRestart({ auxServices, supervisor }: SecretCon
     ...(auxServices.length > 0 ? [{ do: "prepare-companions" } as const] : []),
     ...auxServices.flatMap(planAuxServiceUpdate),
     ...(supervisor
-      ? ([{ do: "stop-steward", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-steward" }] as const)
+      ? ([{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }] as const)
       : []),
   ];
 }

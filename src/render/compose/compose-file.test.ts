@@ -243,21 +243,24 @@ describe("monitoring services", () => {
 describe("supervisor service", () => {
   it("starts only with its profile and has no access to the Docker socket", () => {
     const { services } = renderAndParse("", null);
-    expect(services["steward"]).toMatchObject({ profiles: ["steward"], image: "vedette-steward:local" });
-    expect(JSON.stringify(services["steward"])).not.toContain("docker.sock");
+    expect(services["supervisor"]).toMatchObject({
+      profiles: ["supervisor"],
+      image: "vedette-supervisor:local",
+    });
+    expect(JSON.stringify(services["supervisor"])).not.toContain("docker.sock");
   });
 
   it("mounts the configuration file and the password if they exist", () => {
     const { services } = renderAndParse("security: { passwordFile: s }", "./s");
-    expect(services["steward"]?.volumes).toContain("./vedette.yaml:/cluster/vedette.yaml:ro,z");
-    expect(services["steward"]).toMatchObject({
+    expect(services["supervisor"]?.volumes).toContain("./vedette.yaml:/cluster/vedette.yaml:ro,z");
+    expect(services["supervisor"]).toMatchObject({
       secrets: ["redis_password"],
       environment: { SECRET_FILE: "/run/secrets/redis_password" },
     });
     const { topology } = loadTopology(null, "/nowhere", "docker");
     expect(
-      parseCompose(renderComposeFile(topology, { passwordFile: null })).services["steward"]?.volumes,
-    ).toEqual(["steward-state:/state"]);
+      parseCompose(renderComposeFile(topology, { passwordFile: null })).services["supervisor"]?.volumes,
+    ).toEqual(["supervisor-state:/state"]);
   });
 });
 

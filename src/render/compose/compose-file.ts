@@ -84,7 +84,7 @@ export function renderComposeFile(
         createNodeEntry(node, i, sentinel.nodes[i]?.bind ?? []),
       ),
       ...createAuxServiceEntries(topology, nodeTopology, dir),
-      ["steward", createSupervisorComposeService(topology, dir)],
+      ["supervisor", createSupervisorComposeService(topology, dir)],
     ]),
     ...(usesBridgeNetwork(topology) && { networks: { "redis-network": createNetwork(topology) } }),
     volumes: {
@@ -92,8 +92,8 @@ export function renderComposeFile(
         listAllNodes(topology).map((node) => [getVolumeKey(node), createNodeVolume(topology, node)]),
       ),
       ...createMonitoringVolumes(topology),
-      "steward-state": {
-        name: getVolumeName(topology.name, "redis-steward"),
+      "supervisor-state": {
+        name: getVolumeName(topology.name, "redis-supervisor"),
         labels: { [DOCKER_LABELS.cluster]: topology.name },
       },
     },
@@ -225,7 +225,7 @@ function renameAnchors(doc: Document, keys: readonly string[]): void {
 }
 
 const SUPERVISOR_COMMENT =
-  " Not needed, and not started but by `docker compose --profile steward up -d`: watches, records, and keeps settings as\n" +
+  " Not needed, and not started but by `docker compose --profile supervisor up -d`: watches, records, and keeps settings as\n" +
   " they should be. It has no socket of Docker's, so a failover takes as long as without it.";
 
 const SECTION_COMMENTS: Record<string, string> = {
@@ -255,6 +255,6 @@ function addComments(doc: Document, topology: Topology): void {
   for (const { key } of isMap(services) ? services.items.slice(1) : []) {
     if (!isScalar(key)) continue;
     key.spaceBefore = true;
-    if (key.value === "steward") key.commentBefore = SUPERVISOR_COMMENT;
+    if (key.value === "supervisor") key.commentBefore = SUPERVISOR_COMMENT;
   }
 }

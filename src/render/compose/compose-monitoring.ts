@@ -126,10 +126,10 @@ export function getContainerScrapeTargets(
   return {
     alertmanagerPasswordFile: alertmanagerPassword,
     getAddress: (service) => `${service.id}:${service.port}`,
-    getSupervisorTargets: ({ stewardPort: supervisorPort }) =>
+    getSupervisorTargets: ({ supervisorPort }) =>
       supervisorHost === null
         ? // The name resolves only while the container runs, so a cluster without a supervisor has no failing target.
-          { dns_sd_configs: [{ names: ["steward"], type: "A", port: supervisorPort }] }
+          { dns_sd_configs: [{ names: ["supervisor"], type: "A", port: supervisorPort }] }
         : { static_configs: [{ targets: [`${supervisorHost}:${supervisorPort}`] }] },
   };
 }

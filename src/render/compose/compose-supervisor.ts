@@ -13,15 +13,15 @@ import {
   type ComposeMapping,
 } from "./compose-node-service.ts";
 
-/** The supervisor's image. Build it in a checkout with `docker build -t vedette-steward:local .`. */
-export const SUPERVISOR_IMAGE = "vedette-steward:local";
+/** The supervisor's image. Build it in a checkout with `docker build -t vedette-supervisor:local .`. */
+export const SUPERVISOR_IMAGE = "vedette-supervisor:local";
 
 /** The unprivileged user of the official Node.js images. */
 const SUPERVISOR_USER = "1000:1000";
 
 /**
  * Returns the supervisor's Compose service, for users of plain Compose. Start it with
- * `docker compose --profile steward up -d`.
+ * `docker compose --profile supervisor up -d`.
  *
  * It has no Docker socket, so it cannot detect process exits. It monitors the cluster, repairs settings,
  * propagates failover decisions and records history.
@@ -30,9 +30,9 @@ export function createSupervisorComposeService(topology: Topology, dir: string):
   const { name, file } = topology;
   const environment = buildAccessEnv(topology);
   return {
-    profiles: ["steward"],
+    profiles: ["supervisor"],
     image: SUPERVISOR_IMAGE,
-    container_name: getContainerName(name, "redis-steward"),
+    container_name: getContainerName(name, "redis-supervisor"),
     user: SUPERVISOR_USER,
     init: true,
     restart: "unless-stopped",
@@ -41,7 +41,7 @@ export function createSupervisorComposeService(topology: Topology, dir: string):
     ...(isAuthEnabled(topology) && { secrets: [REDIS_PASSWORD_SECRET.name] }),
     ...(Object.keys(environment).length > 0 && { environment }),
     volumes: [
-      `steward-state:${CONTAINER_STATE_DIR}`,
+      `supervisor-state:${CONTAINER_STATE_DIR}`,
       ...(file === null ? [] : [`./${basename(file)}:/cluster/vedette.yaml:ro,z`]),
       ...listTlsMounts(topology, "client", dir),
     ],

@@ -50,7 +50,7 @@ function toTemplateTopology(topology: Topology): Topology {
       ...kubernetes,
       image: "{{ $v.nodeImage }}",
       storage: "{{ $v.storage }}",
-      stewardStorage: "{{ $v.stewardStorage }}",
+      supervisorStorage: "{{ $v.supervisorStorage }}",
       storageClass: "{{ $v.storageClass }}",
       usersSecret: "{{ $v.usersSecret }}",
       environmentSecret: "{{ $v.environmentSecret }}",

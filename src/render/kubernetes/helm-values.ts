@@ -19,7 +19,7 @@ export function renderChartDefaults(resolveTopology: (keys: Record<string, unkno
     images: { redis: docker.images.redis, valkey, exporter },
     nodeImage: kubernetes.image,
     storage: kubernetes.storage,
-    stewardStorage: kubernetes.stewardStorage,
+    supervisorStorage: kubernetes.supervisorStorage,
     redis: { replicas: redis.nodes.length - 1, port: redis.nodes[0].port },
     sentinel: { count: sentinel.nodes.length, port: sentinel.nodes[0].port },
     resources: Object.fromEntries(
@@ -108,7 +108,7 @@ export function buildChartValuesSchema(): JsonSchema {
         image: allowEmptyString(kubernetesKeys["vedetteImage"]),
         nodeImage: allowEmptyString(kubernetesKeys["image"]),
         environmentSecret: allowEmptyString(kubernetesKeys["environmentSecret"]),
-        storage: allowEmptyString(kubernetesKeys["stewardStorage"]),
+        storage: allowEmptyString(kubernetesKeys["supervisorStorage"]),
       }),
       commonLabels: {
         ...kubernetesKeys["labels"],

@@ -140,14 +140,14 @@ function createPodMonitor(topology: Topology): KubernetesObject {
   const relabelings = [
     createRelabelRule([component], "redis", "job", "redis"),
     createRelabelRule([component], "sentinel", "job", "redis-sentinel"),
-    createRelabelRule([component], "steward", "job", "vedette"),
+    createRelabelRule([component], "supervisor", "job", "vedette"),
     createRelabelRule(
       ["__meta_kubernetes_pod_name"],
       `${getKubernetesObjectName(topology.name, "")}(.*?)`,
       "instance",
       "$1",
     ),
-    createRelabelRule([component], "steward", "instance", "steward"),
+    createRelabelRule([component], "supervisor", "instance", "supervisor"),
     { targetLabel: "cluster", replacement: topology.name },
   ];
   // Redis identifies other nodes by the addresses that Kubernetes assigned, so these labels hold addresses

@@ -54,14 +54,14 @@ test.each([
 
 test("replaces the supervisor pod on every configuration change", () => {
   const getAnnotations = (text?: string) =>
-    getStatefulSet(buildObjects(text), "cache-steward").spec?.template.metadata?.annotations;
+    getStatefulSet(buildObjects(text), "cache-supervisor").spec?.template.metadata?.annotations;
   expect(getAnnotations("production: true\n")).not.toEqual(getAnnotations());
   expect(getAnnotations()).toEqual(getAnnotations());
 });
 
 test("gives the bucket credentials only to the supervisor and mounts the certificate in every container", () => {
   const objects = buildObjects("security: on\nkubernetes: { environmentSecret: bucket, tlsSecret: ours }\n");
-  const pods = ["redis", "sentinel", "steward"].map(
+  const pods = ["redis", "sentinel", "supervisor"].map(
     (name) => getStatefulSet(objects, `cache-${name}`).spec?.template.spec,
   );
   expect(pods.map((spec) => spec?.containers[0]?.envFrom)).toEqual([

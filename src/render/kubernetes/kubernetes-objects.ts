@@ -135,7 +135,7 @@ function createIngressPolicy(topology: Topology): NetworkPolicy {
         // Allow any source on the metrics ports: Prometheus may run anywhere, and metrics are not secret.
         ...(monitoring === null
           ? []
-          : [{ ports: toTcpPorts(monitoring.exporterPort, monitoring.stewardPort) }]),
+          : [{ ports: toTcpPorts(monitoring.exporterPort, monitoring.supervisorPort) }]),
       ],
     },
   };

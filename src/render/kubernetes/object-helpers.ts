@@ -28,7 +28,7 @@ export interface KubernetesObject {
  * The kind of a pod: data node, Sentinel, supervisor, or role labeler (which keeps Services up to date while
  * no supervisor runs).
  */
-export type PodComponent = "redis" | "sentinel" | "steward" | "guide";
+export type PodComponent = "redis" | "sentinel" | "supervisor" | "role-labeler";
 
 const NAME_LABEL = "app.kubernetes.io/name";
 /** The label whose value is the cluster name. */
@@ -159,7 +159,7 @@ export const METRICS_PORT_NAME = "figures";
  */
 export function buildMetricsPort({ monitoring }: Topology): Pick<Container, "ports"> {
   if (monitoring === null) return {};
-  return { ports: [{ name: METRICS_PORT_NAME, containerPort: monitoring.stewardPort, protocol: "TCP" }] };
+  return { ports: [{ name: METRICS_PORT_NAME, containerPort: monitoring.supervisorPort, protocol: "TCP" }] };
 }
 
 /** Formats objects as multi-document YAML for `kubectl apply`. */

@@ -24,7 +24,7 @@ export { CONTAINER_DATA_DIR as POD_DATA, CONTAINER_NODE_DIR as POD_NODE };
  * The supervisor's liveness file. The probe writes to it and the supervisor periodically truncates it, which
  * needs neither a clock comparison nor an open port.
  */
-export const POD_LIVENESS_FILE = "/tmp/steward.alive";
+export const POD_LIVENESS_FILE = "/tmp/supervisor.alive";
 
 /**
  * Directories for the files that commands upload or download, with one subdirectory per command. Dumps and

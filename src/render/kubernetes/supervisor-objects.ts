@@ -24,7 +24,7 @@ import { buildAntiAffinity, DELAYED_STOP_LIFECYCLE, buildPodTemplate } from "./p
  * The name of the supervisor's pod and container. Commands also run in this pod, so no other client needs
  * access to the nodes or their passwords.
  */
-export const SUPERVISOR_COMPONENT = "steward";
+export const SUPERVISOR_COMPONENT = "supervisor";
 
 /** Passes the pod's namespace to a container that calls the Kubernetes API. */
 const NAMESPACE_ENV_VAR: EnvVar = {
@@ -56,7 +56,7 @@ const LIVENESS_SCRIPT = '[ ! -e "$0" ] || { [ ! -s "$0" ] && echo asked >"$0"; }
  */
 export function renderSupervisorRbac(topology: Topology): [ServiceAccount, Role, RoleBinding] {
   const nodes = listAllNodes(topology).map(({ id }) => getKubernetesObjectName(topology.name, id));
-  return renderRbac(topology, "steward", [
+  return renderRbac(topology, "supervisor", [
     { apiGroups: [""], resources: ["pods"], verbs: ["get", "list", "watch"] },
     { apiGroups: [""], resources: ["pods/log"], verbs: ["get"] },
     { apiGroups: [""], resources: ["pods"], resourceNames: nodes, verbs: ["delete", "patch"] },
@@ -122,15 +122,15 @@ export function renderSupervisorStatefulSet(
   bundleVersion: string,
   configText: string,
 ): StatefulSet {
-  const { stewardStorage, environmentSecret } = topology.kubernetes;
+  const { supervisorStorage, environmentSecret } = topology.kubernetes;
   return {
     apiVersion: "apps/v1",
     kind: "StatefulSet",
-    metadata: buildObjectMetadata(topology, SUPERVISOR_COMPONENT, "steward"),
+    metadata: buildObjectMetadata(topology, SUPERVISOR_COMPONENT, "supervisor"),
     spec: {
       serviceName: getKubernetesObjectName(topology.name, "pods"),
       replicas: 1,
-      ...buildPodTemplate(topology, "steward", partCount, {
+      ...buildPodTemplate(topology, "supervisor", partCount, {
         annotations: {
           "vedette.io/program": bundleVersion,
           "vedette.io/topology": computeFingerprint(configText),
@@ -148,7 +148,7 @@ export function renderSupervisorStatefulSet(
             command: [
               `${POD_BUNDLE_DIR}/node`,
               "--max-semi-space-size=1",
-              `${POD_BUNDLE_DIR}/dist/steward.js`,
+              `${POD_BUNDLE_DIR}/dist/supervisor.js`,
               "-f",
               `${POD_STATE_DIR}/${TOPOLOGY_FILE}`,
               "--runtime",
@@ -170,7 +170,7 @@ export function renderSupervisorStatefulSet(
           },
         ],
       }),
-      volumeClaimTemplates: [buildVolumeClaim(topology, "steward", "state", stewardStorage)],
+      volumeClaimTemplates: [buildVolumeClaim(topology, "supervisor", "state", supervisorStorage)],
     },
   };
 }
@@ -184,7 +184,7 @@ export function renderSupervisorStatefulSet(
  * master indefinitely, and operators could not query the status. Like the supervisor, it also propagates the
  * Sentinels' failover decision to Sentinels and replicas.
  */
-export const ROLE_LABELER_COMPONENT = "guide";
+export const ROLE_LABELER_COMPONENT = "role-labeler";
 
 /**
  * Renders the role labeler's RBAC objects. The role labeler may read pods and their logs, and patch the pods
@@ -220,7 +220,7 @@ export function renderRoleLabelerDeployment(
           "vedette.io/program": bundleVersion,
           "vedette.io/topology": computeFingerprint(configText),
         },
-        affinity: buildAntiAffinity(topology, "steward"),
+        affinity: buildAntiAffinity(topology, "supervisor"),
         serviceAccountName: getKubernetesObjectName(topology.name, ROLE_LABELER_COMPONENT),
         automountServiceAccountToken: true,
         terminationGracePeriodSeconds: 1,
@@ -230,7 +230,11 @@ export function renderRoleLabelerDeployment(
             name: ROLE_LABELER_COMPONENT,
             image: topology.docker.images.redis,
             workingDir: POD_STATE_DIR,
-            command: [`${POD_BUNDLE_DIR}/node`, "--max-semi-space-size=1", `${POD_BUNDLE_DIR}/dist/guide.js`],
+            command: [
+              `${POD_BUNDLE_DIR}/node`,
+              "--max-semi-space-size=1",
+              `${POD_BUNDLE_DIR}/dist/role-labeler.js`,
+            ],
             env: [NAMESPACE_ENV_VAR, { name: "HOME", value: POD_STATE_DIR }],
             volumeMounts: [
               { name: "vedette", mountPath: POD_BUNDLE_DIR },

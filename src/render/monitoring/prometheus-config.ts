@@ -19,7 +19,7 @@ export interface PrometheusTargets {
 
 export const LOCAL_PROMETHEUS_TARGETS: PrometheusTargets = {
   getAddress: ({ port }) => `${MONITORING_HOST}:${port}`,
-  getSupervisorTargets: ({ stewardPort: supervisorPort }) => ({
+  getSupervisorTargets: ({ supervisorPort }) => ({
     static_configs: [{ targets: [`${MONITORING_HOST}:${supervisorPort}`] }],
   }),
   alertmanagerPasswordFile: "alertmanager-password",
@@ -77,7 +77,7 @@ export function renderPrometheusConfig(
         ...targets.getSupervisorTargets(monitoring),
         relabel_configs: [
           createClusterLabelRule(topology),
-          { target_label: "instance", replacement: "steward" },
+          { target_label: "instance", replacement: "supervisor" },
         ],
       },
       {

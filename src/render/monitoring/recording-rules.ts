@@ -44,7 +44,7 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
     {
       record: "cluster:redis_replicas:wanted",
       expr: `${buildDesiredCountExpr("redis")} - 1`,
-      help: "Replicas that are meant to be up: without those that were stopped on request, as long as the steward tells of them.",
+      help: "Replicas that are meant to be up: without those that were stopped on request, as long as the supervisor tells of them.",
     },
     {
       record: "cluster:redis_sentinels:wanted",

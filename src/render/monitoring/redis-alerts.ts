@@ -58,7 +58,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     expr: () => `redis_up{job="redis"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} does not answer",
     description:
-      "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the steward tries one that keeps ending again and again, `vedette start NODE` at once.",
+      "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once.",
   },
   RedisSentinelDown: {
     expr: () => `redis_up{job="redis-sentinel"} == 0\nunless on (cluster, instance) ${STOPPED_NODES_EXPR}`,

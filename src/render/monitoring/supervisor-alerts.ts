@@ -69,9 +69,9 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     description:
       "Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways.",
   },
-  VedetteStewardDown: {
+  VedetteSupervisorDown: {
     expr: () => 'up{job="vedette"} == 0',
-    summary: "the steward of {{ $labels.cluster }} does not answer",
+    summary: "the supervisor of {{ $labels.cluster }} does not answer",
     description:
       "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it.",
   },
@@ -93,6 +93,6 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     expr: () => 'max by (cluster, code, node) (vedette_findings{job="vedette", severity="error"}) > 0',
     summary: "{{ $labels.cluster }}: {{ $labels.code }} {{ $labels.node }}",
     description:
-      "The steward judges the cluster unwell. `vedette status` has the finding in words and what to do.",
+      "The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do.",
   },
 };

@@ -44,7 +44,7 @@ function buildInspectResponse(id: string, Pid: number) {
       ExitCode: 0,
       OOMKilled: false,
     },
-    Config: { Image: "x", Labels: { "io.vedette.node": id === "steward" ? "" : `node-${id}` } },
+    Config: { Image: "x", Labels: { "io.vedette.node": id === "supervisor" ? "" : `node-${id}` } },
     Mounts: [],
   };
 }
@@ -53,7 +53,7 @@ const listPids = async (cache: ContainerCache) => (await cache.getAll()).map(({ 
 
 describe("container cache", () => {
   it("queries all containers on every call when not watching, and omits foreign ones", async () => {
-    const engine = new FakeEngine({ a: 1, b: 2, steward: 3, foreign: 4 });
+    const engine = new FakeEngine({ a: 1, b: 2, supervisor: 3, foreign: 4 });
     const cache = new ContainerCache(engine, "x", ({ id }) => id !== "foreign");
     expect(await listPids(cache)).toEqual([1, 2]);
     engine.pids["a"] = 9;

@@ -300,7 +300,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async listLogFiles(id: NodeId): Promise<string[]> {
-    if (id === "steward") return listLogFiles(this.paths.log(id)); // the supervisor is a local process
+    if (id === "supervisor") return listLogFiles(this.paths.log(id)); // the supervisor is a local process
     return this.logs.getLogFiles(id, (await this.findContainer(id))?.id ?? null);
   }
 

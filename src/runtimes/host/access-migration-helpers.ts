@@ -39,7 +39,7 @@ const RUN_UNLESS_DISMISSED = 'read -r _ || exec "$@"';
 export function startRecoveryProcess(
   topology: Topology,
   paths: StatePaths,
-  { steward: supervisor, finish = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
+  { supervisor, finish = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
 ): RecoveryProcess {
   const log = paths.log("stand-in");
   const clusterArgs = [
@@ -51,7 +51,7 @@ export function startRecoveryProcess(
     "up",
     "--stand-in",
     "--yes",
-    ...(supervisor ? [] : ["--no-steward"]),
+    ...(supervisor ? [] : ["--no-supervisor"]),
     ...(finish ? ["--finish"] : []),
   ];
   const command = [process.execPath, resolvePackageFile("dist/vedette.js"), ...upArgs, ...clusterArgs];

@@ -72,7 +72,7 @@ it("follows the history across rotation and skips partial or corrupt lines", asy
   const paths = getStatePaths(topology);
   const store = new FileStore(topology, paths, systemClock);
   const createEvent = (time: number) =>
-    ({ time, kind: "steward", cause: "Überlast", by: "steward" }) as const;
+    ({ time, kind: "supervisor", cause: "Überlast", by: "supervisor" }) as const;
   expect(await store.followHistory().tail(5)).toEqual([]);
   for (const time of [1, 2]) await store.appendEvent(createEvent(time));
   const reader = store.followHistory();
@@ -110,13 +110,13 @@ describe("the operation lease", () => {
   });
 
   it("waits for a supervisor repair and reports the wait once", async () => {
-    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
+    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     const messages: string[] = [];
     const clock = useFakeClock((ms) => ms > 20_000 && release());
     const lease = await runtime.acquireLease("up", "change", {
       onWait: (holder) => messages.push(`${holder} after ${clock.now()} ms`),
     });
-    expect(messages).toEqual(["the steward, which is at work: restart of redis-slave-2 after 1000 ms"]);
+    expect(messages).toEqual(["the supervisor, which is at work: restart of redis-slave-2 after 1000 ms"]);
     await lease.release();
   });
 
@@ -128,7 +128,7 @@ describe("the operation lease", () => {
   });
 
   it("is refused if the supervisor never finishes", async () => {
-    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
+    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     useFakeClock();
     await expect(runtime.acquireLease("up", "change")).rejects.toThrow("`restart of redis-slave-2` (pid");
     release();
@@ -143,7 +143,7 @@ describe("the operation lease", () => {
   });
 
   it("stops waiting when the caller is interrupted", async () => {
-    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "steward");
+    const release = holdLeaseInOtherProcess("restart of redis-slave-2", "supervisor");
     const interrupt = new AbortController();
     const clock = useFakeClock((ms) => ms > 5_000 && interrupt.abort(new Error("interrupted")));
     await expect(
@@ -155,7 +155,7 @@ describe("the operation lease", () => {
 
   it("uses the short timeout when the supervisor waits for another of its own tasks", async () => {
     const clock = useFakeClock();
-    const supervisorLock = tryAcquireLock(runtime.paths.lockDir("steward"), "steward", 0);
+    const supervisorLock = tryAcquireLock(runtime.paths.lockDir("supervisor"), "supervisor", 0);
     const work = await runtime.acquireLease("failover of redis-master", "repair");
     await expect(runtime.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow(
       "`failover of redis-master`",
@@ -203,13 +203,13 @@ describe("the operation lease", () => {
    */
   function holdLeaseInOtherProcess(
     operation: string,
-    by: "steward" | "command",
+    by: "supervisor" | "command",
     kind?: OperationKind,
   ): () => void {
     const holder = spawn("sleep", ["60"]);
     const identity = { ...getProcessIdentity(holder.pid ?? 0), since: 0, released: false };
     for (const [dir, name] of [
-      [runtime.paths.lockDir(by === "steward" ? "steward" : "backup"), by],
+      [runtime.paths.lockDir(by === "supervisor" ? "supervisor" : "backup"), by],
       [runtime.paths.lockDir("operation"), operation],
     ] as const) {
       mkdirSync(dir, { recursive: true });

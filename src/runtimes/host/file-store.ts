@@ -299,7 +299,7 @@ function describeBackgroundHolder(
 ): string | null {
   // The supervisor retries soon anyway and must not block on another of its own tasks.
   if (holder.pid === process.pid) return null;
-  if (holder.pid === getSupervisorLock(paths)?.pid) return `the steward, which is at work: ${holder.name}`;
+  if (holder.pid === getSupervisorLock(paths)?.pid) return `the supervisor, which is at work: ${holder.name}`;
   // The holder may be the recovery process of an access migration that was killed.
   const isMigrating = holder.kind === "new-way" && kind !== "repair";
   return isMigrating ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;

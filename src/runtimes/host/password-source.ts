@@ -68,7 +68,7 @@ function readFromEnvironment(name: string, action: string): string {
   const value = process.env[name];
   if (value !== undefined) return value;
   throw new UsageError(`${action}: it is not set`, {
-    next: `set it for this command and for Vedette's supervisor (the steward; under systemd by EnvironmentFile=), or use security.passwordFile`,
+    next: `set it for this command and for Vedette's supervisor (under systemd by EnvironmentFile=), or use security.passwordFile`,
   });
 }
 

@@ -31,7 +31,7 @@ export interface SupervisorRuntimeInfo {
  */
 export function createSupervisorFiles(topology: Topology, runtime: SupervisorRuntimeInfo, token: number) {
   const { paths } = runtime;
-  const holdsLock = () => getLockHolder(paths.lockDir("steward"))?.token === token;
+  const holdsLock = () => getLockHolder(paths.lockDir("supervisor"))?.token === token;
   return {
     holdsLock,
     describeExit: (node: NodeId, pid: number | null) => runtime.getExitReason(node, pid),
@@ -58,7 +58,7 @@ export function createSupervisorFiles(topology: Topology, runtime: SupervisorRun
     },
     rotateLogs: () => {
       const all = [...listAllNodes(topology), ...listAuxServices(topology)];
-      const logs = [...all.map(({ id }) => paths.log(id)), `${paths.logs}/steward.log`];
+      const logs = [...all.map(({ id }) => paths.log(id)), `${paths.logs}/supervisor.log`];
       for (const log of logs) rotateLog(log, topology.logs.maxBytes, topology.logs.keep);
       // Only the supervisor rotates the history. With two concurrent rotations, the second would delete the
       // file that the first just renamed.

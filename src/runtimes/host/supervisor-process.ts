@@ -20,7 +20,7 @@ const START_TIMEOUT_MS = 10_000;
  */
 const NODE_FLAGS = ["--max-old-space-size=48", "--max-semi-space-size=1"];
 
-const SUPERVISOR_BUNDLE = "dist/steward.js";
+const SUPERVISOR_BUNDLE = "dist/supervisor.js";
 
 /**
  * Returns the name under which the supervisor holds its lock. It includes a hash of the topology, the
@@ -42,7 +42,7 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
   };
   const sorted = Object.entries(env).toSorted(([a], [b]) => (a < b ? -1 : 1));
   const fingerprint = JSON.stringify([topology, secrets, entryPoint, binaries, sorted]);
-  return `steward ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
+  return `supervisor ${createHash("sha256").update(fingerprint).digest("hex").slice(0, 16)}`;
 }
 
 /**
@@ -50,7 +50,7 @@ export function getSupervisorLockName(topology: Topology, secrets: Secrets): str
  * with another cluster's directory.
  */
 export function getSupervisorLock(paths: StatePaths): LockRecord | null {
-  const lock = getLockHolder(paths.lockDir("steward"));
+  const lock = getLockHolder(paths.lockDir("supervisor"));
   return lock !== null && isProcessOfOriginalCluster(lock.pid, paths.root) ? null : lock;
 }
 
@@ -67,20 +67,20 @@ export async function startSupervisorProcess(
     return { pid: lock.pid, alreadyRunning: true };
   if (lock !== null) await stopSupervisorProcess(paths, START_TIMEOUT_MS);
   // In a copied state directory, the lock of the original's supervisor would block the new one.
-  const copied = getLockHolder(paths.lockDir("steward"));
+  const copied = getLockHolder(paths.lockDir("supervisor"));
   if (copied !== null && isProcessOfOriginalCluster(copied.pid, paths.root))
-    releaseLock(paths.lockDir("steward"), copied);
+    releaseLock(paths.lockDir("supervisor"), copied);
   const exit = spawnSupervisor(topology, paths);
   const pid = await pollUntil(async () => getSupervisorLock(paths)?.pid ?? (exit.text === null ? null : -1), {
     timeoutMs: START_TIMEOUT_MS,
     intervalMs: 20,
   });
   if (pid !== null && pid > 0) return { pid, alreadyRunning: false };
-  const log = (readText(`${paths.logs}/steward.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
+  const log = (readText(`${paths.logs}/supervisor.log`) ?? "").trimEnd().split("\n").slice(-5).join("\n  ");
   throw new VedetteError(
-    `starting Vedette's supervisor (steward): ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,
+    `starting Vedette's supervisor: ${exit.text ?? "it did not claim the cluster"}\n  ${log}`,
     {
-      next: `look at ${paths.logs}/steward.log; the cluster itself runs without a steward`,
+      next: `look at ${paths.logs}/supervisor.log; the cluster itself runs without a supervisor`,
     },
   );
 }
@@ -97,7 +97,7 @@ export async function stopSupervisorProcess(paths: StatePaths, timeoutMs: number
   if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
   sendSignal(lock.pid, "SIGKILL");
   if (await pollUntil(hasExited, { timeoutMs, intervalMs: 20 })) return;
-  throw new VedetteError(`stopping the steward: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
+  throw new VedetteError(`stopping the supervisor: pid ${lock.pid} survived SIGKILL for ${timeoutMs} ms`);
 }
 
 /** Kills the supervisor with SIGKILL, as in a crash, and waits until it has exited. */
@@ -107,7 +107,9 @@ export async function killSupervisorProcess(paths: StatePaths): Promise<void> {
   sendSignal(lock.pid, "SIGKILL");
   const hasExited = async () => getSupervisorLock(paths) === null;
   if (await pollUntil(hasExited, { timeoutMs: START_TIMEOUT_MS, intervalMs: 5 })) return;
-  throw new VedetteError(`killing the steward: pid ${lock.pid} survived SIGKILL for ${START_TIMEOUT_MS} ms`);
+  throw new VedetteError(
+    `killing the supervisor: pid ${lock.pid} survived SIGKILL for ${START_TIMEOUT_MS} ms`,
+  );
 }
 
 function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string | null } {
@@ -118,7 +120,7 @@ function spawnSupervisor(topology: Topology, paths: StatePaths): { text: string 
     [...NODE_FLAGS, resolvePackageFile(SUPERVISOR_BUNDLE), ...args],
     {
       cwd: topology.baseDir,
-      log: paths.log("steward"),
+      log: paths.log("supervisor"),
       env: getSupervisorEnv(topology),
     },
   );

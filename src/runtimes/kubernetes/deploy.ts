@@ -70,7 +70,7 @@ export async function renderClusterManifest(
 }
 
 /** The components in shutdown order. */
-const SHUTDOWN_ORDER = ["guide", "steward", "sentinel", "redis"] as const;
+const SHUTDOWN_ORDER = ["role-labeler", "supervisor", "sentinel", "redis"] as const;
 
 /** The kinds of objects that create pods. */
 const WORKLOAD_KINDS = "statefulsets,deployments";

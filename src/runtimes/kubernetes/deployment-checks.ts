@@ -100,7 +100,7 @@ export function findRollingUpdateBlocker(
   return [`it runs with security.auth: ${auth}, and cannot change that as it runs`, next];
 }
 
-const STORAGE_KEYS = ["storage", "storageClass", "stewardStorage"] as const;
+const STORAGE_KEYS = ["storage", "storageClass", "supervisorStorage"] as const;
 
 /**
  * Returns the reason and the remediation if a storage setting has changed, which a StatefulSet does not

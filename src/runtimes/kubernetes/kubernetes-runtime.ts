@@ -281,8 +281,8 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
       return status.running && status.startedAt !== startedAt;
     };
     if (await pollUntil(hasRestarted, { timeoutMs, intervalMs: 50, clock: this.clock })) return;
-    throw new VedetteError(`having the steward begin anew: it has not within ${timeoutMs} ms`, {
-      next: "see what keeps it: vedette logs steward",
+    throw new VedetteError(`having the supervisor begin anew: it has not within ${timeoutMs} ms`, {
+      next: "see what keeps it: vedette logs supervisor",
     });
   }
 

@@ -114,7 +114,7 @@ export class KubernetesStore extends FileStore {
   private async waitForTakeover(operation: string, { onWait, signal }: LeaseWaitOptions): Promise<void> {
     const hasTakenOver = async () => existsSync(this.paths.marker) && this.podLease.isHolder();
     if (await hasTakenOver()) return;
-    onWait?.("the steward, which takes over from the pod before it");
+    onWait?.("the supervisor, which takes over from the pod before it");
     const pollOptions = {
       timeoutMs: LEASE_TAKEOVER_TIMEOUT_MS,
       intervalMs: 500,
@@ -126,7 +126,7 @@ export class KubernetesStore extends FileStore {
     const lease = getKubernetesObjectName(this.topology.name, SUPERVISOR_COMPONENT);
     throw createRefusalError(
       `beginning ${operation}: this pod does not have the Lease ${lease}`,
-      `see who has: kubectl get lease ${lease}, vedette logs steward`,
+      `see who has: kubectl get lease ${lease}, vedette logs supervisor`,
     );
   }
 

@@ -8,7 +8,7 @@ import type { Runtime } from "../runtime.ts";
 import { readReplicationPositions } from "../host/supervisor-records.ts";
 
 const refuse = async (): Promise<never> => {
-  throw new VedetteError("acting on a node: this steward watches only, and has no hand on containers", {
+  throw new VedetteError("acting on a node: this supervisor watches only, and has no hand on containers", {
     next: "use `docker compose`, or Vedette on the machine itself",
   });
 };

@@ -46,7 +46,7 @@ export class ApplicationBlocker {
     await runtime.store.write(DATA_NODE_BLOCK_RECORD, { since: clock.now(), nodes: all });
     if (before !== null) return;
     const cause = `${topology.security.application.name} is refused until there is a master again: its commands held all nodes`;
-    await appendHistory(this.ctx, { kind: "config", cause, by: "steward" });
+    await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
     report(cause);
   }
 

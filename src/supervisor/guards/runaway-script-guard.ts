@@ -121,7 +121,7 @@ export class RunawayScriptGuard {
     this.killTimes = [];
     await runtime.store.write(SCRIPTS_DISABLED_RECORD, { since: clock.now(), killedScripts: killCount });
     const cause = `${topology.security.application.name} may run no scripts any more: ${killCount} that did not end had to be ended within minutes`;
-    await appendHistory(this.ctx, { kind: "config", cause, by: "steward" });
+    await appendHistory(this.ctx, { kind: "config", cause, by: "supervisor" });
     report(cause);
   }
 

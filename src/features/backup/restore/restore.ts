@@ -327,7 +327,7 @@ export async function startRestoredCluster(
   { source, parallel }: Pick<RestoreRecord, "source" | "parallel">,
   signal?: AbortSignal,
 ): Promise<void> {
-  const steps = await getStartupSteps(ctx, { force: null, steward: true });
+  const steps = await getStartupSteps(ctx, { force: null, supervisor: true });
   const replicas = ctx.topology.redis.nodes.filter((each) => each !== node).map(({ id }) => id);
   const batchedSteps = batchReplicaStarts(steps, replicas, parallel);
   await runSteps(ctx, `restore ${source}`, lease, batchedSteps, {

@@ -461,7 +461,7 @@ describe("automatic fixes", () => {
     const down = diagnoseFixture({
       fixture: buildDefaultCluster().supervisor({ running: false, pid: null }),
     });
-    expect(down.find(({ code }) => code === "STEWARD_DOWN")?.fix).toEqual({ do: "start-steward" });
+    expect(down.find(({ code }) => code === "SUPERVISOR_DOWN")?.fix).toEqual({ do: "start-supervisor" });
     const zero = diagnoseFixture({ fixture: buildClusterWithReplica({ priority: 0 }) });
     expect(zero.find(({ code }) => code === "REPLICA_NOT_PROMOTABLE")?.fix).toEqual({
       do: "set-config",

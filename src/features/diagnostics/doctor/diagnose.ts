@@ -130,7 +130,7 @@ function findCause(ctx: DoctorContext, finding: Finding): FindingCause {
   if (code === "REPLICA_LAGS") return { cause: describeLagCause(ctx, finding) };
   if (code === "REPLICA_LINK_DOWN") return findLinkDownCause(ctx, finding);
   if (code === "NO_QUORUM" && node !== null) return { remedy: planQuorumFix(ctx, node) };
-  if (code === "STEWARD_DOWN" && snapshot.pause === null) return { remedy: { do: "start-steward" } };
+  if (code === "SUPERVISOR_DOWN" && snapshot.pause === null) return { remedy: { do: "start-supervisor" } };
   const config = topology.redis.nodes.find(({ id }) => id === node);
   if (config === undefined) return {};
   const setting = getCorrectiveSetting(code, config, snapshot);

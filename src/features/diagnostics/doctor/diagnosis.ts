@@ -11,7 +11,7 @@ export type DoctorFix =
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
-  | { do: "start-steward" };
+  | { do: "start-supervisor" };
 
 /**
  * A finding extended with what an on-call engineer needs: the risk, the evidence and an automatic fix if

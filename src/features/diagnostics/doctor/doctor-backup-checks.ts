@@ -65,7 +65,7 @@ export function diagnoseBackups({ topology, diagnostics: { backups }, now }: Doc
     results.push(
       createDoctorFinding("BACKUP_OLD", expectedIntervalMs === null ? "info" : "warning", null, {
         message: `the newest good backup is from ${formatTimeAgo(last.time, now)}${expectedIntervalMs === null ? ", and there is no schedule" : `, and one is due every ${formatCoarseDuration(expectedIntervalMs)}`}`,
-        action: "vedette backup; vedette logs steward tells why the schedule made none",
+        action: "vedette backup; vedette logs supervisor tells why the schedule made none",
         risk: `a restore loses what was written in the last ${formatCoarseDuration(now - last.time)}`,
         evidence: { ageSeconds: Math.round((now - last.time) / 1000) },
       }),

@@ -205,7 +205,7 @@ function checkBackupSchedule({
   if (expectedIntervalMs !== null && collectedAt - newestVerified.time > 2 * expectedIntervalMs)
     return fail(
       `the newest good one is from ${formatTimeAgo(newestVerified.time, collectedAt)}`,
-      "vedette logs steward, then vedette backup",
+      "vedette logs supervisor, then vedette backup",
     );
   return pass(
     `every ${formatCoarseDuration(expectedIntervalMs ?? 0)}, the newest good one from ${formatTimeAgo(newestVerified.time, collectedAt)}`,

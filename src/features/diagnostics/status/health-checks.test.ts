@@ -49,7 +49,7 @@ describe("health checks", () => {
       "persistence",
       "memory",
       "versions",
-      "steward",
+      "supervisor",
     ]);
   });
 
@@ -120,12 +120,12 @@ describe("health checks", () => {
     const clusterState = fc.record({
       nodes: fc.array(node, { minLength: 1, maxLength: 3 }),
       sentinels: fc.array(sentinel, { minLength: 1, maxLength: 3 }),
-      steward: fc.boolean(),
+      supervisor: fc.boolean(),
     });
     let unhealthy = 0;
     fc.assert(
-      fc.property(clusterState, ({ nodes, sentinels, steward }) => {
-        const builder = createClusterBuilder().supervisor({ running: steward });
+      fc.property(clusterState, ({ nodes, sentinels, supervisor }) => {
+        const builder = createClusterBuilder().supervisor({ running: supervisor });
         for (const [index, { role, link, ...status }] of nodes.entries()) {
           const isResponding = status.state === "up" || status.state === "loading";
           const emptyStatus = createUnreachableStatus(status.state);

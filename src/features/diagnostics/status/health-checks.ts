@@ -163,7 +163,7 @@ function summarizeVersions({ snapshot }: ClusterView): ComponentHealth {
 
 function summarizeSupervisor({ snapshot }: ClusterView): ComponentHealth {
   const { running, pid } = snapshot.supervisor;
-  return { kind: "steward", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
+  return { kind: "supervisor", summary: `runs${pid === null ? "" : ` (process ${pid})`}`, isOk: running };
 }
 
 function summarizeProxy({ snapshot: { auxServices } }: ClusterView): ComponentHealth[] {

@@ -4,7 +4,7 @@ import { listAllNodes, type Topology } from "../../../config/topology.ts";
 
 /** One row of `vedette ps`. */
 export interface ProcessRow extends NodeProcess {
-  kind: "redis" | "sentinel" | "steward" | AuxServiceKind;
+  kind: "redis" | "sentinel" | "supervisor" | AuxServiceKind;
   rssBytes: number | null;
   cpuMs: number | null;
 }
@@ -24,8 +24,8 @@ export function buildProcessRows(
   };
   return [
     ...processes.map((nodeProcess) => withUsage(kinds.get(nodeProcess.node) ?? "redis", nodeProcess)),
-    withUsage("steward", {
-      node: "steward",
+    withUsage("supervisor", {
+      node: "supervisor",
       state: supervisor.running ? "running" : "stopped",
       pid: supervisor.pid,
       startedAt: supervisor.startedAt,

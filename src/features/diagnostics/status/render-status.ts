@@ -195,9 +195,7 @@ function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: C
   const fastFailover = supervisor.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
   const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;
-  const line = supervisor.running
-    ? `supervisor (steward) running${pid}`
-    : `supervisor (steward) ${colors.yellow("not running")}`;
+  const line = supervisor.running ? `supervisor running${pid}` : `supervisor ${colors.yellow("not running")}`;
   const { profile } = topology.failover;
   const lines = [
     `${line}, fast failover ${fastFailover}${profile === "standard" ? "" : `, failover: ${profile}`}`,

@@ -110,7 +110,7 @@ What else there is
   topology/           the file that describes the cluster, and every value that is in force
   config/rendered/    configurations as Vedette renders them; config/live/ as Redis and Sentinel have rewritten them
   nodes/NAME/         answers of each node: INFO, CONFIG, clients, slow commands, ACL, Sentinels' tables
-  logs/NAME.log       the end of each log: Redis, Sentinel, steward and what watches the cluster
+  logs/NAME.log       the end of each log: Redis, Sentinel, supervisor and what watches the cluster
   state/              what Vedette has written down, and a listing of its directory
   host.json           memory, load, disks, kernel settings, limits of each process
   versions.json       of everything that runs here

@@ -50,7 +50,7 @@ async function observeWithFallback(
       timeoutMs: QUERY_TIMEOUT_MS,
     });
     const reason = `nodes were asked, their processes could not be looked at: ${describeError(error)}`;
-    return { snapshot, missing: [{ path: "status.json: processes, companions and the steward", reason }] };
+    return { snapshot, missing: [{ path: "status.json: processes, companions and the supervisor", reason }] };
   }
 }
 

@@ -18,7 +18,7 @@ function writeLogFile(name: string, text: string): string {
   return path;
 }
 
-async function collectLog(listFiles: () => Promise<string[]>, id = "steward", since = -Infinity) {
+async function collectLog(listFiles: () => Promise<string[]>, id = "supervisor", since = -Infinity) {
   const runtime: Partial<Runtime> = { listLogFiles: listFiles };
   return collectLogFile(
     createContext(buildDefaultCluster().topology, runtime as Runtime, NO_SECRETS),
@@ -71,7 +71,7 @@ it("starts at the requested time, adjusting for the time zone of the log's write
 it("reports an absent log as missing and ignores a file that was rotated away", async () => {
   expect(await collectLog(async () => [])).toMatchObject({
     files: [],
-    missing: [{ path: "logs/steward.log" }],
+    missing: [{ path: "logs/supervisor.log" }],
   });
   expect(await collectLog(async () => [join(dir, "gone")])).toMatchObject({ missing: [] });
 });

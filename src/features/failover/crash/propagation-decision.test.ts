@@ -123,7 +123,7 @@ describe("propagating a failover that a Sentinel leads", () => {
       "the down-after of redis-sentinel-3 is too short for its ping period",
       { replies: [reply(2), reply(3, { downAfterMs: 1000, pingMs: null })] },
     ],
-    ["there is no snapshot yet", "the steward has not looked around yet", { lastSnapshot: null }],
+    ["there is no snapshot yet", "the supervisor has not looked around yet", { lastSnapshot: null }],
   ])("skips when %s", (_, reason, changes) => {
     expect(decide(changes)).toBe(reason);
   });

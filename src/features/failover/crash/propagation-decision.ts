@@ -64,7 +64,7 @@ export function decidePropagation(
   const promoted = findNodeByAddress(topology, decided.selectedReplica.host, decided.selectedReplica.port);
   if (id === undefined || promoted?.kind !== "redis")
     return { action: "skip", reason: "the chosen replica is no node of this cluster" };
-  if (lastSnapshot === null) return { action: "skip", reason: "the steward has not looked around yet" };
+  if (lastSnapshot === null) return { action: "skip", reason: "the supervisor has not looked around yet" };
   return {
     action: "spread",
     id,

@@ -97,11 +97,11 @@ function renderResumeResult(
 ): string {
   if (unrestored === null) return `${topology.name} is not paused`;
   if (unrestored.length === 0)
-    return `${topology.name} is no longer paused: the Sentinels wait ${prettyMs(topology.sentinel.downAfterMs)} again, the steward acts`;
+    return `${topology.name} is no longer paused: the Sentinels wait ${prettyMs(topology.sentinel.downAfterMs)} again, the supervisor acts`;
   const lines = unrestored.map((line) => colors.yellow(line));
   return [
     `${topology.name} is no longer paused, but`,
     ...lines,
-    "The steward, or `vedette up`, does the rest.",
+    "The supervisor, or `vedette up`, does the rest.",
   ].join("\n");
 }

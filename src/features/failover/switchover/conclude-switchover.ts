@@ -48,7 +48,7 @@ export async function concludeSwitchover(ctx: Context): Promise<SwitchoverOutcom
   throw new VedetteError(
     `ending the switchover of ${ctx.topology.name}: after ${timeoutMs / 1000} s ${reason}`,
     {
-      next: "vedette status; the steward, `vedette up` and the next switchover try again",
+      next: "vedette status; the supervisor, `vedette up` and the next switchover try again",
     },
   );
 }
@@ -171,7 +171,7 @@ async function restoreServer(ctx: Context, id: string, changed: readonly Changed
     const names = changed.map(({ name, previous }) => `${name} ${previous}`).join(", ");
     throw new VedetteError(`restoring ${names} on ${id}: ${describeError(error)}`, {
       cause: error,
-      next: "the steward, `vedette up` and the next switchover try again",
+      next: "the supervisor, `vedette up` and the next switchover try again",
     });
   }
 }

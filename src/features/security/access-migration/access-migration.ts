@@ -34,7 +34,7 @@ const LEGACY_ACCESS_IDLE_MS = 600_000;
 const STABILIZE_TIMEOUT_MS = 15_000;
 
 export interface AccessMigrationOptions {
-  steward: boolean;
+  supervisor: boolean;
   /** Disables the previous ports, passwords and TLS mode, even if clients still use them. */
   finish?: boolean;
 }
@@ -47,7 +47,7 @@ export interface AccessMigrationOptions {
  */
 export async function getAccessMigrationSteps(
   ctx: Context,
-  { steward, finish = false }: AccessMigrationOptions,
+  { supervisor, finish = false }: AccessMigrationOptions,
 ): Promise<Step[]> {
   const { topology, runtime, clock, report } = ctx;
   const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
@@ -93,7 +93,7 @@ export async function getAccessMigrationSteps(
       redis: await listDesiredAclUsers(ctx, "redis"),
       sentinel: await listDesiredAclUsers(ctx, "sentinel"),
     },
-    hasSupervisor: steward,
+    hasSupervisor: supervisor,
     previousLegacyAccess,
     now: clock.now(),
   };

@@ -258,7 +258,7 @@ export function planAccessMigration(
   const isProxyRunning = auxServices.some(({ node, pid }) => node === PROXY_ID && pid !== null);
   const holdProxySteps: Step[] = isProxyRunning ? [{ do: "hold-proxy" }] : [];
   return [
-    { do: "stop-steward", timeoutMs: NODE_STOP_TIMEOUT_MS },
+    { do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS },
     { do: "begin-new-way", legacyAccess },
     // Hold the proxy: it would disconnect all clients once no majority of the Sentinels reports a master,
     // although the master itself keeps serving.

@@ -100,7 +100,7 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
     createStatPanel({
       title: "Moves",
       description:
-        "Since the steward started: failovers that nobody planned, and switchovers that somebody did. `vedette history` tells of each.",
+        "Since the supervisor started: failovers that nobody planned, and switchovers that somebody did. `vedette history` tells of each.",
       textMode: "value_and_name",
       height: 8,
       queries: [
@@ -111,26 +111,26 @@ export const FAILOVERS_AND_BACKUPS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Duration of failovers",
       description:
-        "From the fault to each phase, over all failovers since the steward started. Longer than before: docs/failover.md has what each phase waits for.",
+        "From the fault to each phase, over all failovers since the supervisor started. Longer than before: docs/failover.md has what each phase waits for.",
       unit: "s",
       width: 8,
       queries: [
         createPanelQuery(buildMeanExpr("vedette_failover_duration_seconds"), "{{phase}}, mean"),
         createPanelQuery(buildP95Expr("vedette_failover_duration_seconds"), "{{phase}}, 95 % below"),
       ],
-      noDataText: "no failover since the steward started",
+      noDataText: "no failover since the supervisor started",
     }),
     createTimeSeriesPanel({
       title: "Pause of switchovers",
       description:
-        "How long writes were held back, over all switchovers since the steward started. Long ones wait for a replica that lags: see the lag.",
+        "How long writes were held back, over all switchovers since the supervisor started. Long ones wait for a replica that lags: see the lag.",
       unit: "s",
       width: 8,
       queries: [
         createPanelQuery(buildMeanExpr("vedette_switchover_pause_seconds"), "mean"),
         createPanelQuery(buildP95Expr("vedette_switchover_pause_seconds"), "95 % below"),
       ],
-      noDataText: "no switchover since the steward started",
+      noDataText: "no switchover since the supervisor started",
     }),
     createStatPanel({
       title: "Age of the last backup",

@@ -117,7 +117,8 @@ const STATE_ROW: DashboardRow = {
     }),
     createTablePanel({
       title: "Findings",
-      description: "What is wrong by the steward, now. `vedette status` has each in words, and what to do.",
+      description:
+        "What is wrong by the supervisor, now. `vedette status` has each in words, and what to do.",
       columns: { severity: "severity", code: "finding", node: "node" },
       queries: [
         createPanelQuery(

@@ -50,7 +50,7 @@ const AGREEMENT_ROW: DashboardRow = {
     createStatPanel({
       title: "Quorum",
       description:
-        "How many Sentinels answer the steward, and how many must agree on a failover. Fewer than needed: `vedette up` brings them back.",
+        "How many Sentinels answer the supervisor, and how many must agree on a failover. Fewer than needed: `vedette up` brings them back.",
       textMode: "value_and_name",
       width: 7,
       queries: [
