@@ -42,7 +42,7 @@ ready-test:
 ready-monitoring:
 	@$(if $(filter docker,$(RUNTIME)),true,scripts/bootstrap.sh monitoring)
 
-.PHONY: up down restart upgrade start stop pause resume reinit reset adopt clean
+.PHONY: up down restart upgrade start stop pause resume reinit sentinel-reset adopt clean
 up: | ready ready-monitoring ## Lifecycle: Start the cluster, or bring it to what vedette.yaml says
 	@$(call vedette,up)
 down: | ready ## Lifecycle: Stop all services, keep the data
@@ -64,9 +64,9 @@ reinit: | ready ## Lifecycle: Rebuild a replica from the master's data (NODE=red
 	@$(call vedette,reinit $(node))
 upgrade: | ready ## Lifecycle: Have the nodes run the Redis that is installed by now, while clients go on
 	@$(call vedette,upgrade)
-reset: | ready ## Lifecycle: Have the Sentinels forget what is no longer there
-	@$(call vedette,reset)
-adopt: | ready ## Lifecycle: Take the place of a Redis that you have (ARGS="10.0.0.5:6379", ARGS=--back, ARGS=--finish)
+sentinel-reset: | ready ## Lifecycle: Have the Sentinels forget what is no longer there
+	@$(call vedette,sentinel reset)
+adopt: | ready ## Lifecycle: Take the place of a Redis that you have (ARGS="10.0.0.5:6379", ARGS=--rollback, ARGS=--commit)
 	@$(call vedette,adopt)
 clean: | ready ## Lifecycle: Stop and remove all data; shows what it deletes and asks (DANGEROUS)
 	@$(call vedette,clean)
@@ -75,7 +75,7 @@ clean: | ready ## Lifecycle: Stop and remove all data; shows what it deletes and
 switchover: | ready ## Lifecycle: Move the master without losing a write (ARGS="--to redis-slave-1")
 	@$(call vedette,switchover)
 
-.PHONY: status console health doctor sentinel-status addresses info ps metrics alerts logs history events monitor support-bundle
+.PHONY: status console health doctor sentinel-status addresses info ps metrics alerts logs history slowlog support-bundle
 status: | ready ## Status: One screen: nodes, roles, lag, Sentinels, findings (ARGS=--watch, ARGS=--json)
 	@$(call screen,status)
 console: | ready ## Status: The same as a page for the browser, live (ARGS="--port 6500")
@@ -98,12 +98,10 @@ alerts: | ready ## Status: What fires now, and what to do
 	@$(call screen,alerts)
 logs: | ready ## Status: Follow the logs of all services (NODE=redis-master for one)
 	@$(call vedette,logs --follow $(node))
-history: | ready ## Status: What happened: failovers, restarts, operations, with times and causes
+history: | ready ## Status: What happened: failovers, restarts, operations, with times and causes (ARGS=--follow for live events)
 	@$(call vedette,history)
-events: | ready ## Status: Live: what each Sentinel says, nodes up and down, operations (ARGS=--json)
-	@$(call vedette,events --follow)
-monitor: | ready ## Status: Slow commands and latency (NODE=redis-slave-1 for one)
-	@$(call vedette,monitor $(node))
+slowlog: | ready ## Status: Slow commands and latency (NODE=redis-slave-1 for one)
+	@$(call vedette,slowlog $(node))
 support-bundle: | ready ## Status: One archive without secrets and data, for somebody else (ARGS="--since 12h")
 	@$(call vedette,support-bundle)
 
@@ -146,7 +144,7 @@ lost-writes: | ready ## Data: Writes that a failover dropped; ARGS=--apply puts 
 flush-all: | ready ## Data: Delete all keys; asks for the name of the cluster
 	@$(call vedette,flush-all)
 
-.PHONY: acl certs certs-renew rotate-password rotate-finish
+.PHONY: acl certs certs-renew rotate-password rotate-commit
 acl: | ready ## Security: Who may do what
 	@$(call vedette,acl)
 certs: | ready ## Security: The certificates, and until when they are valid
@@ -155,8 +153,8 @@ certs-renew: | ready ## Security: New certificates, while the cluster runs
 	@$(call vedette,certs renew)
 rotate-password: | ready ## Security: New passwords, while the cluster runs (ARGS="--user app" for the application's)
 	@$(call vedette,rotate password)
-rotate-finish: | ready ## Security: Take old passwords away once nobody uses them
-	@$(call vedette,rotate finish)
+rotate-commit: | ready ## Security: Take old passwords away once nobody uses them
+	@$(call vedette,rotate --commit)
 
 .PHONY: init validate render config completion version
 init: | ready-build ## Configuration: Write a commented vedette.yaml

@@ -5,7 +5,7 @@
 #
 # NODE_DIR contains the working copy of the configuration, `secret` (the password, if authentication is enabled) and
 # `start.env` (the uppercase variables used below; a Docker container has them in its environment instead). The script
-# replaces itself with the server (exec), so its PID is the server's PID. The exception is a Sentinel with REST_FILE
+# replaces itself with the server (exec), so its PID is the server's PID. The exception is a Sentinel with SUSPEND_FILE
 # set: see start_sentinel.
 #
 # A Redis node goes through safe start (docs/decisions/safe-start.md). It queries the Sentinels for the master, and then
@@ -36,7 +36,7 @@ node_dir=$1
 [ ! -e "$node_dir/start.env" ] || . "$node_dir/start.env"
 # Load the current addresses of the other nodes, which may have changed since this container was created.
 # shellcheck source=/dev/null
-[ ! -s "${PLACES_FILE:-}" ] || . "$PLACES_FILE"
+[ ! -s "${PEERS_FILE:-}" ] || . "$PEERS_FILE"
 secret_file=${SECRET_FILE:-$node_dir/secret}
 clean_stop_file=${CLEAN_STOP_FILE:-$node_dir/clean-stop}
 
@@ -272,9 +272,9 @@ query_sentinels_serially() {
 $SENTINELS
 SENTINELS
   # shellcheck disable=SC2086 # a host and a port
-  [ -z "$first_sentinel" ] || query_server $first_sentinel <<QUESTIONS
+  [ -z "$first_sentinel" ] || query_server $first_sentinel <<QUERIES
 $batch
-QUESTIONS
+QUERIES
 }
 
 # query_sentinels_in_parallel: prints the replies of all Sentinels, using one redis-cli for each, so that an
@@ -282,9 +282,9 @@ QUESTIONS
 query_sentinels_in_parallel() {
   while read -r sentinel_host sentinel_port; do
     [ -z "$sentinel_host" ] || {
-      reply=$(query_server "$sentinel_host" "$sentinel_port" <<QUESTIONS
+      reply=$(query_server "$sentinel_host" "$sentinel_port" <<QUERIES
 $sentinel_queries
-QUESTIONS
+QUERIES
       )
       [ -z "$reply" ] || printf '%s\n' "$reply"
     } &
@@ -316,12 +316,12 @@ reported_master='' # tally_votes reads the previous result, also in the first po
 #   reported_master     the most frequent candidate, as "HOST PORT"
 #   votes               the number of Sentinels that report it at that epoch
 #   failover_pending    yes if a failover is in progress and no replica has been promoted yet
-#   ending              yes if a failover has promoted a replica and is waiting for it and its replicas
+#   failover_finishing  yes if a failover has promoted a replica and is waiting for it and its replicas
 #   master_down         yes if a Sentinel reports o_down, or a quorum reports s_down
 #   has_replicas        yes if a Sentinel knows a replica, which shows that a master has run before
 #   sentinel_hangs      yes from a timeout until all Sentinels reply again
 poll_sentinels() {
-  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no ending=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
+  reply_count=0 epoch=-1 candidates='' latest_epoch_count=0 failover_pending=no failover_finishing=no sdown_count=0 master_down=no has_replicas=no sentinel_ids=''
   scan_listeners
   if [ "$sentinel_hangs" = no ]; then
     remaining=$(query_sentinels_serially)
@@ -349,7 +349,7 @@ poll_sentinels() {
     [ "$value" = "$reply_port" ] || promoted=yes
     read_field flags
     case ",$value,$promoted" in
-      *,failover_in_progress,*yes) ending=yes ;;
+      *,failover_in_progress,*yes) failover_finishing=yes ;;
       *,failover_in_progress,*) failover_pending=yes ;;
     esac
     case ",$value," in *,s_down,*) sdown_count=$((sdown_count + 1)) ;; esac
@@ -390,9 +390,9 @@ is_trusted_master() {
   case "$REDIS_NODES
 " in *" $1
 "*) return 0 ;; esac
-  # The external master of `vedette adopt` (GUEST) also has the cluster's users. A container does not receive GUEST.
-  # With COPIES_ON, it trusts the master that it already replicated from.
-  [ "$1" = "${GUEST:-}" ] || { [ -n "${COPIES_ON:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
+  # The external master of `vedette adopt` (EXTERNAL_MASTER) also has the cluster's users. A container does not receive EXTERNAL_MASTER.
+  # With TRUST_CONFIGURED_MASTER, it trusts the master that it already replicated from.
+  [ "$1" = "${EXTERNAL_MASTER:-}" ] || { [ -n "${TRUST_CONFIGURED_MASTER:-}" ] && [ "$1" = "$(read_configured_master)" ]; }
 }
 
 # --- Start records and safety checks ---------------------------------------------------------------------------
@@ -438,10 +438,10 @@ has_known_sentinels() {
   [ "$known_count" -ge "$MAJORITY" ]
 }
 
-# lived_epoch: prints the lowest config epoch that the Sentinels can have unless they have lost their state. This is the
+# read_min_epoch: prints the lowest config epoch that the Sentinels can have unless they have lost their state. This is the
 # epoch of the node's last start, plus 1 if the role or master in CONF has changed since, which indicates a failover.
 # Prints 0 if the node has never started, and nothing if the start record is empty or corrupt.
-lived_epoch() {
+read_min_epoch() {
   [ -e "$node_dir/started" ] || { echo 0; return; }
   read -r start_epoch role start_master <"$node_dir/started" || return # fails without the final newline
   case $start_epoch in '' | *[!0-9]* | 0?*) return ;; esac
@@ -545,10 +545,10 @@ find_peer_with_data() {
   [ -n "$data_peer_address" ]
 }
 
-# held: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
+# is_hold_active: succeeds if a restart hold is active. A process that requests a failover takes the hold first, so that this node
 # cannot start as master in the meantime. HOLD_FILE contains "EXPIRY REASON", with the expiry in Unix seconds.
 # Sets `hold_reason`.
-held() {
+is_hold_active() {
   [ -s "$HOLD_FILE" ] || return 1
   hold_until=0
   read -r hold_until hold_reason <"$HOLD_FILE"
@@ -569,12 +569,12 @@ is_last_resort_master() {
   [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -eq "$latest_epoch_count" ] && poll_peers && [ "$peer_replies" -eq 0 ]
 }
 
-# newborn: succeeds if the cluster is bootstrapping, that is, `vedette up` has just found that no node has data. The
-# first master then need not wait for the other nodes to confirm that they are empty. The file `newborn` contains the
+# is_bootstrapping: succeeds if the cluster is bootstrapping, that is, `vedette up` has just found that no node has data. The
+# first master then need not wait for the other nodes to confirm that they are empty. The file `bootstrap` contains the
 # time at which this expires, in Unix seconds.
-newborn() {
-  [ "$epoch" -eq 0 ] && [ "$has_replicas" = no ] && [ -s "$node_dir/newborn" ] || return 1
-  read -r bootstrap_until <"$node_dir/newborn"
+is_bootstrapping() {
+  [ "$epoch" -eq 0 ] && [ "$has_replicas" = no ] && [ -s "$node_dir/bootstrap" ] || return 1
+  read -r bootstrap_until <"$node_dir/bootstrap"
   [ "${bootstrap_until:-0}" -gt "$(date +%s)" ] && ! has_data && ! has_only_ignored_rdb
 }
 
@@ -586,18 +586,18 @@ has_suspect_sentinels() { [ "$epoch" -eq 0 ] && ! has_known_sentinels; }
 # role. Sets `reason` to the cause of a refusal, or to an empty string. May also set the variables of poll_peers.
 can_start_as_master() {
   reason=''
-  if held; then
+  if is_hold_active; then
     reason="it is held back from starting as master: $hold_reason"
     return 1
   fi
   configured_master=$(read_configured_master)
   # A Sentinel that is finishing a failover has seen this node as master, so an outdated `replicaof` in CONF does not
   # count.
-  if [ -n "$configured_master" ] && [ "$ending" = no ]; then
+  if [ -n "$configured_master" ] && [ "$failover_finishing" = no ]; then
     reason="the Sentinels name it master, but by its own record it followed $configured_master: the Sentinels may have lost their state"
     return 1
   fi
-  if newborn; then return 0; fi
+  if is_bootstrapping; then return 0; fi
   peer_count=0 peer_replies=0 peer_with_data='' promotable_peer=''
   # Query the peers only if a check below needs them. Connecting to a container or host that does not exist yet times
   # out instead of being refused, which would delay the master.
@@ -668,11 +668,11 @@ read_clock() {
   case $now in 0*) now=$((1$now - 1000)) ;; esac
 }
 
-# settle: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
+# finish_start: runs in the background after the server starts. Lifts the fence once the Sentinels confirm the node as master,
 # or restores replica-priority once the node has synced as a replica. If the Sentinels have moved the master, it makes
 # the node a replica of the new one.
 # The supervisor makes the same changes, so the node recovers even if this process dies. Runs in a subshell.
-settle() {
+finish_start() {
   trap '' HUP
   sentinel_hangs=no
   confirmations=0 confirmed_since=0 poll_count=0
@@ -690,7 +690,7 @@ settle() {
         read_clock
         polled_at=$now
         poll_sentinels
-        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$ending$master_down" = nonono ] && ! held; then
+        if [ "$reported_master" = "$ADDRESS" ] && [ "$votes" -ge "$MAJORITY" ] && [ "$failover_pending$failover_finishing$master_down" = nonono ] && ! is_hold_active; then
           if [ "$confirmations" -eq 0 ]; then read_clock; confirmed_since=$now; fi
           confirmations=$((confirmations + 1))
           # Require 1.2 s of confirmation, because a forced failover takes up to 1 s to become visible. Measure elapsed
@@ -719,20 +719,20 @@ settle() {
   done
 }
 
-# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs settle in the background, and replaces this shell
+# exec_redis ROLE "HOST PORT" EPOCH ARGS...: records the start, runs finish_start in the background, and replaces this shell
 # with the server. ARGS are additional server options. Returns only if the start cannot be recorded.
-# Sets `server_pid` and `server_identity` for settle.
+# Sets `server_pid` and `server_identity` for finish_start.
 exec_redis() {
   role=$1 master_address=$2 start_epoch=$3
   shift 3
   record_start "$role" "$master_address" "$start_epoch" || { wait_after_record_failure; return; }
   assign_data_id
-  remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/newborn"
+  remove_files "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file" "$node_dir/bootstrap"
   sync_directories
   read_identity $$
   server_pid=$$ server_identity=$identity
   # Fork twice. The server would never reap a direct child, which would remain a zombie.
-  (settle &)
+  (finish_start &)
   exec "$REDIS_SERVER" "$CONF" "$@"
 }
 
@@ -750,7 +750,7 @@ start_redis() {
       continue
     elif [ -e "$FORCE_FILE" ]; then
       poll_sentinels
-      if [ "$epoch" -lt 0 ]; then epoch=$(lived_epoch); fi
+      if [ "$epoch" -lt 0 ]; then epoch=$(read_min_epoch); fi
       record_start forced '' "${epoch:-0}" || { wait_after_record_failure; continue; }
       log_message 'starts as master because it was told to (--force-master), whatever the Sentinels say'
       rm -f "$WAIT_FILE" "$FORCE_FILE" "$clean_stop_file"
@@ -759,7 +759,7 @@ start_redis() {
       exec "$REDIS_SERVER" "$CONF" --replica-priority "$PRIORITY" --min-replicas-to-write "$MIN_REPLICAS" --min-replicas-max-lag "$MIN_REPLICAS_MAX_LAG"
     fi
     poll_sentinels
-    min_epoch=$(lived_epoch)
+    min_epoch=$(read_min_epoch)
     if [ "$reply_count" -lt "$MAJORITY" ]; then
       wait_with_reason "only $reply_count of $SENTINEL_COUNT Sentinels answer, and $MAJORITY must name the master"
     elif [ "$votes" -lt "$MAJORITY" ] && ! is_last_resort_master; then
@@ -786,7 +786,7 @@ start_redis() {
       log_message "starts as master (config epoch $epoch), refusing writes until the Sentinels confirm it"
       # shellcheck disable=SC2086 # two options with a value each
       exec_redis master '' "$epoch" --replica-priority "$PRIORITY" $fence_options
-    elif [ "$ending" = yes ] && find_peer_with_data; then
+    elif [ "$failover_finishing" = yes ] && find_peer_with_data; then
       # The Sentinel that leads the failover accepts no new failover request until this node is up. Starting as a
       # replica is safe: the Sentinels see that the node is not a master, and promote one that has the data.
       log_message "$reason; starts as a replica of $data_peer_address, so that they can"
@@ -862,16 +862,16 @@ raise_down_after() {
 }
 
 # start_sentinel: starts the Sentinel. Never returns.
-# With REST_FILE set (in Docker), this shell stays as the parent, so that the Sentinel can restart without its
+# With SUSPEND_FILE set (in Docker), this shell stays as the parent, so that the Sentinel can restart without its
 # container. A container restart takes about 0.5 s, during which the Sentinel cannot take part in a failover. SIGHUP
-# stops the Sentinel until `rest` returns. SIGTERM and SIGINT stop it and exit.
-# Sets `server_pid`. The traps set `suspending` (SIGHUP) and `ending` (here: a shutdown was requested).
+# stops the Sentinel until `wait_while_suspended` returns. SIGTERM and SIGINT stop it and exit.
+# Sets `server_pid`. The traps set `suspending` (SIGHUP) and `terminating` (SIGTERM or SIGINT).
 start_sentinel() {
   raise_down_after
-  [ -n "${REST_FILE:-}" ] || exec "$REDIS_SERVER" "$CONF" --sentinel
-  remove_files "$REST_FILE" "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
-  server_pid='' ending='' suspending=''
-  trap 'ending=yes; [ -z "$server_pid" ] || kill -TERM "$server_pid"' TERM INT
+  [ -n "${SUSPEND_FILE:-}" ] || exec "$REDIS_SERVER" "$CONF" --sentinel
+  remove_files "$SUSPEND_FILE" "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
+  server_pid='' terminating='' suspending=''
+  trap 'terminating=yes; [ -z "$server_pid" ] || kill -TERM "$server_pid"' TERM INT
   trap 'suspending=yes; [ -z "$server_pid" ] || kill -TERM "$server_pid"' HUP
   while :; do
     "$REDIS_SERVER" "$CONF" --sentinel &
@@ -879,35 +879,35 @@ start_sentinel() {
     read_identity "$server_pid"
     write_file "$PID_FILE" "$server_pid $identity $boot_id"
     # Handle a signal that arrived while `server_pid` was empty.
-    [ -z "$ending$suspending" ] || kill -TERM "$server_pid"
+    [ -z "$terminating$suspending" ] || kill -TERM "$server_pid"
     # A signal interrupts `wait`, so repeat it until the server has exited.
     while wait "$server_pid"; exit_code=$?; kill -0 "$server_pid" 2>/dev/null; do :; done
     server_pid=''
-    [ -n "$suspending" ] && [ -z "$ending" ] || exit "$exit_code"
-    rest
+    [ -n "$suspending" ] && [ -z "$terminating" ] || exit "$exit_code"
+    wait_while_suspended
     suspending=''
     raise_down_after
   done
 }
 
-# rest: waits while the Sentinel is temporarily stopped, and lets Vedette update its configuration.
-# Copies CONF to REST_FILE, world-readable because the cluster's owner is a different user. When Vedette deletes
-# REST_FILE, installs REST_FILE.next as CONF if it exists. CONF.rendered is exchanged in the same way. Exits if a
+# wait_while_suspended: waits while the Sentinel is temporarily stopped, and lets Vedette update its configuration.
+# Copies CONF to SUSPEND_FILE, world-readable because the cluster's owner is a different user. When Vedette deletes
+# SUSPEND_FILE, installs SUSPEND_FILE.next as CONF if it exists. CONF.rendered is exchanged in the same way. Exits if a
 # shutdown is requested or CONF cannot be written.
-rest() {
-  (umask 022 && cat "$CONF.rendered" >"$REST_FILE.rendered" && cat "$CONF" >"$REST_FILE.now" && mv -f "$REST_FILE.now" "$REST_FILE")
-  while [ -e "$REST_FILE" ] && [ -z "$ending" ]; do
+wait_while_suspended() {
+  (umask 022 && cat "$CONF.rendered" >"$SUSPEND_FILE.rendered" && cat "$CONF" >"$SUSPEND_FILE.now" && mv -f "$SUSPEND_FILE.now" "$SUSPEND_FILE")
+  while [ -e "$SUSPEND_FILE" ] && [ -z "$terminating" ]; do
     sleep 0.02 &
     wait $!
   done
-  [ -z "$ending" ] || exit 0
+  [ -z "$terminating" ] || exit 0
   for suffix in '' .rendered; do
-    [ ! -s "$REST_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$REST_FILE.next$suffix" || {
+    [ ! -s "$SUSPEND_FILE.next$suffix" ] || replace_file "$CONF$suffix" <"$SUSPEND_FILE.next$suffix" || {
       log_message "cannot write $CONF: is the disk full, or the volume not ours to write?"
       exit 1
     }
   done
-  remove_files "$REST_FILE.rendered" "$REST_FILE.next" "$REST_FILE.next.rendered"
+  remove_files "$SUSPEND_FILE.rendered" "$SUSPEND_FILE.next" "$SUSPEND_FILE.next.rendered"
 }
 
 acquire_pid_file

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Runs the server in a Kubernetes pod, and implements the pod's probes and its preStop hook.
 #
-#   sh pod.sh NODE_DIR serve|started|ready|hand-over|lives
-#   sh pod.sh NODE_DIR end TERM|KILL SECONDS
+#   sh pod.sh NODE_DIR serve|started|ready|switchover|pid
+#   sh pod.sh NODE_DIR stop TERM|KILL SECONDS
 #   sh pod.sh NODE_DIR hold "UNTIL REASON"
 #
 # serve      The container's main process. If the server exits by itself, the container exits too, and Kubernetes
@@ -12,11 +12,11 @@
 #            this one is ready, so the node must have its data by then. `serve` runs this check itself and maintains the
 #            file `ready` for Kubernetes. A kubelet exec costs ten times as much as the check, and more than everything
 #            else in an idle cluster.
-# hand-over  Switches over before a Kubernetes node is drained or the pod is replaced. A master pauses writes, waits for
+# switchover Switches over before a Kubernetes node is drained or the pod is replaced. A master pauses writes, waits for
 #            its replicas to catch up and requests a failover, so the new master has every acknowledged write. A failure
 #            costs a few seconds but no data: the node still stops, and the Sentinels fail over by themselves.
-# lives      Prints the server's PID if it is running.
-# end        Stops the server but keeps the container and its volume available, for example for a restore. The server
+# pid        Prints the server's PID if it is running.
+# stop       Stops the server but keeps the container and its volume available, for example for a restore. The server
 #            starts again when the file `stopped` is deleted.
 # hold       Takes a restart hold.
 #
@@ -55,12 +55,12 @@ is_started() {
 }
 
 # check_ready: succeeds if the node is a master, or a replica in sync. On a master, it also runs the isolation check
-# (guard) and returns its status. On a replica, it cleans up after an earlier isolation.
+# (check_isolation) and returns its status. On a replica, it cleans up after an earlier isolation.
 # Sets `info` to the reply to INFO replication.
 check_ready() {
   info=$(query_self INFO replication)
   case $info in
-    *role:master*) guard "$info" ;;
+    *role:master*) check_isolation "$info" ;;
     *master_link_status:up*)
       [ ! -d "$preserved_dir" ] || publish_preserved_aof
       [ ! -e "$isolated_file" ] || lift_fence
@@ -136,11 +136,11 @@ is_server_alive() {
 
 # stop_server SIGNAL SECONDS: creates the file `stopped`, signals the server and waits for it to exit. The timeout of
 # SECONDS restarts whenever a save makes progress.
-# Prints `already` (it was not running), `gone` (it exited) or `living` (timeout).
+# Prints `not-running`, `exited` or `timeout`.
 stop_server() {
   : >"$stopped_file"
   if ! is_server_alive; then
-    echo already
+    echo not-running
     return
   fi
   kill "-$1" "$pid"
@@ -148,7 +148,7 @@ stop_server() {
   ticks_left=$(($2 * 10)) last_listing=''
   while is_server_alive; do
     if [ "$ticks_left" -le 0 ]; then
-      echo living
+      echo timeout
       return
     fi
     ticks_left=$((ticks_left - 1))
@@ -156,7 +156,7 @@ stop_server() {
     if listing=$(ls -l "${DATA_DIR:-}"/temp-* 2>/dev/null) && [ "$listing" != "$last_listing" ]; then last_listing=$listing ticks_left=$(($2 * 10)); fi
     sleep 0.1
   done
-  echo gone
+  echo exited
 }
 
 # --- Fencing of an isolated master -----------------------------------------------------------------------------
@@ -175,11 +175,11 @@ has_replica_majority() {
   [ "$peer_count" -eq 0 ] || [ $((acked_count * 2)) -gt "$peer_count" ]
 }
 
-# guard INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
+# check_isolation INFO: fences this master if it can reach neither a majority of its replicas nor a majority of the Sentinels, and
 # lifts the fence when the isolation ends. INFO is the reply to INFO replication.
 # Neither signal is enough alone: a replica may be on the same Kubernetes node, and all Sentinels may be restarting
 # while the master is healthy.
-guard() {
+check_isolation() {
   if [ -e "$isolated_file" ]; then
     # A failover may have replaced this node during the partition. Lift the fence only if the replicas or the Sentinels
     # still treat it as master. Otherwise it stays fenced until it is demoted.
@@ -373,9 +373,9 @@ await_master_role() {
 print_for_each() {
   while read -r target; do
     [ -z "$target" ] || [ "$target" = "$2" ] || printf '%s\n' "connect $target" "$3"
-  done <<PLACES
+  done <<ADDRESSES
 $1
-PLACES
+ADDRESSES
 }
 
 # propagate_decision: points this node, the replicas and the other Sentinels to `candidate`, up to a second before the
@@ -449,7 +449,7 @@ switch_over() {
   prior_lost_writes=$(ls "$DATA_DIR/held/lost-writes" 2>/dev/null)
   probe_sentinels
   propagate='' reply=''
-  if [ "${SPREAD_DECISION:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
+  if [ "${FAILOVER_PROPAGATE:-on}" = on ] && list_replica_addresses "$info" && connect_to_leader; then propagate=yes; fi
   tries=0
   while pause_writes && [ "$lagging_count" -gt 0 ] && [ "$tries" -lt 40 ]; do
     tries=$((tries + 1))
@@ -492,9 +492,9 @@ set_restart_hold() {
 case $2 in
   hold) set_restart_hold "$3" ;;
   serve) run_server ;;
-  end) stop_server "$3" "$4" ;;
-  lives) ! is_server_alive || echo "$pid" ;;
+  stop) stop_server "$3" "$4" ;;
+  pid) ! is_server_alive || echo "$pid" ;;
   started) is_started ;;
   ready) check_ready ;;
-  hand-over) switch_over ;;
+  switchover) switch_over ;;
 esac

@@ -37,7 +37,7 @@ read_json_field() { sed -n "s/.*\"$1\": *\"\{0,1\}\([^\",]*\).*/\1/p" "$2"; }
 # it would restart the nodes.
 kill_all() {
   kill_status=1
-  for lock_file in "$run_dir"/claims/supervisor/*.json; do
+  for lock_file in "$run_dir"/locks/supervisor/*.json; do
     [ -f "$lock_file" ] || continue
     kill_process "$(read_json_field pid "$lock_file")" "$(read_json_field start "$lock_file")" && kill_status=0
   done

@@ -55,10 +55,15 @@ export async function benchClientGuides(bench: BenchContext): Promise<Measuremen
       const getSamples = (field: keyof ClientOutcome) =>
         runs.map((outcomes) => outcomes[index]?.[field] ?? NaN);
       measurements.push(
-        createMeasurement("guides", `${name}, ${fault}: longest write gap`, "ms", getSamples("gapMs")),
-        createMeasurement("guides", `${name}, ${fault}: failed writes`, "writes", getSamples("errors")),
+        createMeasurement("client-guides", `${name}, ${fault}: longest write gap`, "ms", getSamples("gapMs")),
         createMeasurement(
-          "guides",
+          "client-guides",
+          `${name}, ${fault}: failed writes`,
+          "writes",
+          getSamples("errors"),
+        ),
+        createMeasurement(
+          "client-guides",
           `${name}, ${fault}: acknowledged writes lost`,
           "writes",
           getSamples("lost"),

@@ -20,5 +20,7 @@ export async function benchConfigDryRun(bench: BenchContext): Promise<Measuremen
   else process.env["XDG_CACHE_HOME"] = originalCacheHome;
   await cluster.destroy();
   const targets = [{ field: "ours", bound: "most", value: 500 } as const];
-  return [createMeasurement("rehearsal", "a new configuration, on top of up", "ms", samples, { targets })];
+  return [
+    createMeasurement("config-dry-run", "a new configuration, on top of up", "ms", samples, { targets }),
+  ];
 }

@@ -187,7 +187,7 @@ async function killOtherClients(admin: Redis, keptIds: readonly number[]): Promi
  * with their connections still open, as in a network outage.
  */
 async function measureFenceDelay(bench: BenchContext): Promise<number> {
-  const cluster = await startBenchCluster(bench, "fenced", "fastFailover: off\n");
+  const cluster = await startBenchCluster(bench, "fenced", "failover: { onCrash: off }\n");
   const [master, ...replicas] = cluster.topology.redis.nodes;
   const redis = new Redis({ host: "127.0.0.1", port: master.port });
   redis.on("error", () => {});

@@ -90,7 +90,7 @@ export async function benchKubernetes(bench: BenchContext): Promise<Measurement[
 
 async function measureRun(cluster: KubernetesCluster): Promise<KubernetesRun> {
   await cluster.create();
-  await cluster.apply(await cluster.vedette("render", "--program"));
+  await cluster.apply(await cluster.vedette("render", "--bundle"));
   const startedAt = Date.now();
   await cluster.helm("install", "cache", "./chart", "--set", "replica.persistence.size=1Gi");
   await createClientPods(cluster);

@@ -28,17 +28,17 @@ import { benchStaleMasterWrites } from "./stale-master-writes.ts";
 const BENCHMARKS: Record<string, (bench: BenchContext) => Promise<Measurement[]>> = {
   throughput: benchThroughput,
   up: benchUpAndDown,
-  rehearsal: benchConfigDryRun,
+  "config-dry-run": benchConfigDryRun,
   status: benchCliStartup,
   supervisor: benchSupervisor,
-  adopted: benchSupervisorRestart,
+  "supervisor-restart": benchSupervisorRestart,
   switchover: benchSwitchover,
   rolling: benchRollingOperations,
   failover: benchFailover,
   clients: benchClients,
-  guides: benchClientGuides,
+  "client-guides": benchClientGuides,
   durability: benchDurability,
-  woken: benchStaleMasterWrites,
+  "stale-master": benchStaleMasterWrites,
   "lost-writes": benchLostWrites,
   monitoring: benchMonitoring,
   backup: benchBackup,
@@ -138,7 +138,7 @@ function writeResults(measurements: readonly Measurement[], options: BenchOption
   mkdirSync(join(root, "bench", "results"), { recursive: true });
   writeFileSync(
     file,
-    `${JSON.stringify({ schema: 1, at: timestamp, machine: host, ...options, figures: evaluated }, null, 2)}\n`,
+    `${JSON.stringify({ schema: 1, at: timestamp, host, ...options, measurements: evaluated }, null, 2)}\n`,
   );
   log(`written to ${relative(root, file)}`);
 }

@@ -100,13 +100,13 @@ async function measureAdoption(bench: BenchContext, cluster: ManagedCluster): Pr
   await cluster.timeCommand("flush-all", "--yes");
   const results = await repeatRuns(bench, async (run) => {
     await cluster.waitForRecovery([], "settled", 120_000);
-    await cluster.timeCommand("adopt", run === 0 ? externalMaster.name : "--back", "--yes");
+    await cluster.timeCommand("adopt", run === 0 ? externalMaster.name : "--rollback", "--yes");
     for (const { port } of cluster.topology.redis.nodes)
       await waitUntilServerIdle({ port, access: NO_CREDENTIALS });
     return measureUnderLoad(bench, cluster, ["switchover"]);
   });
   await stop();
-  await cluster.timeCommand("adopt", "--finish");
+  await cluster.timeCommand("adopt", "--commit");
   return results;
 }
 
@@ -135,7 +135,7 @@ async function measureAccessMigration(bench: BenchContext, cluster: ManagedClust
     );
   } finally {
     writeFileSync(file, originalYaml);
-    await cluster.timeCommand("up", "--finish");
+    await cluster.timeCommand("up", "--commit");
     ports.release();
   }
 }

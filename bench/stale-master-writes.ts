@@ -52,10 +52,16 @@ export async function benchStaleMasterWrites(bench: BenchContext): Promise<Measu
       });
       const getSamples = (key: keyof StaleWrites) => supervised.map((outcome) => outcome[key]);
       measurements.push(
-        createMeasurement("woken", `${scenario}: writes taken afterwards`, "writes", getSamples("writes"), {
-          baseline: toBaseline("writes"),
-        }),
-        createMeasurement("woken", `${scenario}: until the last one`, "ms", getSamples("ms"), {
+        createMeasurement(
+          "stale-master",
+          `${scenario}: writes taken afterwards`,
+          "writes",
+          getSamples("writes"),
+          {
+            baseline: toBaseline("writes"),
+          },
+        ),
+        createMeasurement("stale-master", `${scenario}: until the last one`, "ms", getSamples("ms"), {
           baseline: toBaseline("ms"),
         }),
       );

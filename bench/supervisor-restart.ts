@@ -13,9 +13,14 @@ export async function benchSupervisorRestart(bench: BenchContext): Promise<Measu
   await cluster.timeCommand("up");
   const times: number[] = [];
   for (let run = 0; run < bench.runs; run++) times.push(await cluster.replaceSupervisor());
-  const restartTime = createMeasurement("adopted", "up after kill -9 of the supervisor", "ms", times);
-  const idleUsage = await measureIdleUsage(bench, "adopted", [cluster]);
-  const throughputResults = await compareThroughput(bench, "adopted", cluster, false);
+  const restartTime = createMeasurement(
+    "supervisor-restart",
+    "up after kill -9 of the supervisor",
+    "ms",
+    times,
+  );
+  const idleUsage = await measureIdleUsage(bench, "supervisor-restart", [cluster]);
+  const throughputResults = await compareThroughput(bench, "supervisor-restart", cluster, false);
   await cluster.destroy();
   return [restartTime, ...idleUsage, ...throughputResults];
 }

@@ -59,7 +59,7 @@ config: {}
 #  redis: { config: { maxmemory-policy: allkeys-lru } }
 
 # Vedette's program is too large for a release of Helm. Either an image has it (`docker build .` in a checkout), or it comes beside the chart:
-#   vedette render --program | kubectl apply --server-side -f -
+#   vedette render --bundle | kubectl apply --server-side -f -
 vedette:
   image: ""
   # Of the Node.js with which it runs then.

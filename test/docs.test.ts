@@ -244,9 +244,9 @@ describe("references in Vedette's messages", () => {
 
   test("detects unknown commands and options in text", () => {
     expect(findUnknownCommands("`vedette status --watch`, then vedette logs redis-master")).toEqual([]);
-    expect(findUnknownCommands("vedette sattus; vedette monitor --slow shows them")).toEqual([
+    expect(findUnknownCommands("vedette sattus; vedette slowlog --slow shows them")).toEqual([
       "vedette sattus",
-      "vedette monitor --slow shows them",
+      "vedette slowlog --slow shows them",
     ]);
   });
 

@@ -121,7 +121,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
           vedette: { image: "registry.example:5000/vedette:1" },
           imagePullSecrets: [{ name: "registry" }],
         },
-        { docker: { engine: "valkey", images: { redis: "registry.example:5000/valkey/valkey:8.1.0" } } },
+        { docker: { engine: "valkey" }, images: { redis: "registry.example:5000/valkey/valkey:8.1.0" } },
       ],
       [
         "resources and scheduling",
@@ -224,7 +224,7 @@ describe.skipIf(HELM_SKIP_REASON !== null)(
         });
         const rendered = await renderChart({}, withDisk).finally(() => withDisk.stop());
         const bootstrapUntil = Number(
-          findObject(rendered, "ConfigMap", "cache-topology")?.data?.["newborn"] ?? 0,
+          findObject(rendered, "ConfigMap", "cache-topology")?.data?.["bootstrap"] ?? 0,
         );
         expect(bootstrapUntil > Date.now() / 1000).toBe(isNew);
       },

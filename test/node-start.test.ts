@@ -319,7 +319,10 @@ describe("role selection at startup", () => {
       setSentinelViews(adopted, adopted, adopted);
       writeNodeFile("redis-slave-1", "secret", "password");
       writeRedisConf("redis-slave-1", previousMasterPort);
-      spawnScript("redis-slave-1", { KERNEL_NET: join(stubDataDir, "none"), COPIES_ON: inContainer });
+      spawnScript("redis-slave-1", {
+        KERNEL_NET: join(stubDataDir, "none"),
+        TRUST_CONFIGURED_MASTER: inContainer,
+      });
       expect(await waitForOutcome("redis-slave-1")).toMatch(expected);
     },
   );
@@ -415,9 +418,9 @@ describe("role selection at startup", () => {
   it("skips the peer data check when `vedette up` has just marked the cluster as new", async () => {
     wipeDataDir("redis-master");
     setSentinelViews(SELF, SELF, SELF);
-    writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
+    writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) + 30}\n`);
     expect(await startNode("redis-master")).toBe(FENCED_MASTER_ARGS);
-    expect(existsSync(join(paths.redis("redis-master"), "newborn"))).toBe(false);
+    expect(existsSync(join(paths.redis("redis-master"), "bootstrap"))).toBe(false);
   });
 
   it("starts as master with one Sentinel and no replica", async () => {
@@ -535,7 +538,7 @@ describe("waiting at startup", () => {
       "with an empty directory and an expired bootstrap marker",
       () => {
         wipeDataDir("redis-master");
-        writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) - 1}\n`);
+        writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) - 1}\n`);
       },
       /3 of 3 other nodes have not said yet/,
     ],
@@ -543,7 +546,7 @@ describe("waiting at startup", () => {
       "with an empty directory after a failover, despite a bootstrap marker",
       () => {
         wipeDataDir("redis-master");
-        writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
+        writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) + 30}\n`);
         const view = { ...SELF, epoch: 1 };
         setSentinelViews(view, view, view);
       },
@@ -553,7 +556,7 @@ describe("waiting at startup", () => {
       "with an empty directory once the master has had replicas, despite a bootstrap marker",
       () => {
         wipeDataDir("redis-master");
-        writeNodeFile("redis-master", "newborn", `${Math.floor(Date.now() / 1000) + 30}\n`);
+        writeNodeFile("redis-master", "bootstrap", `${Math.floor(Date.now() / 1000) + 30}\n`);
         setSentinelViews(SELF, { ...SELF, replicas: 3 }, SELF);
       },
       /3 of 3 other nodes have not said yet/,
@@ -1126,12 +1129,12 @@ describe("starting a Sentinel", () => {
   });
 
   describe("in a container that keeps running while its Sentinel restarts", () => {
-    const getExportedConfPath = () => join(dir, "rest");
+    const getExportedConfPath = () => join(dir, "suspended");
     const startWrapperShell = async () => {
       const nodeDir = paths.sentinel(topology.sentinel.nodes[0].id);
       mkdirSync(nodeDir, { recursive: true });
       writeFileSync(join(nodeDir, "sentinel.conf.rendered"), MONITOR);
-      await startSentinel(MONITOR + OTHER_LINES, { REST_FILE: getExportedConfPath() });
+      await startSentinel(MONITOR + OTHER_LINES, { SUSPEND_FILE: getExportedConfPath() });
       const [shell] = children;
       if (shell === undefined) throw new Error("nothing was started");
       return shell;

@@ -276,7 +276,7 @@ test("ARCHITECTURE.md mentions only files that exist", () => {
   const mentions = [...readRepoFile("ARCHITECTURE.md").matchAll(/`([\w./-]+\.(?:ts|sh|json))(?::\w+)?`/g)];
   const isRepoFile = (name: string) => repoFiles.some((path) => `/${path}`.endsWith(`/${name}`));
   expect(mentions.length).toBeGreaterThan(50);
-  const stateFilePattern = /^(cluster|adopted|package|vedette|restore|rotation|plans\/|run\/)/;
+  const stateFilePattern = /^(cluster|imported|package|vedette|restore|rotation|plans\/|run\/)/;
   expect(
     mentions.flatMap(([, name = ""]) => (isRepoFile(name) || stateFilePattern.test(name) ? [] : [name])),
   ).toEqual([]);

@@ -32,8 +32,8 @@
 {{- $file := dict "name" $name "runtime" "kubernetes" }}
 {{- range $path, $value := dict
   "docker.engine" .Values.engine
-  "docker.images.exporter" .Values.metrics.image
-  "docker.images.redis" $image
+  "images.exporter" .Values.metrics.image
+  "images.redis" $image
   "kubernetes.image" .Values.vedette.nodeImage
   "kubernetes.labels" .Values.commonLabels
   "kubernetes.networkPolicy" (ternary "on" "off" .Values.networkPolicy.enabled)
@@ -71,7 +71,7 @@
 {{- $said := fromYaml $file }}
 {{- $usual := include "vedette.defaults" . | fromJson }}
 {{- $there := $said.kubernetes }}
-{{- $servers := omit $said "backup" "logs" "lostWrites" "monitoring" "production" "slo" "supervise" }}
+{{- $servers := omit $said "backup" "logs" "lostWrites" "monitoring" "production" "slo" "supervisor" }}
 {{- $_ := set $servers "pointInTime" (dig "backup" "pointInTime" false $said) }}
 {{- $sentinels := dig "sentinel" "count" $usual.sentinel.count $said }}
 {{- $policy := dig "redis" "config" "maxmemory-policy" "" $said }}
@@ -79,21 +79,21 @@
 {{- $policy = dig "profile" "" $said | toString | contains "store" | ternary "noeviction" "allkeys-lru" }}
 {{- end }}
 {{- $alerts := dict }}
-{{- $silent := list }}
+{{- $disabledAlerts := list }}
 {{- range $name, $wanted := .Values.metrics.alerts }}
 {{- if kindIs "map" $wanted }}
 {{- $_ := set $alerts $name $wanted }}
 {{- else if has (toString $wanted) (list "off" "false") }}
-{{- $silent = append $silent $name }}
+{{- $disabledAlerts = append $disabledAlerts $name }}
 {{- end }}
 {{- end }}
-{{- $program := printf "%s %s" .Chart.AppVersion .Values.vedette.image }}
+{{- $bundle := printf "%s %s" .Chart.AppVersion .Values.vedette.image }}
 {{- dict
   "name" $said.name
   "file" (printf "%s\n" $file)
   "redis" (dict "count" (dig "redis" "replicas" $usual.redis.replicas $said | add1) "port" (dig "redis" "port" $usual.redis.port $said))
   "sentinel" (dict "count" $sentinels "port" (dig "sentinel" "port" $usual.sentinel.port $said))
-  "image" (dig "docker" "images" "redis" (get $usual.images .Values.engine) $said)
+  "image" (dig "images" "redis" (get $usual.images .Values.engine) $said)
   "nodeImage" ($there.vedetteImage | default $there.image | default $usual.nodeImage)
   "vedetteImage" $there.vedetteImage
   "storage" ($there.storage | default $usual.storage)
@@ -110,19 +110,19 @@
   "exporterImage" (.Values.metrics.image | default $usual.images.exporter)
   "majority" (div $sentinels 2 | add1)
   "alerts" $alerts
-  "silent" $silent
+  "disabledAlerts" $disabledAlerts
   "keepsKeys" (hasPrefix "allkeys-" $policy | not)
   "labels" $there.labels
   "pods" $there.pods
   "budgets" (.Capabilities.APIVersions.Has "policy/v1" | ternary "policy/v1" "policy/v1beta1")
-  "program" (sha256sum $program | trunc 16)
+  "bundle" (sha256sum $bundle | trunc 16)
   "topology" (sha256sum $file | trunc 16)
-  "configuration" (print $program (toJson $servers) | sha256sum | trunc 16)
+  "configuration" (print $bundle (toJson $servers) | sha256sum | trunc 16)
 | toJson }}
 {{- end }}
 
 {{- /* Until when the cluster counts as one that has never held data: without any disk of its nodes, and only where Kubernetes can be asked. */}}
-{{- define "vedette.newborn" }}
+{{- define "vedette.bootstrap" }}
 {{- if and .Release.IsInstall (lookup "v1" "ServiceAccount" .Release.Namespace "default") }}
 {{- $disk := printf "data-%s-redis-" (.Values.fullnameOverride | default .Release.Name) }}
 {{- $disks := list }}

@@ -16,8 +16,8 @@ metadata:
     helm.sh/resource-policy: "keep"
 data:
   vedette.yaml: {{ toJson $v.file }}
-  {{- with include "vedette.newborn" $ | trim }}
-  newborn: "{{ . }}\n"
+  {{- with include "vedette.bootstrap" $ | trim }}
+  bootstrap: "{{ . }}\n"
   {{- end }}
 {{- if $v.metrics }}
 ---

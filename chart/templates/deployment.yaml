@@ -30,7 +30,7 @@ spec:
         app.kubernetes.io/instance: "{{ $v.name }}"
         app.kubernetes.io/component: "role-labeler"
       annotations:
-        vedette.io/program: "{{ $v.program }}"
+        vedette.io/bundle: "{{ $v.bundle }}"
         vedette.io/topology: "{{ $v.topology }}"
     spec:
       enableServiceLinks: true
@@ -69,7 +69,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "if [ -e /parts/program-0 ]; then cat /parts/program-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
+            - "if [ -e /parts/bundle-0 ]; then cat /parts/bundle-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

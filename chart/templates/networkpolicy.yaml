@@ -5,7 +5,7 @@
 apiVersion: "networking.k8s.io/v1"
 kind: "NetworkPolicy"
 metadata:
-  name: "{{ $v.name }}-entrance"
+  name: "{{ $v.name }}-ingress"
   labels:
     {{- with $v.labels }}
     {{- toYaml . | nindent 4 }}

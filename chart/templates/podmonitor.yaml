@@ -63,7 +63,7 @@ spec:
           replacement: "$1"
     {{- end }}
     {{- if $v.metrics }}
-    - port: "figures"
+    - port: "metrics"
       relabelings:
         - sourceLabels:
             - "__meta_kubernetes_pod_label_app_kubernetes_io_component"

@@ -21,10 +21,10 @@ spec:
           expr: "max by (cluster, instance) (redis_instance_info{job=\"redis\", role=\"master\"})\nor max by (cluster, instance) (redis_instance_info{job=\"redis\", role=\"slave\"}) * 0"
         - record: "cluster:redis_masters:count"
           expr: "sum by (cluster) (redis:is_master)"
-        - record: "cluster:redis_replicas:wanted"
-          expr: "(sum by (cluster) (vedette_node_wanted{job=\"vedette\", kind=\"redis\"})\n  or count by (cluster) (up{job=\"redis\"})) - 1"
-        - record: "cluster:redis_sentinels:wanted"
-          expr: "(sum by (cluster) (vedette_node_wanted{job=\"vedette\", kind=\"sentinel\"})\n  or count by (cluster) (up{job=\"redis-sentinel\"}))"
+        - record: "cluster:redis_replicas:desired"
+          expr: "(sum by (cluster) (vedette_node_desired_up{job=\"vedette\", kind=\"redis\"})\n  or count by (cluster) (up{job=\"redis\"})) - 1"
+        - record: "cluster:redis_sentinels:desired"
+          expr: "(sum by (cluster) (vedette_node_desired_up{job=\"vedette\", kind=\"sentinel\"})\n  or count by (cluster) (up{job=\"redis-sentinel\"}))"
         - record: "redis:replication_lag_bytes"
           expr: "clamp_min(redis_master_repl_offset{job=\"redis\"} - on (cluster, instance) group_right ()\n  redis_connected_slave_offset_bytes{job=\"redis\"}, 0)"
         - record: "redis:replication_lag_seconds"
@@ -43,7 +43,7 @@ spec:
           expr: "sum by (cluster) (redis:client_commands:rate1m)"
     - name: "redis-alerts"
       rules:
-        {{- if (not (has "RedisNoMaster" $v.silent)) }}
+        {{- if (not (has "RedisNoMaster" $v.disabledAlerts)) }}
         - alert: "RedisNoMaster"
           expr: "(max by (cluster) (up{job=\"redis\"}) * 0) unless on (cluster) (redis:is_master == 1)"
           {{- with dig `RedisNoMaster` `for` `30s` $v.alerts }}
@@ -56,7 +56,7 @@ spec:
             description: "No node that answers says it is master. The Sentinels should have promoted one: look at `vedette status`, which tells what keeps them from it."
             runbook_url: "docs/runbooks/RedisNoMaster.md"
         {{- end }}
-        {{- if (not (has "RedisMultipleMasters" $v.silent)) }}
+        {{- if (not (has "RedisMultipleMasters" $v.disabledAlerts)) }}
         - alert: "RedisMultipleMasters"
           expr: "cluster:redis_masters:count > 1"
           {{- with dig `RedisMultipleMasters` `for` `30s` $v.alerts }}
@@ -69,7 +69,7 @@ spec:
             description: "More than one node says it is master, for longer than a failover takes. The Sentinels demote the old one as soon as they reach it: look at `vedette sentinel-status`."
             runbook_url: "docs/runbooks/RedisMultipleMasters.md"
         {{- end }}
-        {{- if (not (has "RedisSentinelQuorumLost" $v.silent)) }}
+        {{- if (not (has "RedisSentinelQuorumLost" $v.disabledAlerts)) }}
         - alert: "RedisSentinelQuorumLost"
           expr: "max by (cluster) (redis_sentinel_master_ckquorum_status{job=\"redis-sentinel\"}) == 0\nor sum by (cluster) (redis_up{job=\"redis-sentinel\"}) < {{ $v.majority }}"
           {{- with dig `RedisSentinelQuorumLost` `for` `30s` $v.alerts }}
@@ -82,7 +82,7 @@ spec:
             description: "Too few Sentinels reach each other. The master goes on, but should it die nobody may promote a replica. Bring the Sentinels back: `vedette up`."
             runbook_url: "docs/runbooks/RedisSentinelQuorumLost.md"
         {{- end }}
-        {{- if (not (has "RedisSentinelsDisagree" $v.silent)) }}
+        {{- if (not (has "RedisSentinelsDisagree" $v.disabledAlerts)) }}
         - alert: "RedisSentinelsDisagree"
           expr: "count by (cluster) (count by (cluster, master_address) (redis_sentinel_master_status{job=\"redis-sentinel\"})) > 1"
           {{- with dig `RedisSentinelsDisagree` `for` `30s` $v.alerts }}
@@ -95,7 +95,7 @@ spec:
             description: "Clients that ask different Sentinels write to different nodes. It is normal for a moment while the master moves; afterwards look at `vedette sentinel-status`."
             runbook_url: "docs/runbooks/RedisSentinelsDisagree.md"
         {{- end }}
-        {{- if (not (has "RedisPersistenceFailing" $v.silent)) }}
+        {{- if (not (has "RedisPersistenceFailing" $v.disabledAlerts)) }}
         - alert: "RedisPersistenceFailing"
           expr: "redis_rdb_last_bgsave_status{job=\"redis\"} == 0\nor redis_aof_last_write_status{job=\"redis\"} == 0\nor redis_aof_last_bgrewrite_status{job=\"redis\"} == 0"
           {{- with dig `RedisPersistenceFailing` `for` `1m` $v.alerts }}
@@ -108,9 +108,9 @@ spec:
             description: "The last save, rewrite or append failed: a restart would lose what came after. A master in this state refuses writes. Look for a full disk, then at the node's log: `vedette logs NODE`."
             runbook_url: "docs/runbooks/RedisPersistenceFailing.md"
         {{- end }}
-        {{- if (not (has "RedisNodeDown" $v.silent)) }}
+        {{- if (not (has "RedisNodeDown" $v.disabledAlerts)) }}
         - alert: "RedisNodeDown"
-          expr: "redis_up{job=\"redis\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_wanted{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
+          expr: "redis_up{job=\"redis\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
           {{- with dig `RedisNodeDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -121,9 +121,9 @@ spec:
             description: "Its exporter runs and cannot ask it. If it was master, a replica took over. Look at `vedette status`; the supervisor tries one that keeps ending again and again, `vedette start NODE` at once."
             runbook_url: "docs/runbooks/RedisNodeDown.md"
         {{- end }}
-        {{- if (not (has "RedisSentinelDown" $v.silent)) }}
+        {{- if (not (has "RedisSentinelDown" $v.disabledAlerts)) }}
         - alert: "RedisSentinelDown"
-          expr: "redis_up{job=\"redis-sentinel\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_wanted{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
+          expr: "redis_up{job=\"redis-sentinel\"} == 0\nunless on (cluster, instance) label_replace(vedette_node_desired_up{job=\"vedette\"} == 0, \"instance\", \"$1\", \"node\", \"(.+)\")"
           {{- with dig `RedisSentinelDown` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -134,7 +134,7 @@ spec:
             description: "One Sentinel less to agree on a failover. Start it before a second one is lost: `vedette start NODE`."
             runbook_url: "docs/runbooks/RedisSentinelDown.md"
         {{- end }}
-        {{- if (not (has "RedisExporterDown" $v.silent)) }}
+        {{- if (not (has "RedisExporterDown" $v.disabledAlerts)) }}
         - alert: "RedisExporterDown"
           expr: "up{job=~\"redis|redis-sentinel\"} == 0"
           {{- with dig `RedisExporterDown` `for` `1m` $v.alerts }}
@@ -147,7 +147,7 @@ spec:
             description: "Of that node nothing is known until its exporter is back, neither good nor bad. Look at `vedette ps`; `vedette up` starts what is missing."
             runbook_url: "docs/runbooks/RedisExporterDown.md"
         {{- end }}
-        {{- if and (not (has "RedisReplicaLinkDown" $v.silent)) (gt (int $v.redis.count) 1) }}
+        {{- if and (not (has "RedisReplicaLinkDown" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicaLinkDown"
           expr: "redis_master_link_up{job=\"redis\"} == 0"
           {{- with dig `RedisReplicaLinkDown` `for` `1m` $v.alerts }}
@@ -160,9 +160,9 @@ spec:
             description: "It serves old data and cannot be promoted. Its log tells why it does not sync (`vedette logs NODE`): a password, the network, a full disk, a master whose backlog is too small."
             runbook_url: "docs/runbooks/RedisReplicaLinkDown.md"
         {{- end }}
-        {{- if and (not (has "RedisReplicasMissing" $v.silent)) (gt (int $v.redis.count) 1) }}
+        {{- if and (not (has "RedisReplicasMissing" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicasMissing"
-          expr: "(redis_connected_slaves{job=\"redis\"} < on (cluster) group_left () cluster:redis_replicas:wanted)\nand on (cluster, instance) redis:is_master == 1"
+          expr: "(redis_connected_slaves{job=\"redis\"} < on (cluster) group_left () cluster:redis_replicas:desired)\nand on (cluster, instance) redis:is_master == 1"
           {{- with dig `RedisReplicasMissing` `for` `2m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -173,7 +173,7 @@ spec:
             description: "Fewer replicas follow the master than are meant to be up. A replica that is gone has no lag that could be measured: this alert stands in for it."
             runbook_url: "docs/runbooks/RedisReplicasMissing.md"
         {{- end }}
-        {{- if and (not (has "RedisReplicationLag" $v.silent)) (gt (int $v.redis.count) 1) }}
+        {{- if and (not (has "RedisReplicationLag" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicationLag"
           expr: "redis:replication_lag_bytes > {{ toJson (dig `RedisReplicationLag` `threshold` 10000000 $v.alerts) }}"
           {{- with dig `RedisReplicationLag` `for` `1m` $v.alerts }}
@@ -186,10 +186,10 @@ spec:
             description: "Should the master die now, this much could be lost with it. Writes come faster than the network or the replica's disk takes them."
             runbook_url: "docs/runbooks/RedisReplicationLag.md"
         {{- end }}
-        {{- if and (not (has "RedisReplicaSilent" $v.silent)) (gt (int $v.redis.count) 1) }}
-        - alert: "RedisReplicaSilent"
-          expr: "redis:replication_lag_seconds > {{ toJson (dig `RedisReplicaSilent` `threshold` 10 $v.alerts) }}"
-          {{- with dig `RedisReplicaSilent` `for` `1m` $v.alerts }}
+        {{- if and (not (has "RedisReplicaUnresponsive" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
+        - alert: "RedisReplicaUnresponsive"
+          expr: "redis:replication_lag_seconds > {{ toJson (dig `RedisReplicaUnresponsive` `threshold` 10 $v.alerts) }}"
+          {{- with dig `RedisReplicaUnresponsive` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
@@ -197,9 +197,9 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.replica }} of {{`{{`}} $labels.cluster }} has not acknowledged for {{`{{`}} $value | humanizeDuration }}"
             description: "It is connected and says nothing: it hangs (swap, disk, a long script), or its network drops packets."
-            runbook_url: "docs/runbooks/RedisReplicaSilent.md"
+            runbook_url: "docs/runbooks/RedisReplicaUnresponsive.md"
         {{- end }}
-        {{- if and (not (has "RedisFullResyncs" $v.silent)) (gt (int $v.redis.count) 1) }}
+        {{- if and (not (has "RedisFullResyncs" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisFullResyncs"
           expr: "increase(redis_replica_resyncs_full{job=\"redis\"}[15m]) > {{ toJson (dig `RedisFullResyncs` `threshold` 2 $v.alerts) }} * {{ max 1 (sub (int $v.redis.count) 1) }}"
           {{- with dig `RedisFullResyncs` `for` `` $v.alerts }}
@@ -212,7 +212,7 @@ spec:
             description: "Replicas lose their link and find what they missed no longer in the backlog. Raise `repl-backlog-size`, and `client-output-buffer-limit replica` if the log speaks of it."
             runbook_url: "docs/runbooks/RedisFullResyncs.md"
         {{- end }}
-        {{- if and (not (has "RedisReplicaLinkFlapping" $v.silent)) (gt (int $v.redis.count) 1) }}
+        {{- if and (not (has "RedisReplicaLinkFlapping" $v.disabledAlerts)) (gt (int $v.redis.count) 1) }}
         - alert: "RedisReplicaLinkFlapping"
           expr: "increase(redis_replica_partial_resync_accepted{job=\"redis\"}[15m]) > {{ toJson (dig `RedisReplicaLinkFlapping` `threshold` 2 $v.alerts) }} * {{ max 1 (sub (int $v.redis.count) 1) }}"
           {{- with dig `RedisReplicaLinkFlapping` `for` `` $v.alerts }}
@@ -225,9 +225,9 @@ spec:
             description: "They catch up each time, so that no look finds anything amiss; a failover in such a moment loses writes. The network or a machine fails in between: the replicas' logs have the times."
             runbook_url: "docs/runbooks/RedisReplicaLinkFlapping.md"
         {{- end }}
-        {{- if (not (has "RedisSentinelPeersLost" $v.silent)) }}
+        {{- if (not (has "RedisSentinelPeersLost" $v.disabledAlerts)) }}
         - alert: "RedisSentinelPeersLost"
-          expr: "redis_sentinel_master_ok_sentinels{job=\"redis-sentinel\"}\n< on (cluster) group_left () cluster:redis_sentinels:wanted"
+          expr: "redis_sentinel_master_ok_sentinels{job=\"redis-sentinel\"}\n< on (cluster) group_left () cluster:redis_sentinels:desired"
           {{- with dig `RedisSentinelPeersLost` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -238,7 +238,7 @@ spec:
             description: "It counts itself. Others are down, or it is cut off from them: look at `vedette sentinel-status`."
             runbook_url: "docs/runbooks/RedisSentinelPeersLost.md"
         {{- end }}
-        {{- if (not (has "RedisMemoryHigh" $v.silent)) }}
+        {{- if (not (has "RedisMemoryHigh" $v.disabledAlerts)) }}
         - alert: "RedisMemoryHigh"
           expr: "redis:memory_used:ratio > {{ toJson (dig `RedisMemoryHigh` `threshold` 0.9 $v.alerts) }}"
           {{- with dig `RedisMemoryHigh` `for` `5m` $v.alerts }}
@@ -251,7 +251,7 @@ spec:
             description: "At maxmemory it evicts keys or refuses writes, as `maxmemory-policy` says. Raise `maxmemory`, shorten lifetimes, or find what grows: `vedette info NODE`."
             runbook_url: "docs/runbooks/RedisMemoryHigh.md"
         {{- end }}
-        {{- if (not (has "RedisEvicting" $v.silent)) }}
+        {{- if (not (has "RedisEvicting" $v.disabledAlerts)) }}
         - alert: "RedisEvicting"
           expr: "rate(redis_evicted_keys_total{job=\"redis\"}[5m]) > 0"
           {{- with dig `RedisEvicting` `for` `5m` $v.alerts }}
@@ -264,7 +264,7 @@ spec:
             description: "Memory is full and keys go before their time. That is what a cache is for: switch this alert off for one (`monitoring.alerts.RedisEvicting: off`). In a store it is loss of data."
             runbook_url: "docs/runbooks/RedisEvicting.md"
         {{- end }}
-        {{- if (not (has "RedisLowHitRate" $v.silent)) }}
+        {{- if (not (has "RedisLowHitRate" $v.disabledAlerts)) }}
         - alert: "RedisLowHitRate"
           expr: "redis:keyspace_hits:ratio_rate5m < {{ toJson (dig `RedisLowHitRate` `threshold` 0.8 $v.alerts) }} and redis:keyspace_lookups:rate5m > 10"
           {{- with dig `RedisLowHitRate` `for` `15m` $v.alerts }}
@@ -277,7 +277,7 @@ spec:
             description: "Of a cache: it is too small, or what is looked up expires too early or was never put in. Rates below 10 lookups a second say nothing and do not count."
             runbook_url: "docs/runbooks/RedisLowHitRate.md"
         {{- end }}
-        {{- if (not (has "RedisClientsHigh" $v.silent)) }}
+        {{- if (not (has "RedisClientsHigh" $v.disabledAlerts)) }}
         - alert: "RedisClientsHigh"
           expr: "max by (cluster, instance) (redis_connected_clients{job=\"redis\"})\n/ max by (cluster, instance) (redis_config_maxclients{job=\"redis\"} or label_replace(vedette_max_clients{job=\"vedette\"}, \"instance\", \"$1\", \"node\", \"(.+)\")) > {{ toJson (dig `RedisClientsHigh` `threshold` 0.8 $v.alerts) }}"
           {{- with dig `RedisClientsHigh` `for` `5m` $v.alerts }}
@@ -290,7 +290,7 @@ spec:
             description: "Near maxclients new connections are refused, the Sentinels' included. Somebody leaks connections, or pools are too large."
             runbook_url: "docs/runbooks/RedisClientsHigh.md"
         {{- end }}
-        {{- if (not (has "RedisClientsRejected" $v.silent)) }}
+        {{- if (not (has "RedisClientsRejected" $v.disabledAlerts)) }}
         - alert: "RedisClientsRejected"
           expr: "increase(redis_rejected_connections_total{job=\"redis\"}[5m]) > 0"
           {{- with dig `RedisClientsRejected` `for` `` $v.alerts }}
@@ -303,9 +303,9 @@ spec:
             description: "maxclients is reached. Find who holds the connections: `CLIENT LIST`. While not one is free the exporter is refused as well, and RedisNodeDown fires instead."
             runbook_url: "docs/runbooks/RedisClientsRejected.md"
         {{- end }}
-        {{- if (not (has "RedisFailoverHappened" $v.silent)) }}
+        {{- if (not (has "RedisFailoverHappened" $v.disabledAlerts)) }}
         - alert: "RedisFailoverHappened"
-          expr: "sum by (cluster) (increase(vedette_failovers_total{job=\"vedette\"}[10m])) > 0\nor max by (cluster) (time() - vedette_last_move_timestamp_seconds{job=\"vedette\", kind=\"failover\"}) < 600\nor (max by (cluster) (changes(redis_sentinel_master_config_epoch{job=\"redis-sentinel\"}[10m])) > 0\n  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job=\"redis-sentinel\"}[10m]))) > 1)\n  unless on (cluster) up{job=\"vedette\"} == 1"
+          expr: "sum by (cluster) (increase(vedette_failovers_total{job=\"vedette\"}[10m])) > 0\nor max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job=\"vedette\", kind=\"failover\"}) < 600\nor (max by (cluster) (changes(redis_sentinel_master_config_epoch{job=\"redis-sentinel\"}[10m])) > 0\n  or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job=\"redis-sentinel\"}[10m]))) > 1)\n  unless on (cluster) up{job=\"vedette\"} == 1"
           {{- with dig `RedisFailoverHappened` `for` `30s` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -316,7 +316,7 @@ spec:
             description: "The old master failed and the Sentinels moved on. Nothing is to be done for the service; find out what happened: `vedette history`."
             runbook_url: "docs/runbooks/RedisFailoverHappened.md"
         {{- end }}
-        {{- if (not (has "RedisFailoverStorm" $v.silent)) }}
+        {{- if (not (has "RedisFailoverStorm" $v.disabledAlerts)) }}
         - alert: "RedisFailoverStorm"
           expr: "round(sum by (cluster) (increase(vedette_failovers_total{job=\"vedette\"}[1h]))) >= {{ toJson (dig `RedisFailoverStorm` `threshold` 3 $v.alerts) }}"
           {{- with dig `RedisFailoverStorm` `for` `` $v.alerts }}
@@ -329,7 +329,7 @@ spec:
             description: "Each move costs clients a moment and may cost writes. Machines are overloaded, the network flaps, or down-after is too short for what happens here."
             runbook_url: "docs/runbooks/RedisFailoverStorm.md"
         {{- end }}
-        {{- if (not (has "RedisNodeRestarted" $v.silent)) }}
+        {{- if (not (has "RedisNodeRestarted" $v.disabledAlerts)) }}
         - alert: "RedisNodeRestarted"
           expr: "redis_uptime_in_seconds < 300\nand redis_uptime_in_seconds < max_over_time(redis_uptime_in_seconds[1h])"
           {{- with dig `RedisNodeRestarted` `for` `` $v.alerts }}
@@ -342,7 +342,7 @@ spec:
             description: "Its process ended and another one runs. `vedette history` tells how it ended and who started it."
             runbook_url: "docs/runbooks/RedisNodeRestarted.md"
         {{- end }}
-        {{- if (not (has "VedetteWritesDropped" $v.silent)) }}
+        {{- if (not (has "VedetteWritesDropped" $v.disabledAlerts)) }}
         - alert: "VedetteWritesDropped"
           expr: "max by (cluster, node) (vedette_findings{job=\"vedette\", code=\"WRITES_DROPPED\"}) > 0"
           {{- with dig `VedetteWritesDropped` `for` `` $v.alerts }}
@@ -355,10 +355,10 @@ spec:
             description: "The master was replaced and had taken writes that its successor never got. They are kept: `vedette lost-writes` shows them and puts them back."
             runbook_url: "docs/runbooks/VedetteWritesDropped.md"
         {{- end }}
-        {{- if (not (has "VedetteKeysFell" $v.silent)) }}
-        - alert: "VedetteKeysFell"
-          expr: "max by (cluster) (vedette_findings{job=\"vedette\", severity=\"warning\", code=\"KEYS_FELL\"}) > 0"
-          {{- with dig `VedetteKeysFell` `for` `` $v.alerts }}
+        {{- if (not (has "VedetteKeyCountDrop" $v.disabledAlerts)) }}
+        - alert: "VedetteKeyCountDrop"
+          expr: "max by (cluster) (vedette_findings{job=\"vedette\", severity=\"warning\", code=\"KEY_COUNT_DROP\"}) > 0"
+          {{- with dig `VedetteKeyCountDrop` `for` `` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
           labels:
@@ -366,9 +366,9 @@ spec:
           annotations:
             summary: "{{`{{`}} $labels.cluster }}: most keys of the last backup are gone"
             description: "Nothing but a command deletes so many before their time: a `FLUSHALL`, a script, an application that was pointed at the wrong server. The backup that has them is kept until somebody lets it go; `vedette status` names it."
-            runbook_url: "docs/runbooks/VedetteKeysFell.md"
+            runbook_url: "docs/runbooks/VedetteKeyCountDrop.md"
         {{- end }}
-        {{- if (not (has "VedetteBackupFailed" $v.silent)) }}
+        {{- if (not (has "VedetteBackupFailed" $v.disabledAlerts)) }}
         - alert: "VedetteBackupFailed"
           expr: "max by (cluster) (vedette_findings{job=\"vedette\", code=~\"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED\"}) > 0"
           {{- with dig `VedetteBackupFailed` `for` `1m` $v.alerts }}
@@ -381,7 +381,7 @@ spec:
             description: "More than was meant to be would be lost, should the data have to come back now. `vedette status` says why; `vedette backup` makes one at once, `vedette backup archive` adds to the archive."
             runbook_url: "docs/runbooks/VedetteBackupFailed.md"
         {{- end }}
-        {{- if and (not (has "VedetteBackupOld" $v.silent)) ($v.keepsKeys) }}
+        {{- if and (not (has "VedetteBackupOld" $v.disabledAlerts)) ($v.keepsKeys) }}
         - alert: "VedetteBackupOld"
           expr: "time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job=\"vedette\"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job=\"vedette\"})\nor time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job=\"vedette\"}) > {{ toJson (dig `VedetteBackupOld` `threshold` 604800 $v.alerts) }} unless on (cluster) max by (cluster) (vedette_backup_period_seconds{job=\"vedette\"})\nor max by (cluster) (max_over_time(up{job=\"vedette\"}[1h] offset {{ with dig `VedetteBackupOld` `threshold` 0 $v.alerts }}{{ int64 . }}s{{ else }}7d{{ end }})) unless on (cluster) max by (cluster) (vedette_backup_last_success_timestamp_seconds{job=\"vedette\"})"
           {{- with dig `VedetteBackupOld` `for` `5m` $v.alerts }}
@@ -394,7 +394,7 @@ spec:
             description: "The last one is older than two periods of the schedule, or there is no schedule and nobody makes any. What is deleted by mistake is gone: replicas delete it, too. `vedette backup` makes one at once, `backup.schedule` in `vedette.yaml` all others."
             runbook_url: "docs/runbooks/VedetteBackupOld.md"
         {{- end }}
-        {{- if and (not (has "VedetteBackupOld" $v.silent)) (not $v.keepsKeys) }}
+        {{- if and (not (has "VedetteBackupOld" $v.disabledAlerts)) (not $v.keepsKeys) }}
         - alert: "VedetteBackupOld"
           expr: "time() - max by (cluster) (vedette_backup_last_success_timestamp_seconds{job=\"vedette\"}) > 2 * max by (cluster) (vedette_backup_period_seconds{job=\"vedette\"})"
           {{- with dig `VedetteBackupOld` `for` `5m` $v.alerts }}
@@ -407,9 +407,9 @@ spec:
             description: "The last one is older than two periods of the schedule, or there is no schedule and nobody makes any. What is deleted by mistake is gone: replicas delete it, too. `vedette backup` makes one at once, `backup.schedule` in `vedette.yaml` all others."
             runbook_url: "docs/runbooks/VedetteBackupOld.md"
         {{- end }}
-        {{- if (not (has "VedetteMemoryLow" $v.silent)) }}
+        {{- if (not (has "VedetteMemoryLow" $v.disabledAlerts)) }}
         - alert: "VedetteMemoryLow"
-          expr: "max by (cluster) (vedette_machine_memory_available_bytes{job=\"vedette\"}\n  / vedette_machine_memory_total_bytes{job=\"vedette\"}) < {{ toJson (dig `VedetteMemoryLow` `threshold` 0.1 $v.alerts) }}"
+          expr: "max by (cluster) (vedette_host_memory_available_bytes{job=\"vedette\"}\n  / vedette_host_memory_total_bytes{job=\"vedette\"}) < {{ toJson (dig `VedetteMemoryLow` `threshold` 0.1 $v.alerts) }}"
           {{- with dig `VedetteMemoryLow` `for` `5m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -420,7 +420,7 @@ spec:
             description: "Once nothing is left the kernel ends the largest process, which is often the master, and before that saves fail. `vedette ps` has what each process takes; another program may be the cause."
             runbook_url: "docs/runbooks/VedetteMemoryLow.md"
         {{- end }}
-        {{- if (not (has "VedetteCertificateExpires" $v.silent)) }}
+        {{- if (not (has "VedetteCertificateExpires" $v.disabledAlerts)) }}
         - alert: "VedetteCertificateExpires"
           expr: "max by (cluster, node) (vedette_findings{job=\"vedette\", code=\"CERTIFICATE_EXPIRES\"}) > 0"
           {{- with dig `VedetteCertificateExpires` `for` `1m` $v.alerts }}
@@ -433,7 +433,7 @@ spec:
             description: "Once it has, nobody connects any more: clients, replicas, Sentinels. `vedette certs renew` makes new ones while everything runs."
             runbook_url: "docs/runbooks/VedetteCertificateExpires.md"
         {{- end }}
-        {{- if (not (has "VedetteAlertsUndelivered" $v.silent)) }}
+        {{- if (not (has "VedetteAlertsUndelivered" $v.disabledAlerts)) }}
         - alert: "VedetteAlertsUndelivered"
           expr: "max by (cluster) (vedette_findings{job=\"vedette\", code=\"ALERTS_UNDELIVERED\"}) > 0"
           {{- with dig `VedetteAlertsUndelivered` `for` `` $v.alerts }}
@@ -446,7 +446,7 @@ spec:
             description: "Alertmanager could not hand over a message. `vedette status` says to whom and why; `vedette alerts --test` tries all ways."
             runbook_url: "docs/runbooks/VedetteAlertsUndelivered.md"
         {{- end }}
-        {{- if (not (has "VedetteSupervisorDown" $v.silent)) }}
+        {{- if (not (has "VedetteSupervisorDown" $v.disabledAlerts)) }}
         - alert: "VedetteSupervisorDown"
           expr: "up{job=\"vedette\"} == 0"
           {{- with dig `VedetteSupervisorDown` `for` `1m` $v.alerts }}
@@ -459,7 +459,7 @@ spec:
             description: "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it."
             runbook_url: "docs/runbooks/VedetteSupervisorDown.md"
         {{- end }}
-        {{- if (not (has "VedetteFindingError" $v.silent)) }}
+        {{- if (not (has "VedetteFindingError" $v.disabledAlerts)) }}
         - alert: "VedetteFindingError"
           expr: "max by (cluster, code, node) (vedette_findings{job=\"vedette\", severity=\"error\"}) > 0"
           {{- with dig `VedetteFindingError` `for` `2m` $v.alerts }}
@@ -472,9 +472,9 @@ spec:
             description: "The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do."
             runbook_url: "docs/runbooks/VedetteFindingError.md"
         {{- end }}
-        {{- if (not (has "VedetteNodeStopped" $v.silent)) }}
+        {{- if (not (has "VedetteNodeStopped" $v.disabledAlerts)) }}
         - alert: "VedetteNodeStopped"
-          expr: "max by (cluster, node) (vedette_node_wanted{job=\"vedette\"}) == 0"
+          expr: "max by (cluster, node) (vedette_node_desired_up{job=\"vedette\"}) == 0"
           {{- with dig `VedetteNodeStopped` `for` `1m` $v.alerts }}
           for: "{{ . }}"
           {{- end }}
@@ -485,9 +485,9 @@ spec:
             description: "Nobody is paged for it, and nothing starts it again but `vedette start NODE`, or `vedette up`. Until then the cluster survives less."
             runbook_url: "docs/runbooks/VedetteNodeStopped.md"
         {{- end }}
-        {{- if (not (has "VedetteMasterMoved" $v.silent)) }}
+        {{- if (not (has "VedetteMasterMoved" $v.disabledAlerts)) }}
         - alert: "VedetteMasterMoved"
-          expr: "max by (cluster, from, to) (time() - vedette_last_move_timestamp_seconds{job=\"vedette\", kind=\"switchover\"}) < 600"
+          expr: "max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job=\"vedette\", kind=\"switchover\"}) < 600"
           {{- with dig `VedetteMasterMoved` `for` `` $v.alerts }}
           for: "{{ . }}"
           {{- end }}

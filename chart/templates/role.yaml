@@ -79,7 +79,7 @@ rules:
     resources:
       - "configmaps"
     resourceNames:
-      - "{{ $v.name }}-notes"
+      - "{{ $v.name }}-state"
     verbs:
       - "create"
       - "patch"

@@ -70,7 +70,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "if [ -e /parts/program-0 ]; then cat /parts/program-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
+            - "if [ -e /parts/bundle-0 ]; then cat /parts/bundle-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -166,7 +166,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "touch /tmp/exporter-begun; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.sentinel.port }}\" exec /redis_exporter \"$@\""
+            - "touch /tmp/exporter-started; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.sentinel.port }}\" exec /redis_exporter \"$@\""
             - "exporter"
           args:
             - "-config-command=-"
@@ -187,7 +187,7 @@ spec:
               command:
                 - "sh"
                 - "-c"
-                - "[ ! /run/secrets/exporter_password -nt /tmp/exporter-begun ]"
+                - "[ ! /run/secrets/exporter_password -nt /tmp/exporter-started ]"
             periodSeconds: 60
             failureThreshold: 1
             timeoutSeconds: 30
@@ -351,7 +351,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "if [ -e /parts/program-0 ]; then cat /parts/program-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
+            - "if [ -e /parts/bundle-0 ]; then cat /parts/bundle-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -422,7 +422,7 @@ spec:
                   - "sh"
                   - "/vedette/assets/pod.sh"
                   - "/data/vedette"
-                  - "hand-over"
+                  - "switchover"
           resources: {{ toJson $v.resources }}
           securityContext:
             allowPrivilegeEscalation: false
@@ -448,7 +448,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "touch /tmp/exporter-begun; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.redis.port }}\" exec /redis_exporter \"$@\""
+            - "touch /tmp/exporter-started; tls=; [ ! -e /run/vedette-tls/ca.crt ] || tls=s; login=; [ ! -s /run/secrets/exporter_password ] || login=\"exporter:$(tr -d '\\r\\n' </run/secrets/exporter_password | od -An -v -tx1 | tr -d ' \\n' | sed 's/../%&/g')@\"; REDIS_ADDR=\"redis$tls://${login}127.0.0.1:{{ toJson $v.redis.port }}\" exec /redis_exporter \"$@\""
             - "exporter"
           args:
             - "-config-command=-"
@@ -469,7 +469,7 @@ spec:
               command:
                 - "sh"
                 - "-c"
-                - "[ ! /run/secrets/exporter_password -nt /tmp/exporter-begun ]"
+                - "[ ! /run/secrets/exporter_password -nt /tmp/exporter-started ]"
             periodSeconds: 60
             failureThreshold: 1
             timeoutSeconds: 30
@@ -594,7 +594,7 @@ spec:
         app.kubernetes.io/instance: "{{ $v.name }}"
         app.kubernetes.io/component: "supervisor"
       annotations:
-        vedette.io/program: "{{ $v.program }}"
+        vedette.io/bundle: "{{ $v.bundle }}"
         vedette.io/topology: "{{ $v.topology }}"
     spec:
       enableServiceLinks: true
@@ -633,7 +633,7 @@ spec:
           command:
             - "sh"
             - "-c"
-            - "if [ -e /parts/program-0 ]; then cat /parts/program-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
+            - "if [ -e /parts/bundle-0 ]; then cat /parts/bundle-* | tar -xz -C /shared; else cp -R /vedette/. /shared; fi && exec node /shared/dist/pod.js"
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:
@@ -706,7 +706,7 @@ spec:
                   - "3"
           {{- if $v.metrics }}
           ports:
-            - name: "figures"
+            - name: "metrics"
               containerPort: 9120
               protocol: "TCP"
           {{- end }}

@@ -2,7 +2,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { systemClock } from "../base/clock.ts";
 import type { Snapshot } from "../cluster/snapshot.ts";
-import { getErrorCode, describeError, toSingleLine } from "../base/errors.ts";
+import { getErrorCode, describeError, toSingleLine, UsageError } from "../base/errors.ts";
 import { createContext } from "../engine/context.ts";
 import { ConnectionPool } from "../redis/connection-pool.ts";
 import { tryAcquireLock, isLockAcquired } from "../state/file-locks.ts";
@@ -282,7 +282,9 @@ async function runWithReloads(args: string[]): Promise<number> {
 
 function exitWithError(error: unknown): never {
   process.stdout.write(`${formatLogLine(`supervisor: ${describeError(error)}`)}\n`);
-  process.exit(1);
+  if (!(error instanceof UsageError)) process.exit(1);
+  if (error.next) process.stdout.write(`${formatLogLine(error.next)}\n`);
+  process.exit(error.exitCode);
 }
 
 runWithReloads(process.argv.slice(2)).then((code) => process.exit(code), exitWithError);

@@ -1,4 +1,4 @@
-import { Command, Help, type CommanderError } from "commander";
+import { Command, Help, Option, type CommanderError } from "commander";
 import { UsageError } from "../base/errors.ts";
 import { COMMANDS } from "./commands.ts";
 import type { CommandSpec, Invocation, CommandHandler } from "../terminal/command.ts";
@@ -82,6 +82,7 @@ function addCommand(
 ): void {
   const command = registerCommand(program, spec).exitOverride().helpOption("-h, --help", "show help");
   for (const [flags, description] of spec.options ?? []) command.option(flags, description);
+  for (const flag of spec.hiddenFlags ?? []) command.addOption(new Option(flag).hideHelp());
   command.action(async () => {
     const run = await spec.load();
     const args = command.processedArgs.flat().filter(isString);

@@ -1,7 +1,7 @@
 import { DRY_RUN_OPTION, JSON_OPTION, defineCommandGroup } from "../terminal/command.ts";
 
 const TO_OPTION = [
-  "--to <place>",
+  "--to <location>",
   "another place than the one in vedette.yaml: a directory, or s3://bucket/folder",
 ] as const;
 const IDENTITY_OPTION = ["--identity <file>", "age identities, to open an encrypted backup"] as const;
@@ -70,10 +70,10 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
     load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupReleaseCommand,
   },
   {
-    usage: "backup adopt <name>",
+    usage: "backup import <name>",
     summary: "make what a lost cluster has left this cluster's own, as backup list names it",
     options: [TO_OPTION, JSON_OPTION],
-    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupAdoptCommand,
+    load: async () => (await import("../features/backup/backup-catalog-commands.ts")).runBackupImportCommand,
   },
   {
     usage: "restore [id]",
@@ -92,7 +92,7 @@ export const BACKUP_COMMANDS = defineCommandGroup("Data", [
       ["--force", "restore a backup that fails verification, if its checksum matches"],
       ["--ignore-capacity", "restore even if the estimated memory or disk space is not free"],
       ["--into <file>", "into another cluster, named by its file"],
-      ["--look", "redis-cli on a server that has loaded it; no cluster is touched"],
+      ["--inspect", "redis-cli on a server that has loaded it; no cluster is touched"],
       TO_OPTION,
       IDENTITY_OPTION,
       DRY_RUN_OPTION,

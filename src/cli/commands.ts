@@ -12,11 +12,12 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     options: [
       ["--force-master <node>", "start with this node as master, whatever the records say"],
       ["--no-supervisor", "do not start Vedette's supervisor"],
-      ["--finish", "let clients come in the way of before no more, though some may"],
-      ["--stand-in", "only unless the cluster was stopped (an up that is cut short has this called)"],
+      ["--commit", "let clients come in the way of before no more, though some may"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
+    // Passed by the recovery process after an interrupted `up`. Does nothing if the cluster was stopped since.
+    hiddenFlags: ["--recover"],
     load: async () => (await import("../features/lifecycle/up-command.ts")).runUpCommand,
   },
   {
@@ -45,10 +46,10 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     summary: "have the nodes run the Redis that is installed by now, while clients go on",
     options: [
       [
-        "--to <programs>",
+        "--to <target>",
         "a directory with redis-server, an image, or its version; vedette.yaml says so from then on",
       ],
-      ["--back", "the version they ran before the last upgrade"],
+      ["--rollback", "the version they ran before the last upgrade"],
       ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
@@ -85,11 +86,9 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
   {
     usage: "resume",
     summary: "end a pause",
-    options: [
-      ["--expired", "only a pause whose time is over (its timer calls this)"],
-      DRY_RUN_OPTION,
-      JSON_OPTION,
-    ],
+    options: [DRY_RUN_OPTION, JSON_OPTION],
+    // Passed by the pause timer. Ends the pause only if it has expired.
+    hiddenFlags: ["--expired"],
     load: async () => (await import("../features/failover/pause/pause-command.ts")).runResumeCommand,
   },
   {
@@ -103,14 +102,15 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
     load: async () => (await import("../features/lifecycle/reinit-command.ts")).runReinitCommand,
   },
   {
-    usage: "reset",
+    usage: "sentinel reset",
     summary: "have the Sentinels forget what is no longer there",
     options: [
       ["--all", "reset every Sentinel, also those without stale entries"],
       DRY_RUN_OPTION,
       JSON_OPTION,
     ],
-    load: async () => (await import("../features/failover/reset-command.ts")).runResetCommand,
+    load: async () =>
+      (await import("../features/failover/sentinel-reset-command.ts")).runSentinelResetCommand,
   },
   {
     usage: "switchover",
@@ -132,8 +132,8 @@ const LIFECYCLE_COMMANDS = defineCommandGroup("Lifecycle", [
       ["--user <name>", "as whom to log in there; its password is in REDISCLI_AUTH"],
       ["--sentinels <addresses>", "its Sentinels (HOST:PORT,...); required if it has any"],
       ["--replicas <addresses>", "its replicas (HOST:PORT,...); required if it has any"],
-      ["--back", "one step back: that server is master again, or is left as it was"],
-      ["--finish", "that server is gone for good"],
+      ["--rollback", "one step back: that server is master again, or is left as it was"],
+      ["--commit", "that server is gone for good"],
       ["--accept <names>", "continue despite these risks of the preflight report (comma-separated)"],
       DRY_RUN_OPTION,
       JSON_OPTION,
@@ -190,7 +190,7 @@ const DATA_COMMANDS = defineCommandGroup("Data", [
       ["--values", "show values, too, and not only keys"],
       ["--export <file>", "write them as Redis reads them, for redis-cli --pipe"],
       ["--apply", "put back those whose keys nobody has written to since, after showing them"],
-      ["--forget", "delete them for good"],
+      ["--delete", "delete them for good"],
       JSON_OPTION,
     ],
     load: async () => (await import("../features/lost-writes/lost-writes-command.ts")).runLostWritesCommand,
@@ -210,7 +210,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
     options: [
       ["-o, --out <file>", "where to (default vedette.yaml)"],
       [
-        "--security <word>",
+        "--security <mode>",
         "on: users, passwords and TLS, all made by Vedette; off (the default) for this machine alone",
       ],
       ["--force", "replace a file that is there"],
@@ -228,7 +228,7 @@ const CONFIGURATION_COMMANDS = defineCommandGroup("Configuration", [
     summary: "write the configuration files into config/, to be read",
     options: [
       ["-o, --out <dir>", "where to (default config)"],
-      ["--program", "on Kubernetes: only Vedette's program, which its Helm chart leaves out"],
+      ["--bundle", "on Kubernetes: only Vedette's program, which its Helm chart leaves out"],
       ["--kube-version <version>", "on Kubernetes: for this version of it (default: today's)"],
       DRY_RUN_OPTION,
     ],

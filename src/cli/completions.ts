@@ -58,7 +58,7 @@ function getArgumentValues(
   { redis, sentinels }: CompletionCandidates,
 ): readonly string[] {
   if (command === "completion") return ["bash", "zsh", "fish", "powershell"];
-  if (command === "monitor") return redis;
+  if (command === "slowlog") return redis;
   if (command === "drill") return ["all", ...DRILL_SCENARIOS.map(({ id }) => id)];
   if (!placeholder.includes("node")) return [];
   const nodes = [...redis, ...sentinels];

@@ -10,8 +10,8 @@ import { toNodeInfoJson, type NodeInfo } from "../features/diagnostics/status/no
 import { mergeLogsByTime, parseLogLine } from "../runtimes/logs/log-lines.ts";
 import {
   formatMonitoredCommandJson,
-  formatMonitorEventJson,
-  type MonitorEvent,
+  formatSlowlogEventJson,
+  type SlowlogEvent,
 } from "../features/monitoring/slow-watch.ts";
 import { parseInfo } from "../redis/info.ts";
 import { parseTopology } from "../config/load-topology.ts";
@@ -212,7 +212,7 @@ describe("vedette info output", () => {
   });
 });
 
-describe("vedette monitor output", () => {
+describe("vedette slowlog output", () => {
   const entry = {
     id: 7,
     time: toLocalTime(5),
@@ -221,7 +221,7 @@ describe("vedette monitor output", () => {
     client: "127.0.0.1:50000",
     clientName: null,
   };
-  const events: MonitorEvent[] = [
+  const events: SlowlogEvent[] = [
     { node: "redis-master", kind: "thresholds", slowlogMicros: 10_000, latencyMs: 100 },
     { node: "redis-slave-1", kind: "thresholds", slowlogMicros: -1, latencyMs: 0 },
     { node: "redis-master", kind: "slow", entry },
@@ -242,7 +242,7 @@ describe("vedette monitor output", () => {
     },
     { node: "redis-master", kind: "missed", count: 12 },
     { node: "redis-slave-1", kind: "lost", reason: "SLOWLOG GET 127.0.0.1:6380: the connection was closed" },
-    { node: "redis-slave-1", kind: "back", restarted: true },
+    { node: "redis-slave-1", kind: "reconnected", restarted: true },
   ];
   const render = (colors: Colors) => {
     const format = createSlowEventFormatter(["redis-master", "redis-slave-1"], colors);
@@ -250,13 +250,13 @@ describe("vedette monitor output", () => {
   };
 
   it("matches the golden file and escapes control characters", async () => {
-    await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath("monitor"));
+    await expect(render(NO_COLORS)).toMatchFileSnapshot(getGoldenPath("slowlog"));
     expect(stripVTControlCharacters(render(createColors(true)))).toBe(render(NO_COLORS));
   });
 
   it("renders one JSON object per event", () => {
     const objects: unknown[] = events.map((event) =>
-      JSON.parse(formatMonitorEventJson(event, toLocalTime(9))),
+      JSON.parse(formatSlowlogEventJson(event, toLocalTime(9))),
     );
     const times = { time: new Date(toLocalTime(9)).toISOString() };
     expect(objects[0]).toEqual({
@@ -285,7 +285,7 @@ describe("vedette monitor output", () => {
         kind: "lost",
         reason: "SLOWLOG GET 127.0.0.1:6380: the connection was closed",
       },
-      { ...times, node: "redis-slave-1", kind: "back", restarted: true },
+      { ...times, node: "redis-slave-1", kind: "reconnected", restarted: true },
     ]);
     const command = { time: toLocalTime(5), database: 2, client: "lua", command: ["get", "a"] };
     expect(JSON.parse(formatMonitoredCommandJson("redis-master", command))).toMatchObject({

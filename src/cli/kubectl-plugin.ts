@@ -77,7 +77,7 @@ async function withClusterConfigFile(
     const code = await runCommand(file);
     if (readFileSync(file, "utf8") !== original)
       io.log(
-        `put the new docker.images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
+        `put the new images.redis into the vedette.yaml of ${name} as well: its next vedette up would undo this`,
       );
     return code;
   } finally {

@@ -80,6 +80,27 @@ describe("exit codes", () => {
     expect(stdout).toBe("");
   });
 
+  it.each([
+    [["history", "--failovers", "--events"], /--failovers cannot be combined/],
+    [["history", "--failovers", "--follow"], /--failovers cannot be combined/],
+    [["rotate"], /requires the subcommand `password` or --commit/],
+    [["rotate", "password", "--commit"], /does not accept --commit/],
+  ])("returns 2 for the invalid combination of options %j", async (argv, text) => {
+    expect(await runCli(argv, io)).toBe(2);
+    expect(stderr).toMatch(text);
+  });
+
+  it.each([
+    ["up", "recover"],
+    ["resume", "expired"],
+  ])("accepts the internal flag of %s but omits it from the help", async (command, flag) => {
+    const calls = stubCommand(command);
+    expect(await runCli([command, `--${flag}`], io)).toBe(0);
+    expect(calls[0]?.options).toMatchObject({ [flag]: true });
+    expect(await runCli([command, "--help"], io)).toBe(0);
+    expect(stdout).not.toContain(`--${flag}`);
+  });
+
   it("returns 2 and prints the help when no command is given", async () => {
     expect(await runCli([], io)).toBe(2);
     expect(stdout).toContain("Usage: vedette");
@@ -185,7 +206,7 @@ describe("argument parsing", () => {
 describe("confirmation prompts", () => {
   const yesNoQuestion = { text: "Sure?", answer: "yes" } as const;
   const nameQuestion = { text: "All gone.", answer: "name" } as const;
-  const terminalOnlyQuestion = { text: "It serves clients.", answer: "name-by-hand" } as const;
+  const terminalOnlyQuestion = { text: "It serves clients.", answer: "name-interactive" } as const;
 
   it("skips the prompt with --yes where allowed, and otherwise fails without a terminal", async () => {
     expect(await confirmAction(io, true, yesNoQuestion, "mymaster")).toBe(true);

@@ -83,11 +83,12 @@ function withSanitizedOutput(io: Io, transform: (text: string) => string): Io {
 }
 
 /**
- * Returns false if the output must not be rewritten for readability: JSON, and `events`, which has a column
- * for the actor.
+ * Returns false if the output must not be rewritten for readability: JSON, and `history --events`, which
+ * has a column for the actor.
  */
 function isHumanReadableOutput(args: readonly string[]): boolean {
-  return !args.some((word) => word.startsWith("--json") || word === "events");
+  const showsEvents = args.includes("history") && args.some((word) => /^(?:--events|--follow|-F)/.test(word));
+  return !showsEvents && !args.some((word) => word.startsWith("--json"));
 }
 
 /**

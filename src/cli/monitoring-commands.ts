@@ -102,7 +102,9 @@ export const MONITORING_COMMANDS = defineCommandGroup("Watching", [
     summary: "past failovers, restarts and operations, with their times and causes",
     options: [
       ["--failovers", "failovers and switchovers only, each with its timeline and why that replica"],
-      ["--since <when>", "a duration (2h, 3d) or a time (2026-11-23T09:30)"],
+      ["--events", "list the individual Sentinel and node events in time order"],
+      ["-F, --follow", "stream new events until Ctrl-C (implies --events)"],
+      ["--since <time>", "a duration (2h, 3d) or a time (2026-11-23T09:30)"],
       ["-n, --lines <count>", "how many, or all (default 50)"],
       JSON_OPTION,
     ],
@@ -113,17 +115,6 @@ export const MONITORING_COMMANDS = defineCommandGroup("Watching", [
     summary: "a month in figures, or as a page to send: availability, failovers, drills, backups",
     options: [["-o, --output <file>", "write it as a page for browsers and printers"], JSON_OPTION],
     load: async () => (await import("../features/history/report-command.ts")).runReportCommand,
-  },
-  {
-    usage: "events",
-    summary: "events of each Sentinel and of the nodes, in the order of time",
-    options: [
-      ["-F, --follow", "go on as it happens"],
-      ["--since <when>", "a duration (2h, 3d) or a time (2026-11-23T09:30)"],
-      ["-n, --lines <count>", "how many to begin with, or all (default 50)"],
-      JSON_OPTION,
-    ],
-    load: async () => (await import("../features/history/events-command.ts")).runEventsCommand,
   },
   {
     usage: "support-bundle",
@@ -138,9 +129,9 @@ export const MONITORING_COMMANDS = defineCommandGroup("Watching", [
         .runSupportBundleCommand,
   },
   {
-    usage: "monitor [node]",
+    usage: "slowlog [node]",
     summary: "slow commands and latency events as they happen",
     options: [["--raw", "every command (MONITOR): it costs the server half of its speed"], JSON_OPTION],
-    load: async () => (await import("../features/monitoring/monitor-command.ts")).runMonitorCommand,
+    load: async () => (await import("../features/monitoring/slowlog-command.ts")).runSlowlogCommand,
   },
 ]);

@@ -29,12 +29,12 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
     io.out(
       await renderClusterManifest(
         topology,
-        options.program === true,
+        options.bundle === true,
         parseKubeMinorVersion(options.kubeVersion),
       ),
     );
     const secret = topology.security.tls?.secret;
-    if (secret !== undefined && secret.from !== "user" && options.program !== true)
+    if (secret !== undefined && secret.from !== "user" && options.bundle !== true)
       io.log(
         `pods wait for the Secret ${secret.name}, which vedette up alone makes: name one of yours in kubernetes.tlsSecret`,
       );
@@ -47,9 +47,9 @@ export async function runRenderCommand({ io, options }: Invocation): Promise<num
         next: "add --runtime kubernetes",
       },
     );
-  if (options.program === true)
-    throw new UsageError(`rendering the program of ${topology.name}: only pods need it`, {
-      next: "vedette render --program --runtime kubernetes",
+  if (options.bundle === true)
+    throw new UsageError(`rendering the bundle of ${topology.name}: only pods need it`, {
+      next: "vedette render --bundle --runtime kubernetes",
     });
   const { subdirectory, files } = await renderRuntimeFiles(topology);
   if (!options.dryRun) await writeMountedSecrets(topology);

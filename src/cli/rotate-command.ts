@@ -1,6 +1,7 @@
 import { resolve } from "node:path";
+import { UsageError } from "../base/errors.ts";
 import { formatAdoptionReport } from "../features/adopt/adoption-report.ts";
-import { finishRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
+import { commitRotationOrRevocationOperation } from "../features/adopt/revoke-access.ts";
 import { rotatePasswordOperation } from "../features/security/password-rotation.ts";
 import { describeSecretSource } from "../config/settings/security-settings.ts";
 import type { Topology } from "../config/topology.ts";
@@ -12,6 +13,11 @@ import { renderPlanSteps } from "../terminal/render-steps.ts";
 /** Implements `vedette rotate password`: gives the selected users new passwords while the cluster runs. */
 export async function runRotatePasswordCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
+  // Commander also accepts the options of `rotate` after its subcommand.
+  if (options.commit === true || options.force === true)
+    throw new UsageError("rotate password does not accept --commit or --force", {
+      next: "to complete a rotation, run vedette rotate --commit",
+    });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
   const request = {
@@ -25,13 +31,17 @@ export async function runRotatePasswordCommand(invocation: Invocation): Promise<
   });
 }
 
-/** Implements `vedette rotate finish`: revokes the old passwords, or resumes an interrupted rotation. */
-export async function runRotateFinishCommand(invocation: Invocation): Promise<number> {
+/** Implements `vedette rotate --commit`: revokes the old passwords, or resumes an interrupted rotation. */
+export async function runRotateCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
+  if (options.commit !== true)
+    throw new UsageError("rotate requires the subcommand `password` or --commit", {
+      next: "vedette rotate password starts a rotation; vedette rotate --commit completes it",
+    });
   const reopen = () => openContext(io, options);
   const ctx = reopen();
   const request = { reloadContext: reopen, force: options.force === true };
-  return runOperationInCli(invocation, ctx, finishRotationOrRevocationOperation, request, {
+  return runOperationInCli(invocation, ctx, commitRotationOrRevocationOperation, request, {
     result: (result) =>
       [describeRotationState(ctx.topology, result.state), ...formatAdoptionReport(result)].join("\n"),
     hasFailed: ({ problems }) => problems.length > 0,
@@ -39,8 +49,8 @@ export async function runRotateFinishCommand(invocation: Invocation): Promise<nu
 }
 
 /** Describes the state of a password rotation and what the user must do next. */
-function describeRotationState({ security }: Topology, state: "finished" | "waits-for-clients"): string {
+function describeRotationState({ security }: Topology, state: "finished" | "waiting-for-clients"): string {
   return state === "finished"
     ? "the new passwords are in force everywhere, and the old ones are gone"
-    : `both passwords are valid now. Give the new one (${describeSecretSource(security.password)}) to every client, then: vedette rotate finish`;
+    : `both passwords are valid now. Give the new one (${describeSecretSource(security.password)}) to every client, then: vedette rotate --commit`;
 }

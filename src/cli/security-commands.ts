@@ -15,8 +15,18 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
     load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
   {
+    usage: "rotate",
+    summary: "rotate passwords: start with `rotate password`, complete with `rotate --commit`",
+    options: [
+      ["--commit", "revoke the old passwords once no client uses them, or resume an interrupted rotation"],
+      ["--force", "with --commit: revoke them even if clients may still use them"],
+      JSON_OPTION,
+    ],
+    load: async () => (await import("./rotate-command.ts")).runRotateCommand,
+  },
+  {
     usage: "rotate password",
-    summary: "give Vedette's own users new passwords; an application's needs `rotate finish`",
+    summary: "give Vedette's own users new passwords; an application's needs `rotate --commit`",
     options: [
       ["--user <names>", "whose, separated by commas"],
       ["--from <file>", "the application's new password, in place of one that is made"],
@@ -24,18 +34,6 @@ export const SECURITY_COMMANDS = defineCommandGroup("Security", [
       JSON_OPTION,
     ],
     load: async () => (await import("./rotate-command.ts")).runRotatePasswordCommand,
-  },
-  {
-    usage: "rotate finish",
-    summary: "take old passwords away once nobody uses them, or go on with a rotation that was cut short",
-    options: [["--force", "although somebody may still use them"], JSON_OPTION],
-    load: async () => (await import("./rotate-command.ts")).runRotateFinishCommand,
-  },
-  {
-    usage: "rotate certs",
-    summary: "as `certs renew`",
-    options: [DRY_RUN_OPTION, JSON_OPTION],
-    load: async () => (await import("../features/security/certs-command.ts")).runCertsRenewCommand,
   },
   {
     usage: "acl",

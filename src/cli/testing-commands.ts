@@ -21,7 +21,7 @@ export const TESTING_COMMANDS = defineCommandGroup("Testing", [
     options: [
       ["--list", "list the drills"],
       ["--runs <count>", "so often each, with medians (default 1)"],
-      ["--through <who>", "clients find the master by sentinels (default) or by the proxy"],
+      ["--through <route>", "clients find the master by sentinels (default) or by the proxy"],
       ["--sandbox", "on a throw-away copy of the cluster, on free ports"],
       ["--report <file>", "write a report to be looked at: one HTML file"],
       ["--json <file>", "write all figures as JSON, - for standard output (see docs/json-output.md)"],

@@ -106,7 +106,7 @@ export function isForeignListener(
   reply: NodeReply,
   managedPids: ReadonlySet<number>,
 ): boolean {
-  if ("error" in reply && reply.error.kind === "stranger") return true;
+  if ("error" in reply && reply.error.kind === "foreign-listener") return true;
   if (process.serverPid === undefined) return false;
   if ("error" in reply) return process.serverPid === null && LIVE_SERVER_ERROR_KINDS.has(reply.error.kind);
   const [info] = reply.replies;

@@ -127,15 +127,17 @@ describe("master findings", () => {
       "INFO 127.0.0.1:6379: ERR max number of clients reached",
     );
     const builder = withMaster(full, { directives: { maxclients: ["60"] } });
-    expect(listProblems(builder)).toEqual(["NODE_FULL redis-master"]);
-    expect(requireFinding(builder, "NODE_FULL").message).toContain("(maxclients 60)");
+    expect(listProblems(builder)).toEqual(["CLIENT_LIMIT_REACHED redis-master"]);
+    expect(requireFinding(builder, "CLIENT_LIMIT_REACHED").message).toContain("(maxclients 60)");
   });
 
   it("reports a master or Sentinel that is close to maxclients", () => {
-    expect(listProblems(withMaster({ clients: 81, maxClients: 100 }))).toEqual(["NODE_CROWDED redis-master"]);
+    expect(listProblems(withMaster({ clients: 81, maxClients: 100 }))).toEqual([
+      "CLIENT_LIMIT_NEAR redis-master",
+    ]);
     expect(listProblems(withMaster({ clients: 80, maxClients: 100 }))).toEqual([]);
     const builder = buildDefaultCluster().sentinel("redis-sentinel-4", { clients: 55, maxClients: 60 });
-    expect(requireFinding(builder, "NODE_CROWDED")).toMatchObject({
+    expect(requireFinding(builder, "CLIENT_LIMIT_NEAR")).toMatchObject({
       node: "redis-sentinel-4",
       action: expect.stringContaining(
         "raise sentinel.config.maxclients in vedette.yaml, then vedette restart redis-sentinel-4",
@@ -197,7 +199,7 @@ describe("master findings", () => {
         master: { host: "127.0.0.1", port: 6379 },
         masterNode: "redis-master",
       });
-    expect(listProblems(builder)).toEqual(["MASTER_DOWN redis-master", "MASTER_NOT_NAMED redis-slave-1"]);
+    expect(listProblems(builder)).toEqual(["MASTER_DOWN redis-master", "STALE_MASTER redis-slave-1"]);
   });
 
   it("reports a failover in progress while the Sentinels still return the old master", () => {
@@ -222,10 +224,7 @@ describe("master findings", () => {
         master: { host: "127.0.0.1", port: 6379 },
         masterNode: "redis-master",
       });
-    expect(listProblems(builder)).toEqual([
-      "MASTER_IS_REPLICA redis-master",
-      "MASTER_NOT_NAMED redis-slave-1",
-    ]);
+    expect(listProblems(builder)).toEqual(["MASTER_IS_REPLICA redis-master", "STALE_MASTER redis-slave-1"]);
   });
 
   it("reports a master that is not a managed node", () => {
@@ -275,7 +274,7 @@ const HEALTHY_PERSISTENCE = {
 describe("node findings", () => {
   const cases: [string, Parameters<ClusterBuilder["replica"]>[1], string[]][] = [
     ["is down", createUnreachableStatus("down"), ["NODE_DOWN"]],
-    ["is crash-looping", { ...createUnreachableStatus("down"), isInBackoff: true }, ["NODE_GAVE_UP"]],
+    ["is crash-looping", { ...createUnreachableStatus("down"), isInBackoff: true }, ["NODE_CRASH_LOOP"]],
     ["hangs", createUnreachableStatus("unreachable"), ["NODE_UNREACHABLE"]],
     ["waits for safe start", createUnreachableStatus("waiting", "no Sentinel answers"), ["NODE_WAITING"]],
     ["rejects the password", { ...createUnreachableStatus("unreachable"), authError: true }, ["NODE_AUTH"]],
@@ -397,7 +396,11 @@ describe("Sentinel findings", () => {
       ["SENTINELS_DISAGREE"],
     ],
     ["is in TILT mode", { tilt: true }, ["SENTINEL_TILT redis-sentinel-3"]],
-    ["had its clock set back by 2 h", { lastPingReplyMs: -7_196_683 }, ["SENTINEL_CLOCK redis-sentinel-3"]],
+    [
+      "had its clock set back by 2 h",
+      { lastPingReplyMs: -7_196_683 },
+      ["SENTINEL_CLOCK_SET_BACK redis-sentinel-3"],
+    ],
     ["had its clock set back by a few seconds", { lastPingReplyMs: -9_000 }, []],
     ["considers the master down", { flags: ["master", "s_down"] }, ["SENTINEL_SEES_DOWN redis-sentinel-3"]],
     ["knows no replica", { replicas: [] }, ["SENTINEL_MISSES_REPLICA redis-sentinel-3"]],
@@ -426,7 +429,7 @@ describe("Sentinel findings", () => {
     [
       "is crash-looping",
       { up: false, isInBackoff: true, master: null, epoch: null, pid: null },
-      ["NODE_GAVE_UP redis-sentinel-3"],
+      ["NODE_CRASH_LOOP redis-sentinel-3"],
     ],
   ];
   it.each(cases)("reports the expected findings for a Sentinel that %s", (_, status, expected) => {
@@ -529,7 +532,7 @@ describe("cluster-wide findings", () => {
     expect(getFindings(builder).map(({ code, severity }) => `${code} ${severity}`)).toEqual([
       "FEW_SENTINELS info",
       "NO_REPLICAS info",
-      "EVICTION info",
+      "EVICTION_ENABLED info",
       "PERSISTENCE_OFF info",
     ]);
     expect(
@@ -562,7 +565,7 @@ describe("cluster-wide findings", () => {
     const getMessageForHosts = (...hosts: string[]) => {
       const ids = topology.sentinel.nodes.map(({ id }, index) => [id, hosts[index] ?? ""] as const);
       return evaluateFindings(topology, { ...snapshot, hostByNode: new Map(ids) }).find(
-        ({ code }) => code === "SENTINELS_TOGETHER",
+        ({ code }) => code === "SENTINELS_COLOCATED",
       )?.message;
     };
     expect(getMessageForHosts("m1", "m2", "m3")).toBeUndefined();
@@ -575,7 +578,7 @@ describe("cluster-wide findings", () => {
       const { topology } = parseTopology(`durability: ${durability}`, "/srv/vedette.yaml", "vedette.yaml");
       const ids = topology.redis.nodes.map(({ id }, index) => [id, hosts[index] ?? ""] as const);
       return evaluateFindings(topology, { ...snapshot, hostByNode: new Map(ids) }).find(
-        ({ code }) => code === "NODES_TOGETHER",
+        ({ code }) => code === "NODES_COLOCATED",
       )?.message;
     };
     expect(getMessageForHosts("confirmed", "m1", "m2", "m3", "m1")).toMatch(

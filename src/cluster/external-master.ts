@@ -25,10 +25,10 @@ export function checkInterruptedAdoption({
 }: ExternalMasterStatus): OperationRefusal | null {
   const server = `${host}:${port}`;
   if (isRollingBack === true)
-    return { reason: `leaving ${server} was cut short`, next: "vedette adopt --back goes on with it" };
+    return { reason: `leaving ${server} was cut short`, next: "vedette adopt --rollback goes on with it" };
   if (isSynced) return null;
   return {
     reason: `the adoption of ${server} was cut short`,
-    next: `vedette adopt ${server} goes on with it; vedette adopt --back leaves that server as it was`,
+    next: `vedette adopt ${server} goes on with it; vedette adopt --rollback leaves that server as it was`,
   };
 }

@@ -28,7 +28,7 @@ export function describeFailoverForecast(topology: Topology, snapshot: Snapshot)
   const lag = nodes.find((each) => each.node === successor)?.lagBytes ?? null;
   const lagText = lag === null ? "" : `; it is ${prettyBytes(lag)} behind`;
   // A process that is still running may only be busy, so its failover has to wait for the down-after period.
-  const isFast = supervisor.running && topology.failover.fast && state !== "unreachable";
+  const isFast = supervisor.running && topology.failover.onCrash && state !== "unreachable";
   const delayText = isFast ? "at once" : `after ${topology.sentinel.downAfterMs / 1000} s`;
   return `${condition}${conjunction} ${successor ?? "one of its replicas"} takes over ${delayText}${lagText}.`;
 }

@@ -5,14 +5,14 @@ export type FailureCause =
   /** The data is intact, but requires a module that is not loaded. */
   | "missing module"
   /** The data is intact, but uses more databases than `databases` allows. */
-  | "few databases"
+  | "too few databases"
   /** The RDB or AOF file on disk is corrupt. */
-  | "damaged data"
+  | "corrupt data"
   /** Another process is using the node's port. */
-  | "taken port"
+  | "port in use"
   | "full disk"
   /** The node lacks permission to read, write or execute a file. */
-  | "closed file"
+  | "permission denied"
   /** The node's configuration, or a file that it references, is invalid. */
   | "wrong configuration"
   /** The node rejects new connections because it has reached `maxclients`. */
@@ -26,24 +26,24 @@ export type FailureCause =
  */
 const CAUSE_PATTERNS: [FailureCause, RegExp][] = [
   ["too many clients", /max number of clients/],
-  ["taken port", /address already in use/i],
+  ["port in use", /address already in use/i],
   ["full disk", /no space left|disk quota|disk full|short write|unable to write command to disk/i],
-  ["closed file", /permission denied|read-only file system|not permitted|not writable|is it not ours/i],
+  ["permission denied", /permission denied|read-only file system|not permitted|not writable|is it not ours/i],
   ["wrong password", /NOAUTH|WRONGPASS|unable to AUTH/i],
-  // Match these before "damaged data", because a user would discard intact data that is reported as corrupt.
+  // Match these before "corrupt data", because a user would discard intact data that is reported as corrupt.
   ["missing module", /no matching module|module data for the module type/],
   ["newer data", /RDB format version|^Unknown command .* reading the append only file|Unknown AOF file type/],
-  ["few databases", /configured to handle more than \d+ databases/],
+  ["too few databases", /configured to handle more than \d+ databases/],
   // Redis 6.2 to 8 and Valkey: rdbReportError, loadAppendOnlyFiles, aofLoadManifestFromFile, loadDataFromDisk.
-  ["damaged data", /\b(?:AOF|append[- ]only|RDB|loading DB|load(?:ing)? (?:the )?DB|the DB)\b/],
+  ["corrupt data", /\b(?:AOF|append[- ]only|RDB|loading DB|load(?:ing)? (?:the )?DB|the DB)\b/],
   ["wrong configuration", /^'|\bACL\b|config|can't (?:chdir|open)/i],
 ];
 
 const DATA_LOAD_FAILURES: ReadonlySet<FailureCause> = new Set([
   "newer data",
   "missing module",
-  "few databases",
-  "damaged data",
+  "too few databases",
+  "corrupt data",
 ]);
 
 /**

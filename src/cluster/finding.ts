@@ -27,12 +27,12 @@ const RISK_WRITES_REFUSED = "writes are refused";
  * The codes are a stable interface: scripts, alerts and `docs/findings.md` refer to them.
  */
 export const FINDING_CATALOG = {
-  NOT_OURS: {
+  FOREIGN_LISTENER: {
     group: "node",
     risk: "commands for that server hit somebody else, and the other way round",
   },
-  ELSEWHERE: { group: "cluster", risk: "a command may reach another node than the one that it names" },
-  NOT_APPLIED: {
+  ADDRESS_MISMATCH: { group: "cluster", risk: "a command may reach another node than the one that it names" },
+  CONFIG_NOT_APPLIED: {
     group: "cluster",
     risk: "no command that changes the cluster begins before it does as the file says",
   },
@@ -45,27 +45,27 @@ export const FINDING_CATALOG = {
   MASTER_DOWN: { group: "master", risk: "writes fail until another one is promoted" },
   MASTER_IS_REPLICA: { group: "master", risk: "writes fail: clients are sent to a node that refuses them" },
   TWO_MASTERS: { group: "master", risk: "writes to the one that is not named are lost when it is demoted" },
-  MASTER_NOT_NAMED: { group: "master", risk: "writes to it are lost when it is demoted" },
+  STALE_MASTER: { group: "master", risk: "writes to it are lost when it is demoted" },
   MASTER_FENCED: { group: "master", risk: RISK_WRITES_REFUSED },
   TOO_FEW_REPLICAS: { group: "master", risk: RISK_WRITES_REFUSED },
   FAILOVER_IN_PROGRESS: { group: "master", risk: "writes fail until it has ended" },
   NODE_AUTH: { group: "node", risk: "Vedette can neither see it nor fix it" },
-  OPEN_TO_ALL: {
+  ANONYMOUS_ACCESS: {
     group: "node",
     risk: "anybody who reaches the port can read and delete everything, or make the node copy another master",
   },
   ADOPTING: { group: "cluster", risk: "two places hold the data, and clients may still be at the old one" },
-  SCRIPTS_REFUSED: { group: "cluster", risk: "your application's scripts fail" },
+  SCRIPTS_DISABLED: { group: "cluster", risk: "your application's scripts fail" },
   APPLICATION_OVERLOAD: { group: "application", risk: "one client can cause an outage or evict every key" },
-  NODE_FULL: {
+  CLIENT_LIMIT_REACHED: {
     group: "node",
     risk: "new clients are refused, and a Sentinel or a replica that must connect anew, too",
   },
-  NODE_CROWDED: {
+  CLIENT_LIMIT_NEAR: {
     group: "node",
     risk: "a failover has all clients connect anew, and the last of them are refused",
   },
-  NODE_GAVE_UP: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
+  NODE_CRASH_LOOP: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
   NODE_DOWN: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
   NODE_UNREACHABLE: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
   NODE_WAITING: { group: "node", risk: RISK_REDUCED_REDUNDANCY },
@@ -117,7 +117,7 @@ export const FINDING_CATALOG = {
     risk: "clients go to different masters, by the Sentinel that they ask",
   },
   SENTINEL_TILT: { group: "node", risk: "it acts on nothing until its clock has been steady for a while" },
-  SENTINEL_CLOCK: { group: "node", risk: "it does not notice that a master hangs" },
+  SENTINEL_CLOCK_SET_BACK: { group: "node", risk: "it does not notice that a master hangs" },
   SENTINEL_SEES_DOWN: { group: "sentinels", risk: "a failover may come although the node works" },
   SENTINEL_MISSES_REPLICA: { group: "sentinels", risk: "a failover by this Sentinel does not choose it" },
   SENTINEL_MISSES_PEER: { group: "sentinels", risk: RISK_NO_FAILOVER },
@@ -137,20 +137,20 @@ export const FINDING_CATALOG = {
   },
   PROXY_DOWN: { group: "proxy", risk: "clients that know the proxy alone reach nothing" },
   PROXY_MISSING: { group: "proxy", risk: "clients that know the proxy alone reach nothing" },
-  COMPANION_DOWN: {
+  AUX_SERVICE_DOWN: {
     group: "monitoring",
     risk: "figures and alerts are missing: nobody is told of the next failure",
   },
-  COMPANION_BLOCKED: {
+  AUX_SERVICE_PORT_CONFLICT: {
     group: "monitoring",
     risk: "figures and alerts are missing: nobody is told of the next failure",
   },
-  COMPANION_MISSING: {
+  AUX_SERVICE_MISSING: {
     group: "monitoring",
     risk: "figures and alerts are missing: nobody is told of the next failure",
   },
   ALERTS_UNDELIVERED: { group: "monitoring", risk: "nobody is told of the next failure" },
-  KEYS_FELL: {
+  KEY_COUNT_DROP: {
     group: "backups",
     risk: "keys deleted by mistake are missing, and writes made meanwhile are lost when they are restored",
   },
@@ -164,19 +164,19 @@ export const FINDING_CATALOG = {
     risk: "the old data takes room, and no other restore can begin",
   },
   ROTATION_UNFINISHED: { group: "cluster", risk: "the old password still lets everybody in who knows it" },
-  OLD_WAY_OPEN: {
+  LEGACY_ACCESS_OPEN: {
     group: "cluster",
     risk: "clients that connect as before the change are let in, and may be heard where TLS was switched on",
   },
   ONE_HOST: { group: "cluster", risk: "when the machine dies everything is gone with it" },
-  SENTINELS_TOGETHER: { group: "cluster", risk: "one machine that dies ends failover" },
-  NODES_TOGETHER: { group: "cluster", risk: "the loss of one machine stops writes, or loses some" },
+  SENTINELS_COLOCATED: { group: "cluster", risk: "one machine that dies ends failover" },
+  NODES_COLOCATED: { group: "cluster", risk: "the loss of one machine stops writes, or loses some" },
   FEW_SENTINELS: { group: "cluster", risk: "one lost Sentinel ends failover" },
   NO_REPLICAS: {
     group: "cluster",
     risk: "when the master dies writes fail until it is back, with what its disk has",
   },
-  EVICTION: { group: "memory", risk: "keys vanish without an error when memory is full" },
+  EVICTION_ENABLED: { group: "memory", risk: "keys vanish without an error when memory is full" },
   PERSISTENCE_OFF: { group: "persistence", risk: "when all processes end the data is gone" },
 } as const satisfies Record<string, { group: HealthCheckGroup; risk: string }>;
 

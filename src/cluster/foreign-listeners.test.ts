@@ -61,7 +61,7 @@ describe("detecting a foreign listener on a node's address", () => {
     [
       "detects another OS user's server even while the node is running",
       createProcess(7),
-      createErrorReply("stranger"),
+      createErrorReply("foreign-listener"),
       true,
     ],
     [
@@ -91,7 +91,7 @@ describe("a cluster whose addresses are used by another cluster", () => {
 
   it("reports one finding that includes the other cluster's directory", () => {
     const [first] = evaluateFindings(builder.topology, builder.snapshot);
-    expect(first).toMatchObject({ code: "NOT_OURS", severity: "error", node: null });
+    expect(first).toMatchObject({ code: "FOREIGN_LISTENER", severity: "error", node: null });
     expect(first?.message).toMatch(/127.0.0.1:6379 and 1 more address are answered by .* in \/srv\/one/);
   });
 
@@ -166,7 +166,7 @@ it("attributes a single address conflict to the affected node", () => {
     .replica("redis-slave-1", displaced)
     .sentinels(3);
   const reported = evaluateFindings(topology, snapshot);
-  expect(reported[0]).toMatchObject({ code: "NOT_OURS", node: "redis-slave-1" });
+  expect(reported[0]).toMatchObject({ code: "FOREIGN_LISTENER", node: "redis-slave-1" });
   expect(reported[0]?.message).toContain("the Sentinels take it for a replica");
   const failed = buildHealthChecks(topology, snapshot, reported).filter(({ ok }) => !ok);
   expect(failed.map(({ check }) => check)).toEqual(["redis-slave-1"]);

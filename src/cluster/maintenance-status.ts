@@ -124,7 +124,7 @@ export interface ExternalMasterStatus {
   port: number;
   /** True once all nodes have completed their initial sync from the external server. */
   isSynced: boolean;
-  /** True once `adopt --back` has started to restore the server's original state. */
+  /** True once `adopt --rollback` has started to restore the server's original state. */
   isRollingBack?: boolean | undefined;
   /**
    * The Sentinels that monitored the server before the adoption. They are expected to be present as long as

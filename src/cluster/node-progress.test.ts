@@ -26,7 +26,7 @@ describe("node progress", () => {
 
   it("lists the least advanced node first, and a save only when a replica waits for it", () => {
     const save: Progress = { work: "save", done: 1, total: 100, unit: "keys" };
-    const copy: Progress = { work: "copy", done: 50, total: 100, unit: "bytes" };
+    const copy: Progress = { work: "sync", done: 50, total: 100, unit: "bytes" };
     const listBusyNodes = (link: "up" | "sync", done: number) =>
       listNodeTasks(
         createClusterBuilder()

@@ -32,8 +32,8 @@ export function getProgressFraction({ done, total }: Progress): number {
 
 const TASK_LABELS: Record<Progress["work"], string> = {
   load: "reads its data",
-  copy: "copies its master's data",
-  "load-copy": "reads the copy of its master's data",
+  sync: "copies its master's data",
+  "load-sync": "reads the copy of its master's data",
   save: "saves its data",
 };
 

@@ -224,7 +224,7 @@ export function checkNoForeignCandidate(view: ClusterView): OperationRefusal | n
   const reason = `${foreignReplica.host}:${foreignReplica.port} is not yours, and the Sentinels may promote it`;
   return {
     reason,
-    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; vedette reset has the Sentinels forget one that has gone`,
+    next: `${getPreventPromotionHint(view.topology, foreignReplica)}; vedette sentinel reset has the Sentinels forget one that has gone`,
   };
 }
 

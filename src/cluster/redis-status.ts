@@ -197,8 +197,8 @@ function getProgress(persistence: PersistenceInfo, { syncing, ...sync }: Replica
     unit: "bytes",
   });
   if (loading === true)
-    return createByteProgress(syncing === true ? "load-copy" : "load", loadedBytes, loadTotalBytes);
-  if (syncing === true) return createByteProgress("copy", sync.syncReadBytes, sync.syncTotalBytes);
+    return createByteProgress(syncing === true ? "load-sync" : "load", loadedBytes, loadTotalBytes);
+  if (syncing === true) return createByteProgress("sync", sync.syncReadBytes, sync.syncTotalBytes);
   if (saveInProgress !== true || savedKeys === null) return null;
   return { work: "save", done: savedKeys, total: saveTotalKeys || null, unit: "keys" };
 }

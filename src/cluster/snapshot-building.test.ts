@@ -77,7 +77,7 @@ describe("status of a data node that replied", () => {
         "master_sync_read_bytes:5",
         "master_sync_total_bytes:0",
       ],
-      { work: "copy", done: 5, total: null, unit: "bytes" },
+      { work: "sync", done: 5, total: null, unit: "bytes" },
     ],
     [
       "is saving",

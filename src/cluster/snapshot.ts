@@ -70,10 +70,10 @@ export interface AuxServiceStatus extends NodeProcess {
 /** A node's progress in loading, syncing or saving its data set. */
 export interface Progress {
   /**
-   * `load` reads data from disk, `copy` receives a full resync, `load-copy` loads the received data, and
+   * `load` reads data from disk, `sync` receives a full resync, `load-sync` loads the received data, and
    * `save` writes an RDB file.
    */
-  work: "load" | "copy" | "load-copy" | "save";
+  work: "load" | "sync" | "load-sync" | "save";
   done: number;
   /** Null if the total is unknown, as in a diskless sync. */
   total: number | null;
@@ -275,11 +275,11 @@ export type OperationKind =
   /** Only stops nodes, regardless of the addresses they listen on. */
   | "stop"
   /** An access migration: applies changed addresses, authentication or TLS settings to running nodes. */
-  | "new-way"
+  | "access-migration"
   /** Moves the master role, and demotes the old master itself once its last write is accounted for. */
   | "move-master"
   /** A drill that injects failures. The supervisor handles them like real ones. */
-  | "practise"
+  | "drill"
   | "restore"
   | "rotate"
   /** A repair by the supervisor. It may run while another operation is only waiting. */

@@ -61,7 +61,7 @@ describe("auxiliary services", () => {
     ["monitoring: { prometheus: off, grafana: on }", "needs Prometheus"],
     ["monitoring: { alerts: { RedisNoMaster: { threshold: 3 } } }", "has no meaning"],
     ["monitoring: { alerts: { RedisNoMastr: off } }", "RedisNoMaster"],
-    ["monitoring: { pace: 0 }", "from 0.01 to 10"],
+    ["monitoring: { timeScale: 0 }", "from 0.01 to 10"],
     ["monitoring: 5", "must be on, off or a mapping"],
   ])("rejects %s", (text, problem) => {
     expect(() => load(text)).toThrow(problem);

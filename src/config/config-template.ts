@@ -28,21 +28,21 @@ naming: roles
 # What a cluster was started with counts until \`vedette clean\`.
 runtime: local
 # Where redis-server and redis-cli are that nodes run as processes, if not on PATH. \`vedette upgrade --to\` writes it.
-# programs: /opt/redis-8/bin
+# binaries: /opt/redis-8/bin
 
 # With true, drills and other commands that hurt ask for the name to be typed.
 production: false
 
-# How soon Sentinel finds a master that is silent (it hangs, its host is gone).
-#   standard     after 5s, with Sentinel's own timers
-#   fast         after 1s: sets downAfter, failoverTimeout, parallelSyncs and periods of sentinel (below), unless given
-failover: standard
-
-# When the master's process has ended, ask Sentinel for a failover at once instead of waiting for downAfter, and tell
-# the other Sentinels of the decision at once. A hang or a dead host stays a matter of downAfter.
-fastFailover: on
-# Carries what a Sentinel has decided to the others at once, also when it failed over by itself.
-spreadDecision: on
+failover:
+  # How soon Sentinel finds a master that is silent (it hangs, its host is gone).
+  #   standard     after 5s, with Sentinel's own timers
+  #   fast         after 1s: sets downAfter, failoverTimeout, parallelSyncs and periods of sentinel (below), unless given
+  detection: standard
+  # When the master's process has ended, ask Sentinel for a failover at once instead of waiting for downAfter, and tell
+  # the other Sentinels of the decision at once. A hang or a dead host stays a matter of downAfter.
+  onCrash: on
+  # Carries what a Sentinel has decided to the others at once, also when it failed over by itself.
+  propagate: on
 
 # What a write that was acknowledged survives: docs/failover.md has what each costs and loses, measured.
 #   async      as Redis does it: a master that dies may take its last writes with it
@@ -52,11 +52,12 @@ durability: async
 
 # Data, logs and working copies of configuration files go to stateDir/NAME. Paths start from this file.
 stateDir: .vedette
-backupDir: backups
 
 # How backups are made and kept: docs/backups.md.
 backup:
-  # A bucket in place of backupDir. Credentials come from the environment or an AWS profile, never from this file.
+  # The directory that stores backups.
+  dir: backups
+  # A bucket in place of dir. Credentials come from the environment or an AWS profile, never from this file.
   # s3:
   #   url: s3://my-backups/redis
   #   endpoint: https://storage.example.com # of a server other than Amazon's
@@ -78,8 +79,8 @@ backup:
   jitter: 1m
   # Archive append-only files as they grow, so that vedette restore --to-time goes back to any second.
   pointInTime: false
-  archiveEvery: 1m
-  archiveKeep: 7d
+  archiveInterval: 1m
+  archiveRetention: 7d
 
 # What the cluster is for; one name or a list of those that go together.
 #   cache        evicts least recently used keys when memory is full
@@ -124,7 +125,7 @@ security:
   # clientCertificates: optional
   # certificates: { ca: ./ca.crt, cert: ./redis.crt, key: ./redis.key }
 
-supervise:
+supervisor:
   # A node that ends unexpectedly is restarted. After so many restarts within the window it is told as an error,
   # and tried less and less often until it has been up for the window.
   restarts: 5
@@ -159,7 +160,7 @@ slo:
 #   # HAProxy's own page, on 127.0.0.1; off unless it has a port.
 #   statsPort: 6402
 #   # Between two checks of a node or a Sentinel.
-#   check: 500ms
+#   checkInterval: 500ms
 
 # A page for the browser that shows how the cluster is: docs/console.md. \`console: off\` leaves it out.
 console:
@@ -206,9 +207,26 @@ monitoring:
     #   for: 10m
     #   threshold: 0.8
   # Multiplies every span of time in the rules: 0.05 has alerts fire at once, to try them out.
-  pace: 1
+  timeScale: 1
   # Where the pages are that alerts link to, before /AlertName.md: where you publish docs/runbooks, or pages of your own.
   runbooks: docs/runbooks
+
+# Container images, for runtime: docker and runtime: kubernetes.
+# images:
+#   # Of Redis nodes and Sentinels; the default follows from docker.engine. Only a fixed tag is taken.
+#   redis: ${ENGINE_IMAGES.redis}
+#   # Of the proxy, and of what watches them: docs/monitoring.md tells what was tried.
+#   proxy: ${AUX_SERVICE_IMAGES.proxy}
+#   exporter: ${AUX_SERVICE_IMAGES.exporter}
+#   prometheus: ${AUX_SERVICE_IMAGES.prometheus}
+#   alertmanager: ${AUX_SERVICE_IMAGES.alertmanager}
+#   grafana: ${AUX_SERVICE_IMAGES.grafana}
+
+# Limits of each Redis container, for runtime: docker and runtime: kubernetes (unless kubernetes.resources is set).
+# resources:
+#   # By default the memory is twice maxmemory and 128mb, for what a save copies.
+#   memory: 640mb
+#   cpus: 2
 
 # How nodes run in containers (runtime: docker): docs/docker.md.
 docker:
@@ -218,20 +236,8 @@ docker:
   subnet: 172.28.0.0/24
   # Whose server the image has: redis or valkey.
   engine: redis
-  images:
-    # Of Redis nodes and Sentinels; the default follows from engine. Only a fixed tag is taken.
-    # redis: ${ENGINE_IMAGES.redis}
-    # Of the proxy, and of what watches them: docs/monitoring.md tells what was tried.
-    # proxy: ${AUX_SERVICE_IMAGES.proxy}
-    # exporter: ${AUX_SERVICE_IMAGES.exporter}
-    # prometheus: ${AUX_SERVICE_IMAGES.prometheus}
-    # alertmanager: ${AUX_SERVICE_IMAGES.alertmanager}
-    # grafana: ${AUX_SERVICE_IMAGES.grafana}
-  # Limits of each Redis container. By default the memory is twice maxmemory and 128mb, for what a save copies.
-  # memory: 640mb
-  # cpus: 2
 
-# On which Kubernetes nodes run, and with what disks (runtime: kubernetes): docs/kubernetes.md. Images and limits are those of docker.
+# On which Kubernetes nodes run, and with what disks (runtime: kubernetes): docs/kubernetes.md.
 kubernetes:
   # Of kubectl; by default its current context, and the namespace of that.
   # context: production

@@ -9,7 +9,7 @@ export const CONTAINER_NODE_DIR = "/data/vedette";
 /** The directory that a running container shares with the host, if `vedette up` started the container. */
 export const CONTAINER_RUN_DIR = "/run/vedette";
 /** The file from which a node's start script reads the addresses and access settings of its peers. */
-export const CONTAINER_PEERS_FILE = `${CONTAINER_RUN_DIR}/places`;
+export const CONTAINER_PEERS_FILE = `${CONTAINER_RUN_DIR}/peers.env`;
 /**
  * The read-only directory with a container's certificate files. If `vedette up` created the directory, it
  * also holds the password and the ACL users.

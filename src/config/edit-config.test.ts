@@ -4,20 +4,20 @@ import { parseTopology } from "./load-topology.ts";
 
 const FILE = `# ours
 name: shop # short
-docker: { images: { redis: redis:7.4.2 } } # pinned
+images: { redis: redis:7.4.2 } # pinned
 `;
 
 it("changes one value and preserves the rest of the file", () => {
-  const edited = withConfigKey(FILE, ["docker", "images", "redis"], "valkey/valkey:8.0.2");
+  const edited = withConfigKey(FILE, ["images", "redis"], "valkey/valkey:8.0.2");
   expect(edited).toBe(FILE.replace("redis:7.4.2", "valkey/valkey:8.0.2"));
 });
 
 it("adds a missing key and removes it again", () => {
-  const extended = withConfigKey(FILE, ["programs"], "/opt/my redis/bin");
-  expect(extended).toBe(`${FILE}programs: /opt/my redis/bin\n`);
-  expect(withConfigKey(extended, ["programs"], null)).toBe(FILE);
-  expect(withConfigKey("", ["docker", "images", "redis"], "redis:8.0.1")).toBe(
-    "docker:\n  images:\n    redis: redis:8.0.1\n",
+  const extended = withConfigKey(FILE, ["binaries"], "/opt/my redis/bin");
+  expect(extended).toBe(`${FILE}binaries: /opt/my redis/bin\n`);
+  expect(withConfigKey(extended, ["binaries"], null)).toBe(FILE);
+  expect(withConfigKey("", ["images", "redis"], "redis:8.0.1")).toBe(
+    "images:\n  redis: redis:8.0.1\n",
   );
 });
 

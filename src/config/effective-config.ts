@@ -42,7 +42,7 @@ export function describeOrigin(origin: SettingOrigin, topology: Topology): strin
       return "default";
     case "size":
     case "profile":
-    case "failover":
+    case "failover.detection":
     case "durability":
       return `${origin.from} ${origin.name}`;
     case "derived":
@@ -58,9 +58,10 @@ function getConfigFileName(topology: Topology): string {
 }
 
 function listSettingRows({
+  images,
+  resources,
   docker,
   kubernetes,
-  failover,
   redis,
   sentinel,
   ...topology
@@ -70,11 +71,8 @@ function listSettingRows({
     ...ROOT_SECTION.toRows(
       {
         ...topology,
-        ...(topology.runtime !== "local" && { docker }),
+        ...(topology.runtime !== "local" && { images, resources, docker }),
         ...(topology.runtime === "kubernetes" && { kubernetes }),
-        failover: failover.profile,
-        fastFailover: failover.fast,
-        spreadDecision: failover.propagate,
       },
       "",
     ),

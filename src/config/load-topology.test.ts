@@ -30,11 +30,11 @@ describe("loading the configuration file", () => {
   it("resolves paths against the file's directory instead of the working directory", () => {
     writeFileSync(
       path.join(dir, "other.yaml"),
-      "name: other\nbackupDir: ../b\nsecurity: { passwordFile: pw }\n",
+      "name: other\nbackup: { dir: ../b }\nsecurity: { passwordFile: pw }\n",
     );
     const { topology } = loadTopology(path.join(dir, "other.yaml"), "/");
     expect(topology.stateDir).toBe(path.join(dir, ".vedette/other"));
-    expect(topology.backupDir).toBe(path.join(path.dirname(dir), "b"));
+    expect(topology.backup.dir).toBe(path.join(path.dirname(dir), "b"));
     expect(topology.security.password).toEqual({ from: "file", path: path.join(dir, "pw") });
   });
 

@@ -44,9 +44,9 @@ describe("defaults", () => {
       runtime: "local",
       production: false,
       stateDir: "/nowhere/.vedette/mymaster",
-      backupDir: "/nowhere/backups",
+      backup: { dir: "/nowhere/backups" },
       security: { auth: "off", password: null, tls: null },
-      supervise: { restarts: 5, windowMs: 60_000, restrictApplication: false },
+      supervisor: { restarts: 5, windowMs: 60_000, restrictApplication: false },
       logs: { maxBytes: 10_485_760, keep: 5 },
     });
     expect(advice).toEqual([]);
@@ -249,8 +249,8 @@ describe("Sentinels", () => {
 
 describe("the fast failover profile", () => {
   it("sets short but valid timers and a safe down-after for startup", () => {
-    const { sentinel, failover } = load("failover: fast\nredis: { replicas: 4 }");
-    expect(failover).toEqual({ profile: "fast", fast: true, propagate: true });
+    const { sentinel, failover } = load("failover: { detection: fast }\nredis: { replicas: 4 }");
+    expect(failover).toEqual({ detection: "fast", onCrash: true, propagate: true });
     expect(sentinel).toMatchObject({
       downAfterMs: 1000,
       startDownAfterMs: 1500,
@@ -261,7 +261,7 @@ describe("the fast failover profile", () => {
   });
 
   it("lets the file override individual timers", () => {
-    const text = "failover: fast\nsentinel: { downAfter: 2s, parallelSyncs: 1, periods: { info: 800ms } }";
+    const text = "failover: { detection: fast }\nsentinel: { downAfter: 2s, parallelSyncs: 1, periods: { info: 800ms } }";
     expect(load(text).sentinel).toMatchObject({
       downAfterMs: 2000,
       startDownAfterMs: 2000,
@@ -272,9 +272,9 @@ describe("the fast failover profile", () => {
   });
 
   it("records the profile as the origin of its values", () => {
-    const { origins } = parseTopology("failover: fast\n", "/srv/app/vedette.yaml", "vedette.yaml");
-    expect(origins.get("sentinel.downAfter")).toEqual({ from: "failover", name: "fast" });
-    expect(origins.get("sentinel.periods.ping")).toEqual({ from: "failover", name: "fast" });
+    const { origins } = parseTopology("failover: { detection: fast }\n", "/srv/app/vedette.yaml", "vedette.yaml");
+    expect(origins.get("sentinel.downAfter")).toEqual({ from: "failover.detection", name: "fast" });
+    expect(origins.get("sentinel.periods.ping")).toEqual({ from: "failover.detection", name: "fast" });
     expect(origins.get("sentinel.quorum")).toMatchObject({ from: "derived" });
   });
 });

@@ -1,5 +1,6 @@
 import path from "node:path";
 import { SENTINEL_DEFAULTS } from "./settings/tuning-profiles.ts";
+import { withDefaultRedisImage } from "./settings/container-settings.ts";
 import { getNodeSubnetAddress } from "./docker-subnet.ts";
 import { getFastFailoverTiming, getStartDownAfterMs } from "./settings/failover-profiles.ts";
 import { readConfigLayer, type ConfigReadContext } from "./config-file-layer.ts";
@@ -111,30 +112,31 @@ class TopologyResolver {
     }
     this.#stateDir = path.join(this.#settings.stateDir, this.#settings.name);
     this.#redis = REDIS_SECTION.read(raw.redis, "redis", this.#values);
-    if (this.#settings.failover === "fast")
+    if (this.#settings.failover.detection === "fast")
       this.#values.addPresets(getFastFailoverTiming(this.#redis.replicas), {
-        from: "failover",
+        from: "failover.detection",
         name: "fast",
       });
     this.#sentinel = SENTINEL_SECTION.read(raw.sentinel, "sentinel", this.#values);
   }
 
   resolve(): ResolvedTopology {
-    const { failover, fastFailover, spreadDecision, security, ...settings } = this.#settings;
+    const { security, ...settings } = this.#settings;
     // Support bundles show the fields in this order.
     const topology: Topology = {
       name: settings.name,
       runtime: settings.runtime,
-      programs: settings.programs,
+      binaries: settings.binaries,
+      images: withDefaultRedisImage(settings.images, settings.docker.engine, this.#values),
+      resources: settings.resources,
       docker: settings.docker,
       kubernetes: settings.kubernetes,
       production: settings.production,
       durability: settings.durability,
-      failover: { profile: failover, fast: fastFailover, propagate: spreadDecision },
+      failover: settings.failover,
       file: this.#file,
       baseDir: this.#sources.baseDir,
       stateDir: this.#stateDir,
-      backupDir: settings.backupDir,
       backup: settings.backup,
       proxy: settings.proxy,
       console: settings.console,
@@ -144,7 +146,7 @@ class TopologyResolver {
       security: this.#isKubernetes()
         ? toPodSecuritySettings(security, this.#stateDir, settings)
         : resolveSecretPaths(security, this.#stateDir),
-      supervise: settings.supervise,
+      supervisor: settings.supervisor,
       logs: settings.logs,
       lostWrites: settings.lostWrites,
       slo: settings.slo,

@@ -24,17 +24,17 @@ describe("sandbox configuration", () => {
 
   it("does not use the cluster's backup locations or schedule", () => {
     const copy = loadSandbox(
-      'backupDir: /srv/backups\nbackup: { s3: { url: "s3://my-backups/x" }, schedule: "0 2 * * *", pointInTime: true }\n',
+      'backup: { dir: /srv/backups, s3: { url: "s3://my-backups/x" }, schedule: "0 2 * * *", pointInTime: true }\n',
     );
-    expect(copy.backupDir).toBe("/tmp/copy/backups");
+    expect(copy.backup.dir).toBe("/tmp/copy/backups");
     expect(copy.backup).toMatchObject({ s3: null, schedule: null, pointInTime: false });
   });
 
   it("runs as local processes regardless of the cluster's runtime", () => {
-    const copy = loadSandbox("runtime: docker\ndocker: { memory: 2gb, subnet: 172.31.7.0/24 }\nsize: dev\n");
+    const copy = loadSandbox("runtime: docker\nresources: { memory: 2gb }\ndocker: { subnet: 172.31.7.0/24 }\nsize: dev\n");
     expect(copy.runtime).toBe("local");
     expect(copy.redis.nodes.every(({ host }) => host === "127.0.0.1")).toBe(true);
-    expect(copy.docker.memoryBytes).toBeNull();
+    expect(copy.resources.memoryBytes).toBeNull();
   });
 
   it.each(["", "redis:\nsentinel:\nsecurity:\n", "# nothing\n"])(
@@ -52,13 +52,13 @@ describe("sandbox configuration", () => {
     const { monitoring } = loadSandbox(text, true);
     expect(monitoring).toMatchObject({ exporterPort: 21_007, supervisorPort: 21_014, grafana: null });
     expect(monitoring).toMatchObject({ prometheus: { port: 21_015 }, alertmanager: null });
-    expect(monitoring?.pace).toBeLessThan(0.1);
+    expect(monitoring?.timeScale).toBeLessThan(0.1);
     expect(monitoring?.alerts).toMatchObject({
       RedisEvicting: null,
       RedisNodeDown: { forMs: 10_000 },
       RedisNodeRestarted: { forMs: 0 },
       RedisReplicationLag: { threshold: 5, forMs: 60_000 },
-      RedisReplicaSilent: { threshold: 2 },
+      RedisReplicaUnresponsive: { threshold: 2 },
     });
     expect(loadSandbox("monitoring: off", true).monitoring).toBeNull();
   });
@@ -66,7 +66,7 @@ describe("sandbox configuration", () => {
   it("shares no address, directory, socket or script with the original, and keeps other settings", () => {
     const copy = loadSandbox(`
 stateDir: /var/lib/vedette
-backupDir: /mnt/backups
+backup: { dir: /mnt/backups }
 bind: 10.0.0.5
 security: { passwordFile: secret }
 redis:

@@ -22,7 +22,7 @@ const EXTERNAL_DIRECTIVES = {
 const ALERT_TIME_SCALE = 0.01;
 const SCRAPE_INTERVAL_MS = 500;
 /**
- * The minimum threshold of `RedisReplicaSilent` at any time scale, in seconds. Replicas acknowledge only once
+ * The minimum threshold of `RedisReplicaUnresponsive` at any time scale, in seconds. Replicas acknowledge only once
  * per second, so a lower value is meaningless.
  */
 const MIN_REPLICA_SILENCE_S = 2;
@@ -55,9 +55,10 @@ export function renderSandboxConfig(
   // original's.
   for (const key of [
     "stateDir",
-    "backupDir",
     "backup",
     "announce",
+    "images",
+    "resources",
     "docker",
     "redis.dataDir",
     "security.certificates",
@@ -118,12 +119,12 @@ export function renderSandboxConfig(
  */
 function createProxySection({ proxy }: Topology, port: number): unknown {
   if (proxy === null) return "off";
-  const { readPort, statsPort, checkMs } = proxy;
+  const { readPort, statsPort, checkIntervalMs } = proxy;
   return {
     writePort: port,
     readPort: readPort === null ? "off" : port + 1,
     statsPort: statsPort === null ? "off" : port + (readPort === null ? 1 : 2),
-    check: `${checkMs}ms`,
+    checkInterval: `${checkIntervalMs}ms`,
   };
 }
 
@@ -137,21 +138,21 @@ function createMonitoringSection(
     supervisor: { port: port + nodeCount },
     prometheus: { port: port + nodeCount + 1, scrapeInterval: `${SCRAPE_INTERVAL_MS}ms` },
     grafana: "off",
-    pace: ALERT_TIME_SCALE,
+    timeScale: ALERT_TIME_SCALE,
     alerts: Object.fromEntries(ALERT_NAMES.map((name) => [name, createAlertSection(name, alerts[name])])),
   };
 }
 
 /**
- * Returns an alert's settings for the sandbox. `monitoring.pace` scales `for` but not thresholds, so the
- * threshold of `RedisReplicaSilent`, which is a duration, is scaled here.
+ * Returns an alert's settings for the sandbox. `monitoring.timeScale` scales `for` but not thresholds, so the
+ * threshold of `RedisReplicaUnresponsive`, which is a duration, is scaled here.
  */
 function createAlertSection(name: AlertName, settings: MonitoringSettings["alerts"][AlertName]): unknown {
   if (settings === null) return "off";
   const { forMs, threshold } = settings;
   const forOverride = forMs === ALERT_DEFAULTS[name].forMs ? {} : { for: `${forMs}ms` };
   if (threshold === null) return forOverride;
-  const isDuration = name === "RedisReplicaSilent";
+  const isDuration = name === "RedisReplicaUnresponsive";
   return {
     ...forOverride,
     threshold: isDuration

@@ -1,4 +1,3 @@
-import type { FailoverProfile } from "./settings/failover-profiles.ts";
 import type { ConfigProblem } from "./config-problems.ts";
 import type { SecuritySettings } from "./settings/security-settings.ts";
 import type { ClusterSettings } from "./settings/cluster-settings.ts";
@@ -77,38 +76,14 @@ export type ClusterNode = RedisNode | SentinelNode;
 /** How nodes run: as local processes, Docker containers or Kubernetes pods. */
 export type RuntimeKind = ClusterSettings["runtime"];
 
-/**
- * The settings that are resolved into the nodes or into `failover`, and so are not copied to the topology.
- */
-type AbsorbedSettingKey =
-  | "naming"
-  | "profile"
-  | "size"
-  | "bind"
-  | "announce"
-  | "failover"
-  | "fastFailover"
-  | "spreadDecision";
+/** The settings that are resolved into the nodes, and so are not copied to the topology. */
+type AbsorbedSettingKey = "naming" | "profile" | "size" | "bind" | "announce";
 
 /**
  * A cluster's resolved configuration: the top-level `ClusterSettings` and the values derived from them. A
  * disabled section is null.
  */
 export interface Topology extends Omit<ClusterSettings, AbsorbedSettingKey> {
-  failover: {
-    /** The profile that supplies the `sentinel` settings that the file does not set. */
-    profile: FailoverProfile;
-    /**
-     * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
-     * exited.
-     */
-    fast: boolean;
-    /**
-     * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
-     * next poll.
-     */
-    propagate: boolean;
-  };
   /** Absolute path of vedette.yaml, or null for the built-in defaults. */
   file: string | null;
   /** The absolute directory against which relative paths in the configuration file are resolved. */

@@ -44,19 +44,19 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "invalid Docker settings",
-    "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  images: { redis: redis }\n  cpus: 0\n  engine: keydb\n",
+    "runtime: docker\ndocker:\n  subnet: 172.28.0.0/25\n  engine: keydb\nimages: { redis: redis }\nresources: { cpus: 0 }\n",
     [
       'vedette.yaml:3:11 docker.subnet: must be a private network from /16 to /24, such as 172.28.0.0/24 (found "172.28.0.0/25")',
-      `vedette.yaml:4:20 docker.images.redis: must be the name of an image with its tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
-      "vedette.yaml:5:9 docker.cpus: must be a number of cores such as 0.5 or 2 (found 0)",
-      'vedette.yaml:6:11 docker.engine: must be one of redis, valkey (found "keydb")',
+      'vedette.yaml:4:11 docker.engine: must be one of redis, valkey (found "keydb")',
+      `vedette.yaml:5:18 images.redis: must be the name of an image with its tag, such as ${ENGINE_IMAGES.redis} (found "redis")`,
+      "vedette.yaml:6:20 resources.cpus: must be a number of cores such as 0.5 or 2 (found 0)",
     ],
   ],
   [
     "a container memory limit that is too low for maxmemory",
-    "runtime: docker\nsize: small\ndocker: { memory: 1gb }\n",
+    "runtime: docker\nsize: small\nresources: { memory: 1gb }\n",
     [
-      'vedette.yaml:3:19 docker.memory: leaves too little room for redis-master, which has maxmemory 1gb (found "1gb"); 2176mb is safe while it saves',
+      'vedette.yaml:3:22 resources.memory: leaves too little room for redis-master, which has maxmemory 1gb (found "1gb"); 2176mb is safe while it saves',
     ],
   ],
   [
@@ -71,8 +71,8 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "an unknown unit",
-    "supervise:\n  window: 5 minutes\n",
-    ["vedette.yaml:2:11 supervise.window: must be a duration"],
+    "supervisor:\n  window: 5 minutes\n",
+    ["vedette.yaml:2:11 supervisor.window: must be a duration"],
   ],
   [
     "a zero duration",
@@ -81,8 +81,8 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "a fraction of a millisecond",
-    "supervise: { window: 1.5ms }\n",
-    ["vedette.yaml:1:22 supervise.window: must be at least 1ms, in whole"],
+    "supervisor: { window: 1.5ms }\n",
+    ["vedette.yaml:1:23 supervisor.window: must be at least 1ms, in whole"],
   ],
   [
     "a size with a fraction",
@@ -300,15 +300,26 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "the fast profile's down-after with a long ping period",
-    "failover: fast\nsentinel: { periods: { ping: 900ms } }\n",
+    "failover: { detection: fast }\nsentinel: { periods: { ping: 900ms } }\n",
     ['vedette.yaml:2:1 sentinel.downAfter: must be at least 1100ms (found "1s")'],
   ],
   [
     "a ping period too short for the fast profile's INFO period",
-    "failover: fast\nsentinel: { periods: { ping: 100ms } }\n",
+    "failover: { detection: fast }\nsentinel: { periods: { ping: 100ms } }\n",
     ['vedette.yaml:2:30 sentinel.periods.ping: must be at least 180ms (found "100ms")'],
   ],
-  ["an unknown failover profile", "failover: faster\n", ["vedette.yaml:1:11 failover: must be one of"]],
+  [
+    "an unknown failover profile",
+    "failover: { detection: faster }\n",
+    ["vedette.yaml:1:24 failover.detection: must be one of"],
+  ],
+  [
+    "a scalar instead of the failover mapping",
+    "failover: fast\n",
+    [
+      'vedette.yaml:1:11 failover: must be a mapping such as { detection: fast, onCrash: on, propagate: on } (found "fast")',
+    ],
+  ],
   [
     "a down-after too short for a long ping period",
     "sentinel: { downAfter: 2s, periods: { ping: 2s } }\n",
@@ -355,8 +366,8 @@ const INVALID_CONFIGS: [what: string, text: string, problems: string[]][] = [
   ],
   [
     "a backup directory inside the state directory",
-    "backupDir: .vedette/mymaster/backups\n",
-    ["vedette.yaml:1:12 backupDir: lies inside the cluster's state directory"],
+    "backup: { dir: .vedette/mymaster/backups }\n",
+    ["vedette.yaml:1:16 backup.dir: lies inside the cluster's state directory"],
   ],
   [
     "a shared data directory",

@@ -5,7 +5,7 @@ import { parseDuration, parseSize } from "../base/units.ts";
 /** The origin of a setting's effective value, shown by `vedette config show`. */
 export type SettingOrigin =
   | { from: "default" }
-  | { from: "size" | "profile" | "failover" | "durability"; name: string }
+  | { from: "size" | "profile" | "failover.detection" | "durability"; name: string }
   | { from: "derived"; reason: string }
   /**
    * If the value comes from an included file, `key` is the `include` key and `included` is the file and line.

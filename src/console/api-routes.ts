@@ -54,10 +54,10 @@ export function registerApiRoutes(
       : request.json(toMonthlyReportJson(month));
   });
   app.get("/api/memory", async (request) => request.json({ schema: 1, ...(await watcher.getKeyPrefixes()) }));
-  for (const name of ["clients", "backups", "figures"] as const)
+  for (const name of ["clients", "backups", "metrics"] as const)
     app.get(`/api/${name}`, async (request) => {
       const view = await watcher.getView();
-      const latest = name === "figures" ? view.getMetrics() : view[name];
+      const latest = name === "metrics" ? view.getMetrics() : view[name];
       if (latest !== null && "value" in latest) return request.json({ schema: 1, ...latest.value });
       return request.text(latest === null ? NOT_LOADED_MESSAGE : `${latest.error}\n`, 503);
     });

@@ -92,8 +92,8 @@ const getFormField = (page: string, name: string) =>
   new RegExp(`name="${name}" value="([^"]*)"`).exec(page)?.[1] ?? "";
 
 async function logIn(app: App): Promise<string> {
-  const response = await post(app, "/login", { name: "Anna", password, to: "/order/switchover" });
-  expect([response.status, response.headers.get("location")]).toEqual([303, "/order/switchover"]);
+  const response = await post(app, "/login", { name: "Anna", password, to: "/job/switchover" });
+  expect([response.status, response.headers.get("location")]).toEqual([303, "/job/switchover"]);
   expect(response.headers.get("set-cookie")).toMatch(/HttpOnly; SameSite=Strict$/);
   return getCookie(response);
 }
@@ -102,19 +102,19 @@ it("allows anonymous reads on loopback, and otherwise requires a login except fo
   expect((await createApp().request(`${ORIGIN}/`)).status).toBe(200);
   const exposed = createApp("0.0.0.0");
   const codes = await Promise.all(
-    ["/", "/api/status", "/liveness", "/readiness", "/primary/redis-master", "/orders"].map(
+    ["/", "/api/status", "/liveness", "/readiness", "/primary/redis-master", "/jobs"].map(
       async (path) => (await exposed.request(`${ORIGIN}${path}`)).status,
     ),
   );
   expect(codes).toEqual([302, 401, 200, 200, 200, 302]);
-  expect((await exposed.request(`${ORIGIN}/look/guessed`)).status).toBe(403);
-  const linkResponse = await exposed.request(`${ORIGIN}/look/link-${password}`);
+  expect((await exposed.request(`${ORIGIN}/share/guessed`)).status).toBe(403);
+  const linkResponse = await exposed.request(`${ORIGIN}/share/link-${password}`);
   const cookie = getCookie(linkResponse);
   expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(200);
   // The share link is read-only and expires when the password changes.
-  expect(
-    (await exposed.request(`${ORIGIN}/order/stop`, { headers: { cookie } })).headers.get("location"),
-  ).toBe("/login?to=%2Forder%2Fstop");
+  expect((await exposed.request(`${ORIGIN}/job/stop`, { headers: { cookie } })).headers.get("location")).toBe(
+    "/login?to=%2Fjob%2Fstop",
+  );
   password = "secret-2";
   expect((await exposed.request(`${ORIGIN}/wall`, { headers: { cookie } })).status).toBe(302);
 });
@@ -131,7 +131,7 @@ it("explains the error for an unknown page, an expired link and a cross-site req
   );
   expect(await fetchText("/finding/NONE")).toMatch(/^404 .*There is no such page/);
   expect(await fetchText("/report?month=13")).toMatch(/^400 .*There is no such month .*\?month=2026-12/);
-  expect(await fetchText("/look/old")).toMatch(/^403 .*This link is over.*vedette console/);
+  expect(await fetchText("/share/old")).toMatch(/^403 .*This link is over.*vedette console/);
   const crossSiteHeaders = {
     ...headers,
     origin: "https://evil.example",
@@ -141,7 +141,7 @@ it("explains the error for an unknown page, an expired link and a cross-site req
     /^403 .*was not taken.*own address/,
   );
   expect(
-    await fetchText("/order/stop", {
+    await fetchText("/job/stop", {
       method: "POST",
       headers: { ...headers, origin: ORIGIN },
       body: new URLSearchParams(),
@@ -152,9 +152,9 @@ it("explains the error for an unknown page, an expired link and a cross-site req
 it("hides job links from share-link sessions only", async () => {
   const app = createApp();
   const hasJobLinks = async (headers: Record<string, string>) =>
-    /href="\/order\//.test(await (await app.request(`${ORIGIN}/`, { headers })).text());
+    /href="\/job\//.test(await (await app.request(`${ORIGIN}/`, { headers })).text());
   expect(await hasJobLinks({})).toBe(true);
-  const cookie = getCookie(await app.request(`${ORIGIN}/look/link-${password}`));
+  const cookie = getCookie(await app.request(`${ORIGIN}/share/link-${password}`));
   expect(await hasJobLinks({ cookie })).toBe(false);
 });
 
@@ -177,17 +177,17 @@ it("starts a job only after its preview was shown and the cluster name was confi
   const app = createApp();
   const headers = { cookie: await logIn(app) };
   const token = getFormField(
-    await (await app.request(`${ORIGIN}/order/switchover`, { headers })).text(),
+    await (await app.request(`${ORIGIN}/job/switchover`, { headers })).text(),
     "token",
   );
   const form = { token, to: "redis-slave-1", reason: "new disk" };
-  const shown = getFormField(await (await post(app, "/order/switchover", form, headers)).text(), "shown");
+  const shown = getFormField(await (await post(app, "/job/switchover", form, headers)).text(), "shown");
   expect(shown).not.toBe("");
-  await post(app, "/order/switchover", { ...form, shown, sure: "another" }, headers);
-  await post(app, "/order/switchover", { ...form, shown: "something else", sure: topology.name }, headers);
+  await post(app, "/job/switchover", { ...form, shown, sure: "another" }, headers);
+  await post(app, "/job/switchover", { ...form, shown: "something else", sure: topology.name }, headers);
   expect(startedJobs).toEqual([]);
-  const response = await post(app, "/order/switchover", { ...form, shown, sure: topology.name }, headers);
-  expect([response.status, response.headers.get("location")]).toEqual([303, "/orders/1-switchover"]);
+  const response = await post(app, "/job/switchover", { ...form, shown, sure: topology.name }, headers);
+  expect([response.status, response.headers.get("location")]).toEqual([303, "/jobs/1-switchover"]);
   expect(startedJobs).toEqual([
     {
       job: expect.objectContaining({ args: ["switchover", "--to", "redis-slave-1", "--reason=new disk"] }),
@@ -201,11 +201,11 @@ it("rejects a job request that is cross-site, lacks the form token or has no val
   const app = createApp();
   const cookie = await logIn(app);
   const token = getFormField(
-    await (await app.request(`${ORIGIN}/order/stop`, { headers: { cookie } })).text(),
+    await (await app.request(`${ORIGIN}/job/stop`, { headers: { cookie } })).text(),
     "token",
   );
   const postStop = async (form: Record<string, string>, headers = {}) =>
-    (await post(app, "/order/stop", { node: "redis-slave-1", ...form }, { cookie, ...headers })).status;
+    (await post(app, "/job/stop", { node: "redis-slave-1", ...form }, { cookie, ...headers })).status;
   expect(await postStop({ token })).toBe(200);
   expect(await postStop({ token }, { origin: "https://evil.example" })).toBe(403);
   expect(await postStop({})).toBe(403);
@@ -232,7 +232,7 @@ it("keeps the API routes and the OpenAPI description consistent", async () => {
 
 const getStatus = async (app: App, path: string, cookie = "") =>
   (await app.request(`${ORIGIN}${path}`, { headers: { cookie } })).status;
-const openLink = async (app: App) => getCookie(await app.request(`${ORIGIN}/look/link-${password}`));
+const openLink = async (app: App) => getCookie(await app.request(`${ORIGIN}/share/link-${password}`));
 
 it("with authentication on, serves only health checks and the login page anonymously, also on loopback", async () => {
   const app = createApp("127.0.0.1", "acl");
@@ -244,10 +244,10 @@ it("with authentication on, serves only health checks and the login page anonymo
     "/live.js",
     "/liveness",
     "/login",
-    "/look/:token",
     "/primary/:node",
     "/readiness",
     "/replica/:node",
+    "/share/:token",
     "/style.css",
   ]);
 });
@@ -274,7 +274,7 @@ it("rejects a cookie after logout and keeps other sessions", async () => {
   const app = createApp();
   const [cookie, other] = [await logIn(app), await logIn(app)];
   await post(app, "/logout", {}, { cookie });
-  expect([await getStatus(app, "/order/stop", cookie), await getStatus(app, "/order/stop", other)]).toEqual([
+  expect([await getStatus(app, "/job/stop", cookie), await getStatus(app, "/job/stop", other)]).toEqual([
     302, 200,
   ]);
 });
@@ -282,12 +282,12 @@ it("rejects a cookie after logout and keeps other sessions", async () => {
 it("rejects the cookies and form tokens of a previous console process", async () => {
   const [before, after] = [createApp("0.0.0.0"), createApp("0.0.0.0")];
   const [cookie, viewer] = [await logIn(before), await openLink(before)];
-  const form = await before.request(`${ORIGIN}/order/stop`, { headers: { cookie } });
+  const form = await before.request(`${ORIGIN}/job/stop`, { headers: { cookie } });
   const token = getFormField(await form.text(), "token");
   expect([await getStatus(after, "/", cookie), await getStatus(after, "/", viewer)]).toEqual([302, 302]);
   const response = await post(
     after,
-    "/order/stop",
+    "/job/stop",
     { token, node: "redis-slave-1" },
     { cookie: await logIn(after) },
   );
@@ -323,7 +323,7 @@ it("refuses streams over the limit until a client disconnects", async () => {
   const { app } = createEventApp("off");
   const open: Response[] = [];
   while (open.length < CONSOLE_LIMITS.streams) open.push(await app.request(`${ORIGIN}/api/events`));
-  for (const path of ["/api/events", "/live/all", "/live/order/1-stop"])
+  for (const path of ["/api/events", "/live/all", "/live/job/1-stop"])
     expect(await getStatus(app, path), path).toBe(503);
   await open[0]!.body!.cancel();
   await expect.poll(() => getStatus(app, "/api/events")).toBe(200);

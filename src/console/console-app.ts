@@ -101,7 +101,7 @@ export function createConsoleApp(
   registerAuthRoutes(app, ctx, sessions);
   const respondWithPage = (request: Request, name: string, content: Html) => {
     const session = sessions.find(request);
-    return request.html(renderConsolePage(topology.name, name, content, session?.role !== "look"));
+    return request.html(renderConsolePage(topology.name, name, content, session?.role !== "viewer"));
   };
   for (const [name, render] of LIVE_PAGES)
     app.get(name === "all" ? "/" : `/${name}`, async (request) =>

@@ -11,7 +11,7 @@ import { sanitizeInputLine } from "./jobs.ts";
  * login routes with their assets.
  */
 const PUBLIC_PATH_PATTERN =
-  /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|look)\/[^/]+)$/;
+  /^\/(?:liveness|readiness|login|style\.css|live\.js|favicon\.ico|(?:primary|replica|share)\/[^/]+)$/;
 
 /** Key prefixes are application data, so the share link does not grant access to them. */
 const KEY_NAME_PATHS = new Set(["/memory", "/api/memory"]);
@@ -64,7 +64,7 @@ export function registerAuthRoutes(
   app.get("/login", (request) => {
     const returnPath = sanitizeReturnPath(request.req.query("to"));
     const session = sessions.find(request);
-    return session?.role === "act"
+    return session?.role === "operator"
       ? request.redirect(returnPath)
       : respondWithLoginPage(request, returnPath, "", false);
   });
@@ -76,14 +76,14 @@ export function registerAuthRoutes(
       return respondWithLoginPage(request, returnPath, name, true);
     }
     throttle.reset();
-    sessions.start(request, "act", name || "somebody");
+    sessions.start(request, "operator", name || "somebody");
     return request.redirect(returnPath, 303);
   });
   app.post("/logout", (request) => {
     sessions.end(request);
     return request.redirect("/", 303);
   });
-  app.get("/look/:token", (request) => {
+  app.get("/share/:token", (request) => {
     if (!sessions.isShareToken(request.req.param("token")))
       return request.html(
         renderPlainPage(
@@ -96,7 +96,7 @@ export function registerAuthRoutes(
         403,
       );
     const session = sessions.find(request);
-    if (session === null || session.role === "look") sessions.start(request, "look", "");
+    if (session === null || session.role === "viewer") sessions.start(request, "viewer", "");
     // A browser that arrives from another site, such as a chat, sends the cookie only after a same-site
     // navigation. So serve a page that refreshes instead of an HTTP redirect.
     return request.html(
@@ -115,7 +115,7 @@ export function registerAuthRoutes(
  */
 export function getOperatorSession(request: Request, sessions: SessionStore): ConsoleSession | null {
   const session = sessions.find(request);
-  return session?.role === "act" ? session : null;
+  return session?.role === "operator" ? session : null;
 }
 
 /**

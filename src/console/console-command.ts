@@ -84,6 +84,6 @@ function printConsoleAccess(
   io.log(
     linkToken === null
       ? `  to give orders; everybody on this machine may look, and ${url}/wall is for a screen on the wall`
-      : `  read-only link, valid until the console restarts: ${externalUrl}/look/${linkToken}`,
+      : `  read-only link, valid until the console restarts: ${externalUrl}/share/${linkToken}`,
   );
 }

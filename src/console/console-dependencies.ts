@@ -68,7 +68,7 @@ function readConsoleCertificate({ name, security: { tls } }: Topology): { cert: 
 
 const dryRunOutputSchema = z.object({
   output: z.string(),
-  question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-by-hand"]) }).nullable(),
+  question: z.object({ text: z.string(), answer: z.enum(["yes", "name", "name-interactive"]) }).nullable(),
 });
 
 /** Plans and runs the console's jobs by spawning the `vedette` CLI. */

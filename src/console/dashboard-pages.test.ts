@@ -210,7 +210,7 @@ it("renders the metric graphs and forecasts when memory will be full", async () 
   const lineWithGap = createLine("redis-master", (i) => (i === 30 ? NaN : i));
   graphs[0]?.series.push(lineWithGap);
   const slow = [{ node: "redis-master", command: "KEYS", count: 3, totalMs: 90, longestMs: 50 }];
-  const rendered = getPageRenderer("figures")(topology, {
+  const rendered = getPageRenderer("metrics")(topology, {
     ...createView(),
     getMetrics: () => ({
       value: { graphs, prometheusError: "asking Prometheus: refused", slowCommands: slow },

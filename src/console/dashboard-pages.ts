@@ -24,7 +24,7 @@ type PageRenderer = (topology: Topology, view: ConsoleView) => Html;
  */
 export const LIVE_PAGES = new Map<string, PageRenderer>([
   ["all", renderOverviewPage],
-  ["figures", (topology, view) => html`${renderMetricsPage(topology, view)} ${renderFooter(view)}`],
+  ["metrics", (topology, view) => html`${renderMetricsPage(topology, view)} ${renderFooter(view)}`],
   ["day", createTimelinePage("The last day", 24 * HOUR_MS)],
   ["month", createTimelinePage("The last month", 31 * 24 * HOUR_MS)],
   ["wall", renderWallPage],
@@ -32,7 +32,7 @@ export const LIVE_PAGES = new Map<string, PageRenderer>([
 
 const NAV_LINKS = {
   all: "Now",
-  figures: "Figures",
+  metrics: "Metrics",
   day: "Day",
   month: "Month",
   report: "Report",
@@ -53,7 +53,7 @@ export const getPageRenderer = (name: string): PageRenderer => LIVE_PAGES.get(na
 export function renderConsolePage(title: string, name: string, content: Html, canRunJobs = true): Html {
   return renderHtmlDocument(
     title,
-    html`<body class="console ${name} ${canRunJobs ? "" : "looker"}">
+    html`<body class="console ${name} ${canRunJobs ? "" : "viewer"}">
       ${name === "wall" ? null : renderNavBar(title, name, canRunJobs)}
       <main id="now" data-from="/live/${name}">${content}</main>
       <p id="lost" hidden>
@@ -162,7 +162,7 @@ function renderFindingItem({ code, severity, message, action }: Finding): Html {
  * Matches a `vedette` command within a sentence, so that it can be rendered as code that one click selects.
  */
 const COMMAND_PATTERN =
-  /(vedette (?:backup (?:archive|release)|certs renew|rotate finish|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
+  /(vedette (?:backup (?:archive|release)|certs renew|sentinel reset|drill [a-z]+|[a-z]+(?:-[a-z]+)*)(?: --[\w-]+| [a-z]+-[\w-]+)*)/;
 
 function highlightCommands(action: string): Html {
   return html`${action.split(COMMAND_PATTERN).map((part, index) => (index % 2 === 0 ? part : html`<code>${part}</code>`))}`;

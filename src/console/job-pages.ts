@@ -15,13 +15,13 @@ import { formatDateAndMinute } from "../base/time-format.ts";
 /**
  * The menu of jobs that can be started from the cluster pages. It is a native popover, so it needs no script.
  */
-export const JOB_MENU_HTML: Html = html`<button popovertarget="orders">Orders</button>
-  <nav class="orders" id="orders" popover aria-label="Orders">
+export const JOB_MENU_HTML: Html = html`<button popovertarget="job-menu">Orders</button>
+  <nav class="job-menu" id="job-menu" popover aria-label="Orders">
     ${Object.entries(JOB_DEFINITIONS).map(
       ([name, { title, description }]) =>
-        html`<a href="/order/${name}"><b>${title}</b> <small>${description}</small></a>`,
+        html`<a href="/job/${name}"><b>${title}</b> <small>${description}</small></a>`,
     )}
-    <a href="/orders"><b>What was ordered</b> <small>And how it ended.</small></a>
+    <a href="/jobs"><b>What was ordered</b> <small>And how it ended.</small></a>
   </nav>`;
 
 /**
@@ -58,7 +58,7 @@ export function renderJobForm(
     `${title}: ${topology.name}`,
     html`<p>${description}</p>
       ${renderErrors(problems)}
-      <form method="post" action="/order/${form.name}">
+      <form method="post" action="/job/${form.name}">
         <input type="hidden" name="token" value="${form.token}" />
         ${fields.map((field) => fieldRenderers[field](topology, form))}
         <button>See what it does</button>
@@ -81,7 +81,7 @@ export function renderJobPreview(
     `${getJobDefinition(name).title}: ${topology.name}`,
     html`${renderErrors(problems)}
       <pre tabindex="0">${output.trim()}</pre>
-      <form method="post" action="/order/${name}">
+      <form method="post" action="/job/${name}">
         <input type="hidden" name="token" value="${token}" />
         <input type="hidden" name="shown" value="${previewId}" />
         ${Object.entries(input).map(([field, value]) => html`<input type="hidden" name="${field}" value="${value}" />`)}
@@ -103,7 +103,7 @@ const JOB_STATE_LABELS = {
   running: ["plain", "Under way"],
   done: ["good", "Done"],
   failed: ["bad", "Failed"],
-  cut: ["bad", "Cut short"],
+  interrupted: ["bad", "Cut short"],
 } as const;
 
 /** Renders the part of a job's page that is updated while the job runs. */
@@ -113,7 +113,7 @@ export function renderJobProgress({ state, argv, by, reason, at, output }: JobSt
     <p>${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</p>
     <pre tabindex="0">${output.replaceAll(/^ {2}/gm, "").trim() || "It has not said anything yet."}</pre>
     ${
-      state === "cut"
+      state === "interrupted"
         ? html`<p>
             Its command was killed. <code>vedette status</code> tells how things stand; the next command puts
             right what it left.
@@ -127,9 +127,9 @@ export function renderJobPage(job: JobStatus): Html {
   return renderHtmlDocument(
     formatJobCommand(job.argv),
     html`<body>
-      <main id="now" class="plain-page" data-from="/live/order/${job.id}">${renderJobProgress(job)}</main>
+      <main id="now" class="plain-page" data-from="/live/job/${job.id}">${renderJobProgress(job)}</main>
       <nav class="plain-page" aria-label="Elsewhere">
-        <a href="/">Back to the cluster</a> · <a href="/orders">What was ordered</a>
+        <a href="/">Back to the cluster</a> · <a href="/jobs">What was ordered</a>
       </nav>
       <p id="lost" hidden>This page gets no news any more. The order goes on without it.</p>
     </body>`,
@@ -143,7 +143,7 @@ export function renderJobPage(job: JobStatus): Html {
 export function renderJobList({ name }: Topology, jobs: readonly JobStatus[]): Html {
   const renderItem = ({ id, argv, by, reason, at, state }: JobStatus) =>
     html`<li>
-      <a href="/orders/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
+      <a href="/jobs/${id}">${formatJobCommand(argv)}</a>: ${JOB_STATE_LABELS[state][1].toLowerCase()}<br />
       <span class="code">${formatDateAndMinute(at)}, for ${by}${formatReasonSuffix(reason)}</span>
     </li>`;
   return renderPlainPage(

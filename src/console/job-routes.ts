@@ -42,7 +42,7 @@ export function registerJobRoutes(
   streams: SseStreamServer,
 ): void {
   const { topology } = ctx;
-  app.get("/order/:name", (request) => {
+  app.get("/job/:name", (request) => {
     const name = request.req.param("name");
     if (!isJobName(name)) return request.notFound();
     const session = getOperatorSession(request, sessions);
@@ -51,7 +51,7 @@ export function registerJobRoutes(
     const formState = { name, input: readJobInput(request.req.query()), token: session.csrfToken };
     return request.html(renderJobForm(topology, formState));
   });
-  app.post("/order/:name", async (request) => {
+  app.post("/job/:name", async (request) => {
     const name = request.req.param("name");
     if (!isJobName(name)) return request.notFound();
     const form = await request.req.parseBody();
@@ -78,14 +78,14 @@ export function registerJobRoutes(
     if (!isConfirmation || problems.length > 0)
       return request.html(renderJobPreview(topology, formState, preview, fingerprint, problems));
     const id = jobRunner.start(job, session.name, preview.question !== null);
-    return request.redirect(`/orders/${id}`, 303);
+    return request.redirect(`/jobs/${id}`, 303);
   });
-  app.get("/orders", (request) => request.html(renderJobList(topology, jobRunner.listRecent())));
-  app.get("/orders/:id", (request) => {
+  app.get("/jobs", (request) => request.html(renderJobList(topology, jobRunner.listRecent())));
+  app.get("/jobs/:id", (request) => {
     const job = jobRunner.find(request.req.param("id"));
     return job === null ? request.notFound() : request.html(renderJobPage(job));
   });
-  app.get("/live/order/:id", (request) =>
+  app.get("/live/job/:id", (request) =>
     streams.serve(request, (disconnected) =>
       streamJobProgress(ctx, disconnected, () => jobRunner.find(request.req.param("id"))),
     ),
@@ -118,7 +118,7 @@ async function* streamJobProgress(
  * CSRF token.
  */
 function respondForbidden(request: Request, name: string): Response | Promise<Response> {
-  const login = getLoginUrl(`/order/${name}`);
+  const login = getLoginUrl(`/job/${name}`);
   const message = html`<p>
     Nothing was done. Orders need the password: <a href="${login}">log in</a> and give it again.
   </p>`;

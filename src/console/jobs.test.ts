@@ -28,14 +28,14 @@ it("reports invalid fields and rejects values that are not node names", () => {
 });
 
 it("links a finding's command to a job form only if the console can run it", () => {
-  expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/order/start?node=redis-slave-1");
+  expect(getJobFormUrl("vedette start redis-slave-1")).toBe("/job/start?node=redis-slave-1");
   expect(getJobFormUrl("vedette switchover --to redis-slave-1; then vedette up")).toBe(
-    "/order/switchover?to=redis-slave-1",
+    "/job/switchover?to=redis-slave-1",
   );
-  expect(getJobFormUrl("vedette resume")).toBe("/order/resume");
-  expect(getJobFormUrl("vedette up")).toBe("/order/up");
+  expect(getJobFormUrl("vedette resume")).toBe("/job/resume");
+  expect(getJobFormUrl("vedette up")).toBe("/job/up");
   for (const unsupported of [
-    "vedette up --finish",
+    "vedette up --commit",
     "vedette backup list",
     "vedette restart --all-at-once",
     "vedette start NODE",

@@ -135,9 +135,9 @@ export function getJobFormUrl(action: string): string | null {
   const match = /^vedette ([a-z]+)(?: (--to )?([a-z][\w-]*))?(?=$|[;,:.])/.exec(action);
   const [, name = "", to, node] = match ?? [];
   if (!isJobName(name)) return null;
-  if (node === undefined) return `/order/${name}`;
+  if (node === undefined) return `/job/${name}`;
   const field = to === undefined ? "node" : "to";
-  return getJobDefinition(name).fields.includes(field) ? `/order/${name}?${field}=${node}` : null;
+  return getJobDefinition(name).fields.includes(field) ? `/job/${name}?${field}=${node}` : null;
 }
 
 /** A preview of what a job would do if it ran now. */

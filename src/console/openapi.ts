@@ -12,7 +12,7 @@ const namedAddressSchema = z
   .nullable();
 
 const progressSchema = z.strictObject({
-  work: z.enum(["load", "copy", "load-copy", "save"]),
+  work: z.enum(["load", "sync", "load-sync", "save"]),
   done: z.number(),
   total: nullableNumberSchema,
   unit: z.enum(["bytes", "keys"]),
@@ -125,7 +125,7 @@ const JSON_ENDPOINT_SUMMARIES = {
   "/api/clients":
     "Refusals by nodes in the last hour (`rejections`), and clients that write to a replica (`misdirected`)",
   "/api/backups": "How far back one can go; times are wall clock ms",
-  "/api/figures":
+  "/api/metrics":
     "The last hour: `graphs` of lines with points of wall clock ms and a value, and `slowCommands`",
   "/api/memory": "Memory use, by how keys' names begin, from a sample",
 };
@@ -163,7 +163,7 @@ export function buildOpenApiDocument(cluster: string) {
         ]),
       ),
       "/api/events": createGetPath(
-        "Events from now on, as `vedette events --follow --json` has them: each `data` is one such object",
+        "Events from now on, as `vedette history --follow --json` has them: each `data` is one such object",
         { 200: { description: "Server-sent events", content: stream } },
       ),
       "/readiness": createHealthCheckPath(

@@ -10,11 +10,11 @@ export const CONSOLE_PAGE_CSS = `
 button, .do { display: inline-block; padding: 7px 14px; border: 1px solid var(--soft); border-radius: 8px; background: var(--card); color: var(--ink); font: inherit; text-decoration: none; cursor: pointer; }
 button:hover, .do:hover { border-color: var(--ink); } :focus-visible { outline: 3px solid var(--accent); outline-offset: 2px; }
 .do { padding: 3px 10px; font-size: 14px; }
-.orders { width: min(360px, calc(100vw - 24px)); max-height: calc(100vh - 76px); overflow: auto; padding: 8px; border: 1px solid var(--line); border-radius: 12px; background: var(--card); color: var(--ink); }
-.orders:popover-open { position: fixed; inset: 62px max(20px, calc(50vw - 600px)) auto auto; margin: 0; box-shadow: 0 12px 40px rgb(0 0 0 / .25); }
-.orders a { display: block; padding: 7px 12px; border-radius: 8px; color: inherit; text-decoration: none; line-height: 1.35; }
-.orders a:hover, .orders a:focus { background: var(--told-bg); } .orders b { font-weight: 650; } .orders small { display: block; color: var(--soft); font-size: 13px; }
-.looker .do { display: none; }
+.job-menu { width: min(360px, calc(100vw - 24px)); max-height: calc(100vh - 76px); overflow: auto; padding: 8px; border: 1px solid var(--line); border-radius: 12px; background: var(--card); color: var(--ink); }
+.job-menu:popover-open { position: fixed; inset: 62px max(20px, calc(50vw - 600px)) auto auto; margin: 0; box-shadow: 0 12px 40px rgb(0 0 0 / .25); }
+.job-menu a { display: block; padding: 7px 12px; border-radius: 8px; color: inherit; text-decoration: none; line-height: 1.35; }
+.job-menu a:hover, .job-menu a:focus { background: var(--told-bg); } .job-menu b { font-weight: 650; } .job-menu small { display: block; color: var(--soft); font-size: 13px; }
+.viewer .do { display: none; }
 
 .console h1 { padding: 18px 24px 20px; border-radius: 14px; background: var(--told); color: var(--card); font-size: clamp(30px, 4.4vw, 54px); line-height: 1.1; }
 .console h1 small { display: block; margin-top: .35em; font-size: max(17px, .44em); line-height: 1.3; font-weight: 500; letter-spacing: 0; }
@@ -56,7 +56,7 @@ button:hover, .do:hover { border-color: var(--ink); } :focus-visible { outline: 
 
 .findings { margin: 0; padding: 0; list-style: none; }
 .findings li { margin: 16px 0 0; padding: 0 0 0 14px; border-left: 4px solid var(--line); overflow-wrap: anywhere; }
-.findings .good { border-color: var(--good); } .findings .bad { border-color: var(--bad); } .findings .poor { border-color: var(--refusing); }
+.findings .good { border-color: var(--good); } .findings .bad { border-color: var(--bad); } .findings .poor { border-color: var(--rejecting-writes); }
 .findings .severity { margin-right: 2px; text-transform: uppercase; font-size: 12px; letter-spacing: .04em; } .findings .bad .severity { color: var(--bad); } .findings .poor .severity { color: var(--poor); }
 .findings p { margin: 4px 0 6px; color: var(--soft); }
 .console code, .plain-page code { padding: 1px 5px; border-radius: 5px; background: var(--told-bg); color: var(--ink); user-select: all; overflow-wrap: anywhere; }
@@ -87,7 +87,7 @@ nav.plain-page { width: min(46rem, 100% - 24px); margin: 0 auto 48px; padding: 0
 }
 @media (max-width: 700px) {
   .bar { padding: 10px 12px; gap: 4px 12px; justify-content: space-between; } .pages { order: 3; width: 100%; gap: 0; justify-content: space-between; } .pages a { padding: 5px 6px; font-size: 14px; }
-  .orders:popover-open { inset: 56px 12px auto auto; } .pages [href="/wall"] { display: none; }
+  .job-menu:popover-open { inset: 56px 12px auto auto; } .pages [href="/wall"] { display: none; }
   main.plain-page { margin-top: 12px; padding: 18px 16px 22px; } nav.plain-page { padding: 0 4px; }
   .console h1 { padding: 14px 16px 16px; }
   .roomy { display: none; } .phone { display: block; } .phone .chart { min-width: 0; }

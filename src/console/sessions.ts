@@ -5,8 +5,8 @@ import { HOUR_MS } from "../base/units.ts";
 
 /** An authenticated console session. */
 export interface ConsoleSession {
-  /** `act` for an operator who logged in with the password, `look` for a read-only user of the share link. */
-  role: "look" | "act";
+  /** `operator` for an operator who logged in with the password, `viewer` for a read-only user of the share link. */
+  role: "viewer" | "operator";
   /** The user name that is recorded in the history. */
   name: string;
   /** The expiry time (Unix time in ms). */
@@ -19,7 +19,7 @@ export interface ConsoleSession {
  * Session lifetime by role. An operator's session lasts a working day. A read-only session lasts a month from
  * each browser start, because a wall display is unattended.
  */
-const SESSION_TTL_MS = { act: 12 * HOUR_MS, look: 31 * 24 * HOUR_MS };
+const SESSION_TTL_MS = { operator: 12 * HOUR_MS, viewer: 31 * 24 * HOUR_MS };
 
 /**
  * The maximum number of sessions per role. The limit is per role so that users of the share link cannot evict

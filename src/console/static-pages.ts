@@ -32,7 +32,7 @@ export function renderMemoryPage({ node, sampled, prefixes }: KeyPrefixReport): 
       By how names begin, up to the first colon, from a sample of ${sampled} keys of ${node}. Beginnings that
       few keys share are not named. <code>vedette metrics --prefixes</code> tells the same.
     </p>
-    <p><a href="/figures">Back to the figures</a></p>
+    <p><a href="/metrics">Back to the figures</a></p>
   </section>`;
 }
 

@@ -17,7 +17,7 @@ export function createStopStep(node: NodeId, mode: StopMode = "graceful"): Step 
 
 /** Plans the reload or restart that applies a configuration change to a running auxiliary service. */
 export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
-  return action === "reload" ? [{ do: "reload-companion", node: id }] : planAuxServiceRestart(id);
+  return action === "reload" ? [{ do: "reload-aux-service", node: id }] : planAuxServiceRestart(id);
 }
 
 /**
@@ -26,8 +26,8 @@ export function planAuxServiceUpdate({ id, action }: AuxServiceChange): Step[] {
  */
 export function planAuxServiceRestart(node: NodeId): Step[] {
   return [
-    ...(node === PROXY_ID ? [{ do: "retire-proxy" } as const] : []),
+    ...(node === PROXY_ID ? [{ do: "drain-proxy" } as const] : []),
     createStopStep(node),
-    { do: "start-companion", node },
+    { do: "start-aux-service", node },
   ];
 }

@@ -196,7 +196,7 @@ async function readRestoreStatus({ runtime }: Context): Promise<RestoreStatus | 
 
 /**
  * Reads the password rotation record. An unreadable record counts as a rotation in progress, and
- * `rotate finish` reports the error.
+ * `rotate --commit` reports the error.
  */
 async function readRotationStatus({ runtime }: Context): Promise<PasswordRotationStatus | null> {
   try {

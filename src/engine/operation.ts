@@ -6,10 +6,10 @@ export interface ConfirmationPrompt {
   text: string;
   /**
    * The required confirmation. `name`: the user must type the cluster's name; used for irreversible
-   * operations. `name-by-hand`: the same, but `--yes` is not accepted, because a flag in a script is no
+   * operations. `name-interactive`: the same, but `--yes` is not accepted, because a flag in a script is no
    * decision about this particular case.
    */
-  answer: "yes" | "name" | "name-by-hand";
+  answer: "yes" | "name" | "name-interactive";
 }
 
 /**

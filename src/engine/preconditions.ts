@@ -155,7 +155,7 @@ export async function assertLegacyAccessUnchanged({ runtime, topology }: Context
   if (legacyAccess === null || legacyAccess.isClosing || canKeepLegacyAccess(topology, legacyAccess)) return;
   throw new UsageError(
     `starting cluster ${topology.name}: the previous ports or users of an access migration are still enabled, and vedette.yaml now has other access settings (${describeExposure(topology)}); nothing was touched`,
-    { next: "undo the edit, run vedette up --finish, then repeat the edit" },
+    { next: "undo the edit, run vedette up --commit, then repeat the edit" },
   );
 }
 

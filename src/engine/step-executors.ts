@@ -37,19 +37,19 @@ export type StepExecutors<Kinds extends StepKind = StepKind> = {
 };
 
 /** The steps that the switchover feature executes. */
-export type SwitchoverStepKind = "prefer" | "move-master" | "restore-settings";
+export type SwitchoverStepKind = "prefer-replica" | "move-master" | "restore-settings";
 
 /** The steps that the security feature executes. */
 export type SecurityStepKind =
   | "accept-passwords"
   | "use-passwords"
   | "retire-passwords"
-  | "begin-new-way"
-  | "go-over"
-  | "note-places"
-  | "end-new-way"
+  | "begin-access-migration"
+  | "migrate-access"
+  | "record-addresses"
+  | "end-access-migration"
   | "mark-legacy-access-closing"
-  | "end-old-way";
+  | "close-legacy-access";
 
 type CoreStepKind = Exclude<StepKind, SwitchoverStepKind | SecurityStepKind>;
 
@@ -61,11 +61,11 @@ const FLUSH_TIMEOUT_MS = 60_000;
 
 /** Executes the steps that any operation may use. The type makes the compiler reject a missing one. */
 export const coreStepExecutors: StepExecutors<CoreStepKind> = {
-  "claim-state": async (ctx) => ctx.runtime.bindStateDir(),
+  "bind-state-dir": async (ctx) => ctx.runtime.bindStateDir(),
   prepare: async (ctx, step) => ctx.runtime.prepare(step.node, step.initialMaster),
-  want: async (ctx, step) =>
+  "set-desired-state": async (ctx, step) =>
     ctx.runtime.setDesiredState(Object.fromEntries(step.nodes.map((node) => [node, step.up]))),
-  forget: async (ctx, step) => ctx.runtime.resetRole(step.node, null),
+  "reset-role": async (ctx, step) => ctx.runtime.resetRole(step.node, null),
   start: async (ctx, step) => {
     const { pid, alreadyRunning } = await ctx.runtime.start(step.node, { force: step.force });
     if (pid === null) ctx.report(`${step.node} started, and has ended again`);
@@ -88,7 +88,7 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     if (result.outcome === "graceful") ctx.report(`${step.node} stopped (${result.durationMs} ms)`);
     else if (result.outcome === "killed") ctx.report(`${step.node} killed (${result.durationMs} ms)`);
   },
-  "keep-data": async (ctx, step) => persistBeforeStop(ctx, step.node),
+  "persist-data": async (ctx, step) => persistBeforeStop(ctx, step.node),
   reconfigure: async (ctx, step) => reconfigureNodes(ctx, step.nodes),
   "set-config": async (ctx, step) => setNodeConfig(ctx, step.node, step.settings),
   "set-sentinel": async (ctx, step) => setSentinelOption(ctx, step.node, step.option, step.value),
@@ -99,48 +99,48 @@ export const coreStepExecutors: StepExecutors<CoreStepKind> = {
     if (!alreadyRunning && !running) ctx.report(`Vedette's supervisor started (pid ${pid})`);
   },
   "stop-supervisor": async (ctx, step) => ctx.runtime.stopSupervisor(step.timeoutMs),
-  "prepare-companions": prepareAuxServices,
-  "start-companion": async (ctx, step) => startAuxService(ctx, step.node),
-  "reload-companion": async (ctx, step) => reloadAuxService(ctx, step.node),
-  "retire-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
+  "prepare-aux-services": prepareAuxServices,
+  "start-aux-service": async (ctx, step) => startAuxService(ctx, step.node),
+  "reload-aux-service": async (ctx, step) => reloadAuxService(ctx, step.node),
+  "drain-proxy": async (ctx) => ctx.runtime.auxServices.drainProxy(),
   "hold-proxy": async (ctx) => ctx.runtime.auxServices.holdProxy(),
   "release-proxy": releaseProxy,
-  "await-companions": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
-  "hurry-sentinels": shortenInfoPeriod,
+  "await-aux-services": async (ctx, step) => awaitAuxServices(ctx, step.timeoutMs),
+  "shorten-info-period": shortenInfoPeriod,
   "set-periods": applyTimingToAllSentinels,
-  follow: async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
+  "set-replicaof": async (ctx, step) => setReplicationSource(ctx, step.node, step.master),
   "set-down-after": async (ctx) => reconcileSentinelTiming(ctx, "vedette up"),
-  "note-pause": async (ctx, step) => ctx.runtime.store.write(PAUSE_RECORD, step.record),
-  "time-pause": startPauseTimer,
+  "record-pause": async (ctx, step) => ctx.runtime.store.write(PAUSE_RECORD, step.record),
+  "start-pause-timer": startPauseTimer,
   "raise-down-after": async (ctx, step) => raiseDownAfter(ctx, step.ms),
-  "cut-pause": expirePauseNow,
+  "expire-pause": expirePauseNow,
   "end-pause": async (ctx) =>
     endExpiredPause(ctx, "vedette resume", getPostPauseFailoverTimeoutMs(ctx.topology)),
   "reset-sentinel": async (ctx, step) => resetSentinel(ctx, step.node),
-  rest: async (ctx, step) => ctx.clock.sleep(step.ms),
+  sleep: async (ctx, step) => ctx.clock.sleep(step.ms),
   "set-aside": async (ctx, step) => {
     ctx.report(
       `the old data of ${step.node} is in ${await ctx.runtime.data.setAside(step.node, step.stamp)}`,
     );
   },
-  "keep-aside": async (ctx, step) => {
+  "link-aside": async (ctx, step) => {
     const path = await ctx.runtime.data.linkAside(step.node, step.stamp);
     if (path !== null) ctx.report(`the present data of ${step.node} stays in ${path}`);
   },
-  "take-back": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
+  "restore-aside": async (ctx, step) => ctx.runtime.data.restoreAside(step.node, step.stamp, step.merge),
   "install-data": async (ctx, step) => ctx.runtime.data.install(step.node, step.files),
-  appoint: async (ctx, step) => ctx.runtime.resetRole(step.node, step.initialMaster),
+  "set-initial-master": async (ctx, step) => ctx.runtime.resetRole(step.node, step.initialMaster),
   "await-synced": async (ctx, step) => waitForReplicaSync(ctx, step.node, step.stallTimeoutMs),
   "delete-aside": async (ctx, step) => ctx.runtime.data.deleteAside(step.node),
   "renew-certificates": async (ctx) => ctx.runtime.renewCertificates(),
-  "read-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
+  "reload-certificate": async (ctx, step) => reloadNodeCertificate(ctx, step.node),
   "set-users": async (ctx, step) => {
     for (const node of step.nodes) await setNodeUsers(ctx, node);
   },
-  "settle-configuration": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
-  "start-again": async (ctx, step) =>
+  "mark-config-applied": async (ctx, step) => ctx.runtime.markConfigApplied(step.node),
+  "start-nodes": async (ctx, step) =>
     Promise.all(step.nodes.map((node) => coreStepExecutors.start(ctx, { do: "start", node, force: false }))),
-  "promote-only": async (ctx, step) => forcePromotion(ctx, step.node),
+  "force-promotion": async (ctx, step) => forcePromotion(ctx, step.node),
   await: async (ctx, step) => waitForCondition(ctx, step.condition, step.stallTimeoutMs),
   delete: async (ctx, step) => {
     await ctx.runtime.delete(step.resource);

@@ -45,12 +45,12 @@ function readJournal(): { state: string; error: string | null; steps: { done: bo
 
 describe("step runner", () => {
   it("runs a feature's step only with its executor, and otherwise fails before the first step", async () => {
-    const steps: Step[] = [createStartStep("a"), { do: "prefer", node: "b" }];
+    const steps: Step[] = [createStartStep("a"), { do: "prefer-replica", node: "b" }];
     await expect(runSteps(ctx, "up", createFakeLease(1), steps)).rejects.toThrow(
-      "no executor for step prefer",
+      "no executor for step prefer-replica",
     );
     expect(started).toEqual([]);
-    const executors = { prefer: async () => started.push("preferred") };
+    const executors = { "prefer-replica": async () => started.push("preferred") };
     await runSteps(ctx, "up", createFakeLease(2), steps, { executors });
     expect(started).toEqual(["a", "preferred"]);
   });
@@ -89,7 +89,7 @@ describe("step runner", () => {
       waited.push(`after ${started.join()}`);
       return work();
     };
-    await runSteps(ctx, "reset", lease, [createStartStep("a"), { do: "rest", ms: 1 }, createStartStep("b")]);
+    await runSteps(ctx, "reset", lease, [createStartStep("a"), { do: "sleep", ms: 1 }, createStartStep("b")]);
     expect(waited).toEqual(["after a"]);
   });
 

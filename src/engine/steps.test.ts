@@ -7,9 +7,12 @@ it.each<[Step, string]>([
     { do: "prepare", node: "a", initialMaster: { master: { host: "h", port: 1 }, epoch: 0 } },
     "make the configuration of a (master h:1)",
   ],
-  [{ do: "want", nodes: ["a"], up: false }, "note that a is meant to be down"],
-  [{ do: "want", nodes: ["a"], up: "down-for-now" }, "note that a is meant to be down as long as this lasts"],
-  [{ do: "want", nodes: ["a", "b"], up: true }, "note that a, b are meant to be up"],
+  [{ do: "set-desired-state", nodes: ["a"], up: false }, "note that a is meant to be down"],
+  [
+    { do: "set-desired-state", nodes: ["a"], up: "temporarily-down" },
+    "note that a is meant to be down as long as this lasts",
+  ],
+  [{ do: "set-desired-state", nodes: ["a", "b"], up: true }, "note that a, b are meant to be up"],
   [{ do: "start", node: "a", force: false }, "start a"],
   [{ do: "start", node: "a", force: true }, "start a as master, whatever the Sentinels say"],
   [{ do: "stop", node: "a", mode: "kill", timeoutMs: 1 }, "kill a"],
@@ -18,7 +21,7 @@ it.each<[Step, string]>([
     { do: "await", condition: "settled", stallTimeoutMs: 1 },
     "wait until every replica is in sync and all Sentinels agree",
   ],
-  [{ do: "await", condition: "sentinels-answer", stallTimeoutMs: 1 }, "wait until every Sentinel answers"],
+  [{ do: "await", condition: "sentinels-reachable", stallTimeoutMs: 1 }, "wait until every Sentinel answers"],
   [{ do: "delete", resource: { kind: "path", name: "/x y" } }, "delete /x y"],
   [
     { do: "delete", resource: { kind: "volume", name: "redis-master-data" } },
@@ -26,7 +29,7 @@ it.each<[Step, string]>([
   ],
   [{ do: "flush", node: "a", databases: ["db0", "db3"] }, "delete all keys of db0, db3 through a"],
   [{ do: "raise-down-after", ms: 1_800_000 }, "have every Sentinel wait 30m before it takes a node for down"],
-  [{ do: "rest", ms: 30_000 }, "wait 30s"],
+  [{ do: "sleep", ms: 30_000 }, "wait 30s"],
 ])("describes the step $0.do in one sentence", (step, expected) => {
   expect(describeStep(step)).toBe(expected);
 });

@@ -11,7 +11,7 @@ import { formatDuration } from "../base/units.ts";
 /** A cluster condition that an `await` step waits for. */
 export type AwaitCondition =
   /** Every Sentinel replies. */
-  | "sentinels-answer"
+  | "sentinels-reachable"
   /**
    * One master accepts writes, every replica is connected and promotable, and every Sentinel knows all nodes
    * and agrees on the master.
@@ -31,64 +31,64 @@ export type AwaitCondition =
  * limits the time without progress, for work that takes longer with more data.
  */
 export type Step =
-  | { do: "claim-state" }
+  | { do: "bind-state-dir" }
   | { do: "prepare"; node: NodeId; initialMaster: InitialMaster | null }
-  | { do: "want"; nodes: NodeId[]; up: DesiredNodeState }
-  | { do: "forget"; node: NodeId }
+  | { do: "set-desired-state"; nodes: NodeId[]; up: DesiredNodeState }
+  | { do: "reset-role"; node: NodeId }
   | { do: "start"; node: NodeId; force: boolean }
   | { do: "await-started"; node: NodeId }
   | { do: "stop"; node: NodeId; mode: StopMode; timeoutMs: number }
-  | { do: "keep-data"; node: NodeId }
+  | { do: "persist-data"; node: NodeId }
   | { do: "reconfigure"; nodes: NodeId[] }
   | { do: "set-config"; node: NodeId; settings: [name: string, value: string][] }
   | { do: "set-sentinel"; node: NodeId; option: string; value: string }
   | { do: "start-supervisor" }
   | { do: "stop-supervisor"; timeoutMs: number }
-  | { do: "prepare-companions" }
-  | { do: "start-companion"; node: NodeId }
-  | { do: "reload-companion"; node: NodeId }
-  | { do: "retire-proxy" }
+  | { do: "prepare-aux-services" }
+  | { do: "start-aux-service"; node: NodeId }
+  | { do: "reload-aux-service"; node: NodeId }
+  | { do: "drain-proxy" }
   | { do: "hold-proxy" }
   | { do: "release-proxy" }
-  | { do: "await-companions"; timeoutMs: number }
-  | { do: "hurry-sentinels" }
+  | { do: "await-aux-services"; timeoutMs: number }
+  | { do: "shorten-info-period" }
   | { do: "set-periods" }
   | { do: "set-down-after" }
-  | { do: "note-pause"; record: PauseRecord }
-  | { do: "time-pause" }
+  | { do: "record-pause"; record: PauseRecord }
+  | { do: "start-pause-timer" }
   | { do: "raise-down-after"; ms: number }
-  | { do: "cut-pause" }
+  | { do: "expire-pause" }
   | { do: "end-pause" }
   | { do: "reset-sentinel"; node: NodeId }
-  | { do: "rest"; ms: number }
+  | { do: "sleep"; ms: number }
   | { do: "set-aside"; node: NodeId; stamp: number }
-  | { do: "keep-aside"; node: NodeId; stamp: number }
-  | { do: "take-back"; node: NodeId; stamp: number; merge: boolean }
+  | { do: "link-aside"; node: NodeId; stamp: number }
+  | { do: "restore-aside"; node: NodeId; stamp: number; merge: boolean }
   | { do: "install-data"; node: NodeId; files: FileToInstall[] }
-  | { do: "appoint"; node: NodeId; initialMaster: InitialMaster }
+  | { do: "set-initial-master"; node: NodeId; initialMaster: InitialMaster }
   | { do: "await-synced"; node: NodeId; stallTimeoutMs: number }
   | { do: "delete-aside"; node: NodeId }
   | { do: "renew-certificates" }
-  | { do: "read-certificate"; node: NodeId }
+  | { do: "reload-certificate"; node: NodeId }
   | { do: "accept-passwords"; node: NodeId; users: AclUser[] }
   | { do: "use-passwords"; node: NodeId }
   | { do: "set-users"; nodes: NodeId[] }
   | { do: "retire-passwords"; node: NodeId; users: AclUser[] }
-  | { do: "settle-configuration"; node: NodeId }
-  | { do: "begin-new-way"; legacyAccess: LegacyAccess | null }
+  | { do: "mark-config-applied"; node: NodeId }
+  | { do: "begin-access-migration"; legacyAccess: LegacyAccess | null }
   /**
    * `batches` groups the data nodes into batches, for when one node takes over another's port. `timeoutMs` is
    * the timeout for stopping the processes in `stoppedNodes`.
    */
-  | { do: "go-over"; stoppedNodes: NodeId[]; batches: NodeId[][]; timeoutMs: number }
-  | { do: "start-again"; nodes: NodeId[] }
-  | { do: "note-places" }
-  | { do: "end-new-way" }
+  | { do: "migrate-access"; stoppedNodes: NodeId[]; batches: NodeId[][]; timeoutMs: number }
+  | { do: "start-nodes"; nodes: NodeId[] }
+  | { do: "record-addresses" }
+  | { do: "end-access-migration" }
   | { do: "mark-legacy-access-closing" }
-  | { do: "end-old-way" }
-  | { do: "promote-only"; node: NodeId }
-  | { do: "follow"; node: NodeId; master: Address | null }
-  | { do: "prefer"; node: NodeId }
+  | { do: "close-legacy-access" }
+  | { do: "force-promotion"; node: NodeId }
+  | { do: "set-replicaof"; node: NodeId; master: Address | null }
+  | { do: "prefer-replica"; node: NodeId }
   /**
    * `from` is a node name, or `HOST:PORT` of an external master. Redis ends the write pause by itself after
    * `pauseMs`.
@@ -108,8 +108,8 @@ export type StepOf<K extends StepKind> = Extract<Step, { do: K }>;
  * start them.
  */
 export function isWaitOnlyStep(step: Step): boolean {
-  if (step.do === "await") return step.condition !== "sentinels-answer";
-  return ["rest", "await-started", "await-synced", "await-companions"].includes(step.do);
+  if (step.do === "await") return step.condition !== "sentinels-reachable";
+  return ["sleep", "await-started", "await-synced", "await-aux-services"].includes(step.do);
 }
 
 /** Formats a cluster resource for display: a path as it is, anything else as its kind and name. */
@@ -120,15 +120,15 @@ export function formatResourceName({ kind, name }: OwnedResource): string {
 /** Describes a step in one sentence, for `--dry-run`, progress output and the journal. */
 export function describeStep(step: Step): string {
   switch (step.do) {
-    case "claim-state":
+    case "bind-state-dir":
       return "mark the state directory as this cluster's";
     case "prepare":
       return step.initialMaster === null
         ? `bring the configuration of ${step.node} up to date`
         : `make the configuration of ${step.node} (master ${step.initialMaster.master.host}:${step.initialMaster.master.port})`;
-    case "want":
+    case "set-desired-state":
       return `note that ${step.nodes.join(", ")} ${step.nodes.length === 1 ? "is" : "are"} meant to be ${step.up === true ? "up" : step.up === false ? "down" : "down as long as this lasts"}`;
-    case "forget":
+    case "reset-role":
       return `have ${step.node} forget which failovers it has lived through`;
     case "start":
       return step.force ? `start ${step.node} as master, whatever the Sentinels say` : `start ${step.node}`;
@@ -136,7 +136,7 @@ export function describeStep(step: Step): string {
       return `see whether ${step.node} starts`;
     case "stop":
       return step.mode === "kill" ? `kill ${step.node}` : `stop ${step.node}`;
-    case "keep-data":
+    case "persist-data":
       return `see that all data of ${step.node} is on disk`;
     case "reconfigure":
       return `apply the changed configuration to ${step.nodes.join(", ")}, which run on`;
@@ -148,49 +148,49 @@ export function describeStep(step: Step): string {
       return "start Vedette's supervisor";
     case "stop-supervisor":
       return "stop the supervisor";
-    case "prepare-companions":
+    case "prepare-aux-services":
       return "update the configuration of monitoring, proxy and console, where enabled";
-    case "start-companion":
+    case "start-aux-service":
       return `start ${step.node}`;
-    case "retire-proxy":
+    case "drain-proxy":
       return "have the proxy take no new clients, and leave those that it has where they are for some seconds";
     case "hold-proxy":
       return "have the proxy keep its clients while no Sentinel runs";
     case "release-proxy":
       return "have the proxy ask the Sentinels again";
-    case "reload-companion":
+    case "reload-aux-service":
       return `have ${step.node} read its configuration again`;
-    case "await-companions":
+    case "await-aux-services":
       return "wait until monitoring, proxy and console answer, where enabled";
-    case "hurry-sentinels":
+    case "shorten-info-period":
       return "let the Sentinels look more often for a moment";
     case "set-periods":
       return "set the Sentinels' periods back";
     case "set-down-after":
       return "have every Sentinel wait as long as it should before it takes a node for down";
-    case "note-pause":
+    case "record-pause":
       return `note that ${step.record.by} pauses for ${formatDuration(step.record.until - step.record.since)}`;
-    case "time-pause":
+    case "start-pause-timer":
       return "start the timer that ends the pause";
     case "raise-down-after":
       return `have every Sentinel wait ${formatDuration(step.ms)} before it takes a node for down`;
-    case "cut-pause":
+    case "expire-pause":
       return "note that the pause is over";
     case "end-pause":
       return "have every Sentinel wait as long as vedette.yaml says before it takes a node for down";
     case "reset-sentinel":
       return `have ${step.node} forget all replicas and Sentinels, and find again those that are there`;
-    case "rest":
+    case "sleep":
       return `wait ${formatDuration(step.ms)}`;
     case "set-aside":
       return `set the data of ${step.node} aside`;
-    case "keep-aside":
+    case "link-aside":
       return `keep what ${step.node} holds now, before it copies another node`;
-    case "take-back":
+    case "restore-aside":
       return `put the old data of ${step.node} back${step.merge ? "" : ", in place of what it holds now"}`;
     case "install-data":
       return `put the data into ${step.node}, as ${step.files.map(({ path }) => path).join(" and ")}`;
-    case "appoint":
+    case "set-initial-master":
       return `have ${step.node} start from ${step.initialMaster.master.host}:${step.initialMaster.master.port} as master at config epoch ${step.initialMaster.epoch}`;
     case "await-synced":
       return `wait until ${step.node} has copied the data of its master and may be promoted`;
@@ -198,7 +198,7 @@ export function describeStep(step: Step): string {
       return `delete the old data of ${step.node}`;
     case "renew-certificates":
       return "make new certificates for every node, Sentinel and client";
-    case "read-certificate":
+    case "reload-certificate":
       return `have ${step.node} read its certificate again, while it runs`;
     case "accept-passwords":
       return `have ${step.node} let in the other password of ${step.users.join(", ")} as well`;
@@ -208,38 +208,38 @@ export function describeStep(step: Step): string {
       return `give the users of vedette.yaml their passwords and rules at ${step.nodes.join(", ")}`;
     case "retire-passwords":
       return `have ${step.node} let in the old password of ${step.users.join(", ")} no more`;
-    case "settle-configuration":
+    case "mark-config-applied":
       return `note that ${step.node} runs with what its configuration says now`;
-    case "begin-new-way":
+    case "begin-access-migration":
       return step.legacyAccess === null || step.legacyAccess.isClosing
         ? "let clients come in the new way alone from now on"
         : "let clients come in the old way as well, for as long as some do";
-    case "start-again":
+    case "start-nodes":
       return `start ${step.nodes.join(", ")} again`;
-    case "go-over":
+    case "migrate-access":
       return `stop ${step.stoppedNodes.join(", ")} for a moment, and have ${step.batches.flat().join(", ")} listen, let in and follow as vedette.yaml says, while running`;
-    case "note-places":
+    case "record-addresses":
       return "note where the nodes are now";
-    case "end-new-way":
+    case "end-access-migration":
       return "note that they have taken all that";
     case "mark-legacy-access-closing":
       return "record that legacy access is being disabled";
-    case "end-old-way":
+    case "close-legacy-access":
       return "let clients come in the old way no more";
-    case "promote-only":
+    case "force-promotion":
       return `ask the Sentinels to fail over to ${step.node}`;
-    case "follow":
+    case "set-replicaof":
       return step.master === null
         ? `have ${step.node} copy nobody any more`
         : `have ${step.node} copy ${step.master.host}:${step.master.port}`;
-    case "prefer":
+    case "prefer-replica":
       return `have the Sentinels prefer ${step.node} (its replica-priority, set back afterwards)`;
     case "move-master":
       return `pause writes on ${step.from} for ${step.pauseMs / 1000} s at most, wait until ${step.to} has every byte, ask a Sentinel for the failover, and have ${step.from} follow`;
     case "restore-settings":
       return "give every node its own settings back";
     case "await":
-      return step.condition !== "sentinels-answer"
+      return step.condition !== "sentinels-reachable"
         ? "wait until every replica is in sync and all Sentinels agree"
         : "wait until every Sentinel answers";
     case "delete":

@@ -12,9 +12,9 @@ export const BASE_CSS = `
   --good-bg: light-dark(#e2f4ea, #173527); --bad: light-dark(#b3261e, #ff8f85); --bad-bg: light-dark(#fbe6e4, #43201f);
   --told: light-dark(#5d6878, #9aa7b8); --told-bg: light-dark(#eceff3, #263040); --accent: light-dark(#2158c7, #86b1ff);
   --ack: light-dark(#3d7be0, #5b93ee); --gap: light-dark(#f7d9d6, #4a2726); --master: light-dark(#1d4fb8, #6ea2ff);
-  --replica: light-dark(#a9c8f5, #2d4b7a); --watching: light-dark(#cfd5dd, #3a4554); --refusing: light-dark(#e8a33d, #d9982f);
-  --unlinked: light-dark(#f3d9a4, #6d5a30); --loading: light-dark(#d8c8f0, #5d4a7d); --locked: light-dark(#8b5fbf, #a57bd8);
-  --silent: light-dark(#e07a3f, #d2733a); --down: light-dark(#d2483e, #c24a41);
+  --replica: light-dark(#a9c8f5, #2d4b7a); --watching: light-dark(#cfd5dd, #3a4554); --rejecting-writes: light-dark(#e8a33d, #d9982f);
+  --link-down: light-dark(#f3d9a4, #6d5a30); --loading: light-dark(#d8c8f0, #5d4a7d); --locked: light-dark(#8b5fbf, #a57bd8);
+  --unreachable: light-dark(#e07a3f, #d2733a); --down: light-dark(#d2483e, #c24a41);
 }
 * { box-sizing: border-box; }
 body {
@@ -48,7 +48,7 @@ code { font: 14px ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
 .tile b.name { font-size: 18px; line-height: 1.6; }
 .tile span { color: var(--soft); font-size: 13px; }
 .tile.bad b { color: var(--bad); }
-.note { border-left: 3px solid var(--refusing); padding: 2px 0 2px 12px; margin-top: 16px; font-size: 15px; }
+.note { border-left: 3px solid var(--rejecting-writes); padding: 2px 0 2px 12px; margin-top: 16px; font-size: 15px; }
 .scroll { overflow-x: auto; }
 table { border-collapse: collapse; width: 100%; font-size: 15px; }
 th { text-align: left; color: var(--soft); font-weight: 600; font-size: 13px; }
@@ -66,12 +66,12 @@ td.wide, th.wide { padding-left: 12px; white-space: nowrap; }
 .grid { stroke: var(--line); stroke-width: 1; }
 .base { stroke: var(--soft); stroke-width: 1; }
 .fault { stroke: var(--bad); stroke-width: 1.5; stroke-dasharray: 4 3; }
-.acknowledged { fill: var(--ack); } .lost { fill: var(--silent); } .failed { fill: var(--down); }
+.acknowledged { fill: var(--ack); } .lost { fill: var(--unreachable); } .failed { fill: var(--down); }
 .gap { fill: var(--gap); }
 .chart .gap-label { fill: var(--bad); font-weight: 650; }
 .lane.master { fill: var(--master); } .lane.replica { fill: var(--replica); } .lane.watching { fill: var(--watching); }
-.lane.refusing { fill: var(--refusing); } .lane.unlinked { fill: var(--unlinked); } .lane.loading { fill: var(--loading); }
-.lane.locked { fill: var(--locked); } .lane.silent { fill: var(--silent); } .lane.down { fill: var(--down); } .lane.gap { fill: var(--bad); stroke: var(--ink); }
+.lane.rejecting-writes { fill: var(--rejecting-writes); } .lane.link-down { fill: var(--link-down); } .lane.loading { fill: var(--loading); }
+.lane.locked { fill: var(--locked); } .lane.unreachable { fill: var(--unreachable); } .lane.down { fill: var(--down); } .lane.gap { fill: var(--bad); stroke: var(--ink); }
 .lane.event { fill: var(--soft); }
 .legend { list-style: none; display: flex; flex-wrap: wrap; gap: 4px 18px; margin: 8px 0 0; padding: 0; font-size: 13px; color: var(--soft); }
 .legend li { display: flex; align-items: center; gap: 6px; }

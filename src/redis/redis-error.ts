@@ -16,7 +16,7 @@ export type RedisErrorKind =
    */
   | "tls"
   /** A process of an untrusted local user listens at the address. No password was sent. */
-  | "stranger"
+  | "foreign-listener"
   /** The connection closed before the reply arrived. */
   | "closed"
   /** Any other error reply. `RedisError.reply` holds its first word, such as `NOGOODSLAVE`. */

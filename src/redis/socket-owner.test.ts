@@ -34,7 +34,7 @@ it.skipIf(!existsSync("/proc/net/tcp"))(
   "sends a password only to servers that run as a trusted user",
   async () => {
     const refused = {
-      kind: "stranger",
+      kind: "foreign-listener",
       message: expect.stringMatching(/another user.*was told no password/),
     };
     await expect(connect(createOptions([uid + 1]))).rejects.toMatchObject(refused);
@@ -71,7 +71,7 @@ it.skipIf(!existsSync("/proc/net/tcp"))(
     const overTls = { port: (listener.address() as AddressInfo).port, tls: { ca: ca.cert } };
 
     await expect(connect({ ...createOptions([uid + 1]), ...overTls })).rejects.toMatchObject({
-      kind: "stranger",
+      kind: "foreign-listener",
     });
     expect(received).toBe("");
     (await connect({ ...createOptions([uid]), ...overTls })).close();

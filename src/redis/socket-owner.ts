@@ -20,7 +20,7 @@ export async function assertTrustedListener(
   const uid = await findPeerUid(stream);
   if (uid === null || trustedUids.includes(uid)) return;
   const reason = `a server of another user (uid ${uid}) listens there, and was told no password`;
-  throw new RedisError("stranger", `logging in to ${host}:${port}`, reason);
+  throw new RedisError("foreign-listener", `logging in to ${host}:${port}`, reason);
 }
 
 /**

@@ -6,10 +6,10 @@ import { VedetteError } from "../base/errors.ts";
 
 /**
  * How to stop a process. `graceful` requests a shutdown and kills the process after a timeout. `kill` kills
- * it immediately. `briefly` is a graceful stop before an immediate restart, so the runtime may keep the
+ * it immediately. `restart` is a graceful stop before an immediate restart, so the runtime may keep the
  * process's environment.
  */
-export type StopMode = "graceful" | "briefly" | "kill";
+export type StopMode = "graceful" | "restart" | "kill";
 
 /** The faults that a drill or `test-failover` can inject into a process. */
 export type ProcessFault = "kill" | "stop" | "hang" | "continue" | NetworkFault;
@@ -19,8 +19,8 @@ export type NetworkFault = "disconnect" | "reconnect";
 
 export interface StopResult {
   node: NodeId;
-  /** `already` if the process was not running. `killed` if it was killed after the timeout. */
-  outcome: "already" | "graceful" | "killed";
+  /** `already-stopped` if the process was not running. `killed` if it was killed after the timeout. */
+  outcome: "already-stopped" | "graceful" | "killed";
   durationMs: number;
 }
 

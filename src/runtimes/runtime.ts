@@ -81,7 +81,7 @@ export interface AccessMigrationHost {
    * Starts a watchdog that reruns `up` with these options if this process exits for any reason before
    * `dismiss()` is called.
    */
-  startRecoveryProcess(options: { supervisor: boolean; finish?: boolean }): RecoveryProcess;
+  startRecoveryProcess(options: { supervisor: boolean; commit?: boolean }): RecoveryProcess;
   /**
    * Preloads the results of `AccessMigrationHost.getPendingMigration`, because the later steps are
    * time-critical.
@@ -100,10 +100,10 @@ export interface AccessMigrationHost {
 }
 
 /**
- * Whether a node should be running. `down-for-now` keeps it stopped until the current operation ends,
+ * Whether a node should be running. `temporarily-down` keeps it stopped until the current operation ends,
  * whatever the outcome.
  */
-export type DesiredNodeState = boolean | "down-for-now";
+export type DesiredNodeState = boolean | "temporarily-down";
 
 /**
  * The environment in which a cluster runs. Provides access to its nodes, auxiliary services and shared state.
@@ -216,7 +216,7 @@ export interface Runtime extends NodeHost {
 }
 
 /**
- * A certificate file and its owner: a node ID, `client` (used by Vedette and `redis-cli`), or `authority`
+ * A certificate file and its owner: a node ID, `client` (used by Vedette and `redis-cli`), or `ca`
  * (the CA).
  */
 export interface CertificateStatus extends CertificateInfo {

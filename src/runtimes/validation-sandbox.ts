@@ -22,7 +22,7 @@ export interface ValidationSandbox {
   /** Caches a successful result. The key must cover everything that the result depends on. */
   writeCache(key: string, result: string): void;
   /**
-   * Runs assets/rehearse.sh on `files` in a temporary directory and returns its output.
+   * Runs assets/config-test.sh on `files` in a temporary directory and returns its output.
    *
    * @throws {VedetteError} if the script cannot be run
    */
@@ -51,5 +51,5 @@ export const validationCache: Pick<ValidationSandbox, "readCache" | "writeCache"
 };
 
 function getCacheDir(): string {
-  return join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "vedette", "tried");
+  return join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "vedette", "config-tests");
 }

@@ -26,14 +26,14 @@ export interface ClusterOrigin extends BackupOrigin {
 }
 
 /** Another cluster whose backups an operator has assigned to this cluster. */
-export const AdoptedOrigin = z.object({
+export const ImportedOrigin = z.object({
   cluster: z.string(),
   /** The origin ID. Null stands for backups without an origin, as older versions wrote them. */
   id: z.string().nullable(),
   /**
-   * When the backups were adopted (Unix ms). Later backups without an origin are not covered, because any
+   * When the backups were imported (Unix ms). Later backups without an origin are not covered, because any
    * cluster may have created them.
    */
   at: z.number(),
 });
-export type AdoptedOrigin = z.infer<typeof AdoptedOrigin>;
+export type ImportedOrigin = z.infer<typeof ImportedOrigin>;

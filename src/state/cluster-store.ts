@@ -66,7 +66,7 @@ export interface StoredBlob {
 export interface ClusterStore {
   /**
    * Acquires the cluster's operation lease, or throws an error that names the holder. Waits for holders that
-   * finish by themselves: the supervisor's repairs and an access migration (`new-way`).
+   * finish by themselves: the supervisor's repairs and an access migration.
    */
   acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease>;
   /** Returns the operation that currently holds the lease, or null. */

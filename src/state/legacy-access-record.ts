@@ -45,7 +45,7 @@ export type LegacyAccess = z.infer<typeof legacyAccessSchema>;
  * running cluster. The record is written before the first node changes.
  */
 export const LEGACY_ACCESS_RECORD: StateRecord<LegacyAccess> = {
-  name: "old-way",
+  name: "legacy-access",
   schema: legacyAccessSchema,
 };
 
@@ -55,7 +55,7 @@ export const LEGACY_ACCESS_RECORD: StateRecord<LegacyAccess> = {
  * that point would otherwise leave one master at the old address and one at the new address.
  */
 export const ACCESS_MIGRATION_RECORD: StateRecord<{ to: string }> = {
-  name: "run/between-ways",
+  name: "run/access-migration",
   schema: z.object({ to: z.string() }),
 };
 
@@ -69,7 +69,7 @@ export function describeAccessSettings(topology: Topology): string {
  * The clients that the supervisor has observed using legacy access, and when it last observed one (Unix ms).
  */
 export const LEGACY_CLIENTS_RECORD: StateRecord<Pick<LegacyAccessStatus, "clients" | "lastUsedAt">> = {
-  name: "run/old-clients",
+  name: "run/legacy-clients",
   schema: z.object({ clients: z.array(z.string()), lastUsedAt: z.number() }),
 };
 

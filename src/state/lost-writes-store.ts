@@ -120,7 +120,7 @@ const MAX_DIVERGENCE_POINTS = 50;
 const LOST_WRITES_FOLDER = "lost-writes";
 
 const DIVERGENCE_POINTS_RECORD: StateRecord<DivergencePoint[]> = {
-  name: `${LOST_WRITES_FOLDER}/partings`,
+  name: `${LOST_WRITES_FOLDER}/divergence-points`,
   schema: z.array(DivergencePoint),
 };
 /**
@@ -128,7 +128,7 @@ const DIVERGENCE_POINTS_RECORD: StateRecord<DivergencePoint[]> = {
  * write the divergence points at any time.
  */
 const HANDLED_DIVERGENCES_RECORD: StateRecord<string[]> = {
-  name: `${LOST_WRITES_FOLDER}/told`,
+  name: `${LOST_WRITES_FOLDER}/handled-divergences`,
   schema: z.array(z.string()),
 };
 

@@ -8,9 +8,9 @@ import type { StateRecord } from "./cluster-store.ts";
  * - `install`: all old data is set aside; the data directory holds new, possibly incomplete data
  * - `start`: the new data is complete, and the cluster is starting with it
  * - `done`: the cluster runs with the new data; the old data is kept until the commit
- * - `back`: an operator requested a rollback; the data directory may hold new or old data
+ * - `rollback`: an operator requested a rollback; the data directory may hold new or old data
  */
-export const RESTORE_PHASES = ["aside", "install", "start", "done", "back"] as const;
+export const RESTORE_PHASES = ["aside", "install", "start", "done", "rollback"] as const;
 
 const keyCountsSchema = z.record(z.string(), z.number());
 

@@ -56,14 +56,14 @@ describe("state files", () => {
   });
 
   const failWithCode = (code: string) =>
-    withFileErrorAdvice("writing wanted.json", () => {
+    withFileErrorAdvice("writing desired-state.json", () => {
       throw Object.assign(new Error(`${code}: it refuses`), { code });
     });
 
   it.each(["EACCES", "EROFS", "ENOSPC"])("adds context and advice to a %s error", (code) => {
     const write = () => failWithCode(code);
     expect(write).toThrow(VedetteError);
-    expect(write).toThrow("writing wanted.json");
+    expect(write).toThrow("writing desired-state.json");
     try {
       write();
     } catch (error) {
@@ -73,7 +73,7 @@ describe("state files", () => {
 
   // Not even root can create files in these directories.
   it.each(["/sys/kernel", "/sys/kernel/vedette"])("adds context to a failed write in %s", (parentDir) => {
-    const file = join(parentDir, "wanted.json");
+    const file = join(parentDir, "desired-state.json");
     expect(() => replaceFile(file, "x")).toThrow(VedetteError);
     expect(() => replaceFile(file, "x")).toThrow(parentDir);
   });

@@ -3,6 +3,8 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -20,6 +22,7 @@ import {
   getPreviousStateDir,
   listChangedAddresses,
   getBackupOrigin,
+  STATE_SCHEMA,
   writeStateMarker,
 } from "./state-marker.ts";
 
@@ -159,5 +162,52 @@ describe("changed addresses", () => {
     const after = createTopology();
     after.redis.nodes[3]!.id = "redis-slave-4";
     expect(listChangedAddresses(after, getStatePaths(after))).toEqual([]);
+  });
+});
+
+describe("the schema of a state directory", () => {
+  /** Writes `marker` as `cluster.json`, and returns the error from opening the directory. */
+  function openWithMarker(marker: object, dataDir = join(createTopology().stateDir, "data")): UsageError {
+    const { redis, ...settings } = createTopology();
+    const topology: Topology = { ...settings, redis: { ...redis, nodes: [{ ...redis.nodes[0], dataDir }] } };
+    mkdirSync(topology.stateDir, { recursive: true, mode: 0o700 });
+    writeFileSync(getStatePaths(topology).marker, JSON.stringify(marker));
+    try {
+      openState(topology);
+    } catch (error) {
+      if (error instanceof UsageError) return error;
+      throw error;
+    }
+    throw new Error("the state directory was accepted");
+  }
+  const earlierMarker = { schema: 1, topology: "../../vedette.yaml", runtime: "local", nodes: [] };
+
+  it("is recorded in the marker", () => {
+    const paths = getStatePaths(createTopology());
+    writeStateMarker(createTopology(), paths);
+    expect(JSON.parse(readFileSync(paths.marker, "utf8"))).toMatchObject({ schema: 2 });
+  });
+
+  it("is refused if it is earlier, with the directory, the data files and the migration steps", () => {
+    const { stateDir } = createTopology();
+    const { message, next } = openWithMarker(earlierMarker);
+    expect(message).toContain(`opening ${stateDir}: an earlier version of Vedette`);
+    expect(message).toContain(`The RDB and AOF files are in ${stateDir}/data`);
+    expect(next).toMatch(
+      /vedette backup.*vedette down.*move the directory away.*vedette up.*vedette restore ID/,
+    );
+    expect(readdirSync(stateDir)).toEqual(["cluster.json"]);
+    expect(readFileSync(join(stateDir, "cluster.json"), "utf8")).toBe(JSON.stringify(earlierMarker));
+  });
+
+  it("is refused if it is later, even if the marker has no other known field", () => {
+    expect(openWithMarker({ schema: STATE_SCHEMA + 1 }).message).toContain("a later version of Vedette");
+  });
+
+  it("requires `vedette clean` for the migration if the data is outside the state directory", () => {
+    const inVolumes = openWithMarker({ ...earlierMarker, runtime: "docker" });
+    expect(inVolumes.message).toContain("Docker volumes");
+    expect(inVolumes.next).toContain("vedette clean");
+    expect(openWithMarker(earlierMarker, join(base, "data")).next).toContain("vedette clean");
   });
 });

@@ -10,6 +10,9 @@ import { createPrivateDir, readJson, replaceJson } from "./state-files.ts";
 import { getTlsFiles, type TlsFiles } from "../config/settings/security-settings.ts";
 import type { StatePaths } from "./state-paths.ts";
 
+/** The version of the state directory's format. Increase it whenever a state file is renamed or changes incompatibly. */
+export const STATE_SCHEMA = 2;
+
 /**
  * The contents of `cluster.json`, which ties a state directory to one configuration file and records how the
  * cluster was started.
@@ -18,7 +21,7 @@ import type { StatePaths } from "./state-paths.ts";
  * count as the `vedette.yaml` that `vedette init` would write.
  */
 export interface StateMarker {
-  schema: 1;
+  schema: typeof STATE_SCHEMA;
   /** Unique cluster ID, independent of the name and location. Absent in older markers. */
   id?: string;
   /**
@@ -74,7 +77,7 @@ export function writeStateMarker(topology: Topology, paths: StatePaths, mayBeCop
     bind,
   }));
   replaceJson(paths.marker, {
-    schema: 1,
+    schema: STATE_SCHEMA,
     id: before?.id ?? randomUUID(),
     ...(copyId !== undefined && { copyId }),
     name: topology.name,
@@ -117,10 +120,11 @@ function isCopy(marker: StateMarker | null, paths: StatePaths): boolean {
 }
 
 /**
- * Throws if the state directory belongs to another configuration file, records different node names, or is
- * writable by other users.
+ * Throws if the state directory has an unsupported format, belongs to another configuration file, records
+ * different node names, or is writable by other users.
  */
 export function assertStateDirUsable(topology: Topology, paths: StatePaths): void {
+  assertStateSchemaSupported(topology, paths);
   assertNotWritableByOthers(paths.root);
   const marker = readStateMarker(paths);
   if (marker !== null) assertSameNodeNames(topology, marker);
@@ -135,6 +139,48 @@ export function assertStateDirUsable(topology: Topology, paths: StatePaths): voi
       next: "give this cluster another `name` or `stateDir`, or point -f at the file that the state belongs to",
     },
   );
+}
+
+/**
+ * Checks that the state directory has this version's format. Call it before anything in the directory is
+ * created or changed: this version cannot see the locks and state records of another format.
+ *
+ * @param marker the parsed contents of `cluster.json`; a missing or corrupt marker passes the check
+ * @throws {UsageError} if an earlier or later version of Vedette wrote the marker
+ */
+export function assertStateSchemaSupported(
+  topology: Topology,
+  paths: StatePaths,
+  marker: unknown = readJson(paths.marker),
+): void {
+  const { schema, runtime = topology.runtime } = markerVersionSchema.safeParse(marker).data ?? {};
+  if (schema === undefined || schema === STATE_SCHEMA) return;
+  throw new UsageError(
+    `opening ${paths.root}: ${schema < STATE_SCHEMA ? "an earlier" : "a later"} version of Vedette wrote this ` +
+      `state directory (schema ${schema}; this version supports only schema ${STATE_SCHEMA}). It was not changed. ` +
+      `The RDB and AOF files are in ${describeDataLocation(topology, runtime)}`,
+    { next: describeDataMigration(topology, runtime) },
+  );
+}
+
+function describeDataLocation({ name, redis }: Topology, runtime: string): string {
+  if (runtime === "docker") return `the Docker volumes of cluster ${name}`;
+  if (runtime === "kubernetes") return "the persistent volumes of the Redis pods";
+  return redis.nodes.map(({ dataDir }) => dataDir).join(", ");
+}
+
+/**
+ * Returns the steps that move the data to a new cluster. The backup must be named by its ID, because the new
+ * cluster has a new identity and `latest` selects only its own backups.
+ */
+function describeDataMigration({ stateDir, redis }: Topology, runtime: string): string {
+  // Volumes and external data directories would outlive the state directory, and still belong to the old cluster.
+  const isSelfContained =
+    runtime === "local" && redis.nodes.every(({ dataDir }) => isInsideDir(dataDir, stateDir));
+  const removal = isSelfContained
+    ? "run `vedette backup` and `vedette down`, then move the directory away"
+    : "run `vedette backup`, make sure that you have the backup outside the cluster, then run `vedette clean`";
+  return `with the version that created the directory, ${removal}; with this version, run \`vedette up\` and \`vedette restore ID\`, where ID is the backup's file name without extensions, such as dump-20260101-120000`;
 }
 
 /** Throws if all Redis nodes were renamed, because neither their processes nor their data would be found. */
@@ -258,6 +304,9 @@ function getRelativeConfigFile(topology: Topology, paths: StatePaths): string {
     normalizeYamlExtension(resolveRealPath(getConfigFile(topology))),
   );
 }
+
+/** The fields that identify the format of a marker, whatever else a later version changes. */
+const markerVersionSchema = z.object({ schema: z.number(), runtime: z.string().optional().catch(undefined) });
 
 /** The fields that markers of every Vedette version have. */
 const minimalMarkerSchema = z.object({ topology: z.string(), nodes: z.array(z.unknown()) });

@@ -24,11 +24,11 @@ export function getStatePaths(topology: Topology) {
     pause: join(run, "pause.json"),
     /** Exists while a password rotation is in progress; see state/rotation-record.ts. */
     rotation: join(root, "rotation.json"),
-    desiredState: join(run, "wanted.json"),
-    restartState: join(run, "supervision.json"),
+    desiredState: join(run, "desired-state.json"),
+    restartState: join(run, "restart-state.json"),
     marker: join(root, "cluster.json"),
-    lockDir: (name: "operation" | "repair" | "supervisor" | "notes" | "proxy" | ExclusiveTask) =>
-      join(run, "claims", name),
+    lockDir: (name: "operation" | "repair" | "supervisor" | "records" | "proxy" | ExclusiveTask) =>
+      join(run, "locks", name),
     pid: (node: NodeId) => join(run, `${node}.pid`),
     wait: (node: NodeId) => join(run, `${node}.wait`),
     hold: (node: NodeId) => join(run, `${node}.hold`),

@@ -8,7 +8,7 @@ import type {
   AlertDeliveryFailures,
 } from "../cluster/maintenance-status.ts";
 import type { StateRecord } from "./cluster-store.ts";
-import { AdoptedOrigin } from "./backup-origin.ts";
+import { ImportedOrigin } from "./backup-origin.ts";
 
 /**
  * A pause of automatic failover. It is recorded before the first Sentinel is changed and kept until the last
@@ -45,7 +45,7 @@ export type SentinelBlock = z.infer<typeof sentinelBlockSchema>;
  * Sentinel is changed, so that the next supervisor can lift the block if this one dies.
  */
 export const SENTINEL_BLOCK_RECORD: StateRecord<SentinelBlock> = {
-  name: "run/shut-out",
+  name: "run/sentinel-block",
   schema: sentinelBlockSchema,
 };
 
@@ -62,7 +62,7 @@ export type DataNodeBlock = z.infer<typeof dataNodeBlockSchema>;
  * application made all of them unresponsive. It is written before the first node is killed.
  */
 export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
-  name: "run/kept-out",
+  name: "run/node-block",
   schema: dataNodeBlockSchema,
 };
 
@@ -71,7 +71,7 @@ export const DATA_NODE_BLOCK_RECORD: StateRecord<DataNodeBlock> = {
  * (Unix ms), and how many scripts were killed. Only an operator enables it again.
  */
 export const SCRIPTS_DISABLED_RECORD: StateRecord<ScriptBlockStatus> = {
-  name: "run/scripts-refused",
+  name: "run/scripts-disabled",
   schema: z.object({ since: z.number(), killedScripts: z.number() }),
 };
 
@@ -134,7 +134,7 @@ const externalMasterSchema = grantedAccessSchema.extend({
    */
   isSynced: z.boolean(),
   /**
-   * True once `adopt --back` has started to restore the server's original state. The managed users may no
+   * True once `adopt --rollback` has started to restore the server's original state. The managed users may no
    * longer exist on it.
    */
   isRollingBack: z.boolean().optional(),
@@ -149,7 +149,7 @@ export type ExternalMaster = z.infer<typeof externalMasterSchema>;
 
 /** The server that is being adopted. The record is written before the server is changed. */
 export const EXTERNAL_MASTER_RECORD: StateRecord<ExternalMaster> = {
-  name: "guest",
+  name: "external-master",
   schema: externalMasterSchema,
 };
 
@@ -170,7 +170,7 @@ const externalMasterLoginSchema = z.object({
  * because the other state records are not confidential.
  */
 export const EXTERNAL_MASTER_LOGIN_RECORD: StateRecord<z.infer<typeof externalMasterLoginSchema>> = {
-  name: "secrets/guest-login",
+  name: "secrets/external-master-login",
   schema: externalMasterLoginSchema,
 };
 
@@ -191,7 +191,7 @@ export const WRITE_OUTAGE_RECORD: StateRecord<WriteOutage> = {
  * and its version.
  */
 export const PREVIOUS_BINARY_RECORD: StateRecord<{ by: string; version: string | null }> = {
-  name: "ran-before",
+  name: "previous-binary",
   schema: z.object({ by: z.string(), version: z.string().nullable() }),
 };
 
@@ -286,8 +286,8 @@ export const DISMISSED_FINDINGS_RECORD: StateRecord<Record<string, FindingDismis
   schema: z.record(z.string(), z.object({ reason: z.string(), by: z.string(), at: z.number() })),
 };
 
-/** The other clusters whose backups this cluster has adopted. */
-export const ADOPTED_ORIGINS_RECORD: StateRecord<AdoptedOrigin[]> = {
-  name: "adopted",
-  schema: z.array(AdoptedOrigin),
+/** The other clusters whose backups this cluster has imported. */
+export const IMPORTED_ORIGINS_RECORD: StateRecord<ImportedOrigin[]> = {
+  name: "imported",
+  schema: z.array(ImportedOrigin),
 };

@@ -141,7 +141,7 @@ export class ProcessRestarter {
     const now = this.ctx.clock.monotonic();
     watched.upSince = isUp(process, snapshot) ? (watched.upSince ?? now) : null;
     if (watched.crashLoop === null || watched.upSince === null) return;
-    if (now - watched.upSince < this.ctx.topology.supervise.windowMs) return;
+    if (now - watched.upSince < this.ctx.topology.supervisor.windowMs) return;
     Object.assign(watched, { crashLoop: null, restarts: [] });
     this.events.onRecovered(process.node);
   }
@@ -152,7 +152,7 @@ export class ProcessRestarter {
     snapshot: Snapshot | null,
   ): Promise<void> {
     if (getActiveOperation(await this.ctx.runtime.store.getOperation()) !== null) return; // the active operation manages the nodes
-    const { supervise, sentinel } = this.ctx.topology;
+    const { supervisor, sentinel } = this.ctx.topology;
     const { clock } = this.ctx;
     const { at, crashLoopReason } = decideRestart({
       now: clock.monotonic(),
@@ -160,7 +160,7 @@ export class ProcessRestarter {
       exitReason: await this.exitInfo.readExitReason(node),
       restarts: watched.restarts,
       crashLoopRetries: watched.crashLoop?.tries ?? null,
-      limit: { restarts: supervise.restarts, windowMs: supervise.windowMs },
+      limit: { restarts: supervisor.restarts, windowMs: supervisor.windowMs },
       isMaster: snapshot?.master?.node === node,
       replaceable: snapshot !== null && canReplaceMaster(this.ctx.topology, snapshot, node),
       failoverWaitMs: sentinel.downAfterMs + 2 * sentinel.failoverTimeoutMs,

@@ -342,7 +342,7 @@ export class Supervisor {
       onDown: (node: NodeId, cause: string) => this.recordEvent({ kind: "node-down", node, cause }),
       onUp: (node: NodeId, pid: number) => this.recordEvent({ kind: "node-up", node, cause: `pid ${pid}` }),
       onCrashLoop: (node: NodeId, reason: string, { nextRetryAt, isFirstReport }: CrashLoopUpdate) => {
-        if (isFirstReport) this.recordEvent({ kind: "gave-up", node, cause: reason });
+        if (isFirstReport) this.recordEvent({ kind: "crash-loop", node, cause: reason });
         this.environment.recordCrashLoop(node, reason, nextRetryAt);
       },
       onRecovered: (node: NodeId) => this.environment.clearCrashLoop(node),

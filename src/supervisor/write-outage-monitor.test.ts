@@ -14,7 +14,7 @@ it("reports an outage once at the second failed observation, and once when write
   const later = trackWriteOutage(started.outage, firstFailure, 9_000);
   expect(later).toEqual({ events: [], outage: { since: 1_000, observedAt: 9_000 } });
   expect(trackWriteOutage(later.outage, null, 11_000)).toEqual({
-    events: [{ time: 11_000, kind: "writes-again", cause: "after 10s" }],
+    events: [{ time: 11_000, kind: "writes-resumed", cause: "after 10s" }],
     outage: null,
   });
 });
@@ -23,7 +23,7 @@ it("ends a previous supervisor's outage at its last observation after a long gap
   const inherited = { since: 1_000, observedAt: 5_000 };
   const endEvent = {
     time: 5_000,
-    kind: "writes-again",
+    kind: "writes-resumed",
     cause: "after 4s or later: nobody watched from then on",
   };
   expect(trackWriteOutage(inherited, null, 5 * MIN)).toEqual({ events: [endEvent], outage: null });

@@ -40,7 +40,7 @@ export function trackWriteOutage(
     const [time, cause] = hasObservationGap
       ? [outage.observedAt, `${formatElapsed(outage.observedAt)} or later: nobody watched from then on`]
       : [now, formatElapsed(now)];
-    const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-again", cause };
+    const endEvent: OutageUpdate["events"][number] = { time, kind: "writes-resumed", cause };
     const next =
       firstFailure === null
         ? { events: [], outage: null }

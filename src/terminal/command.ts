@@ -35,6 +35,8 @@ export interface CommandSpec {
   common?: true;
   /** The command's options, as `[flags, description]` pairs. */
   options?: readonly (readonly [flags: string, description: string])[];
+  /** Flags that only Vedette's own processes pass. They are omitted from the help and from shell completion. */
+  hiddenFlags?: readonly string[];
   /**
    * Imports the handler. Handlers load lazily, so that `--version` and other commands do not load modules
    * they do not need.

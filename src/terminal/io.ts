@@ -107,7 +107,7 @@ export async function confirmAction(
   { text, answer }: ConfirmationPrompt,
   name: string,
 ): Promise<boolean> {
-  const requiresTerminal = answer === "name-by-hand";
+  const requiresTerminal = answer === "name-interactive";
   if (yes && !requiresTerminal) return true;
   if (!io.interactive)
     throw new UsageError(`${text} (there is no terminal to ask at)`, {

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
 import { UsageError } from "../base/errors.ts";
+import { STATE_SCHEMA } from "../state/state-marker.ts";
 import { loadTopologyWithRuntime } from "./open-runtime.ts";
 
 let dir: string;
@@ -19,11 +20,11 @@ function writeRuntimeConfig(runtime: string | null): void {
 }
 
 /** Writes the `cluster.json` that `up` creates. */
-function markStartedWith(runtime: string): void {
+function markStartedWith(runtime: string, schema: number = STATE_SCHEMA): void {
   mkdirSync(join(dir, ".vedette/mymaster"), { recursive: true });
   writeFileSync(
     join(dir, ".vedette/mymaster/cluster.json"),
-    JSON.stringify({ schema: 1, name: "mymaster", topology: "../../vedette.yaml", runtime, nodes: [] }),
+    JSON.stringify({ schema, name: "mymaster", topology: "../../vedette.yaml", runtime, nodes: [] }),
   );
 }
 
@@ -73,4 +74,12 @@ describe("runtime selection for a cluster that was started", () => {
 it("rejects an unknown runtime", () => {
   writeRuntimeConfig(null);
   expect(() => selectTopology("podman")).toThrow(/there are local, docker, kubernetes/);
+});
+
+describe("a state directory with another schema", () => {
+  it("is refused before the runtime is selected", () => {
+    writeRuntimeConfig(null);
+    markStartedWith("docker", 1);
+    expect(() => selectTopology("local")).toThrow("an earlier version of Vedette wrote this state directory");
+  });
 });

@@ -7,7 +7,7 @@ import type { Secrets } from "../runtimes/credentials.ts";
 import type { ControlPlane } from "../runtimes/host/control-plane.ts";
 import type { SupervisorRuntimeInfo } from "../runtimes/host/supervisor-files.ts";
 import { getStatePaths } from "../state/state-paths.ts";
-import { readStateMarker } from "../state/state-marker.ts";
+import { assertStateSchemaSupported, readStateMarker } from "../state/state-marker.ts";
 import { assertStateDirReserved } from "../runtimes/host/reserved-path.ts";
 import { POD_NAMESPACE_ENV, loadTopology } from "../config/load-topology.ts";
 import type { ResolvedTopology, RuntimeKind, Topology } from "../config/topology.ts";
@@ -39,6 +39,7 @@ export function openRuntime(
  *
  * @throws UsageError if the requested runtime differs from the one that the cluster was started with. Vedette
  *   would not find the existing nodes and would start a second cluster.
+ * @throws UsageError if the state directory has the format of another Vedette version
  */
 export function loadTopologyWithRuntime(
   file: string | null,
@@ -48,7 +49,9 @@ export function loadTopologyWithRuntime(
   const requested = requestedName === undefined ? undefined : parseRuntimeKind(requestedName);
   const resolved = loadTopology(file, process.cwd(), requested);
   const { topology } = resolved;
-  const startedWith = readStateMarker(getStatePaths(topology))?.runtime;
+  const paths = getStatePaths(topology);
+  assertStateSchemaSupported(topology, paths);
+  const startedWith = readStateMarker(paths)?.runtime;
   // A cluster on Kubernetes keeps its state in the supervisor's pod.
   if (topology.runtime !== "kubernetes" || startedWith !== undefined) assertStateDirReserved(topology);
   if (startedWith === undefined || startedWith === topology.runtime) return resolved;

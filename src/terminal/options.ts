@@ -35,10 +35,11 @@ export interface CliOptions {
   lines?: string;
   since?: string;
   failovers?: boolean;
+  events?: boolean;
   section?: string;
   out?: string;
   /** Used by `render`. */
-  program?: boolean;
+  bundle?: boolean;
   kubeVersion?: string;
   allowScripts?: boolean;
   /** Used by `init`. */
@@ -63,10 +64,9 @@ export interface CliOptions {
   /** The comma-separated risk names of `--accept NAMES`, used by `adopt` and `upgrade`. */
   accept?: string;
   /** Used by `adopt`. */
-  back?: boolean;
-  finish?: boolean;
   sentinels?: string;
-  standIn?: boolean;
+  /** Used by `up`. */
+  recover?: boolean;
   runs?: string;
   report?: string;
   sandbox?: boolean;
@@ -79,11 +79,13 @@ export interface CliOptions {
   /** The age identity file of `--identity FILE`, used to decrypt backups. */
   identity?: string;
   apply?: boolean;
-  /** Used by `restore`. */
+  /** Used by `up`, `adopt`, `rotate` and `restore`. */
   commit?: boolean;
+  /** Used by `upgrade`, `adopt` and `restore`. */
   rollback?: boolean;
+  /** Used by `restore`. */
   resume?: boolean;
-  look?: boolean;
+  inspect?: boolean;
   toTime?: string;
   /** Used by `drill`. */
   through?: string;
@@ -106,7 +108,7 @@ export interface CliOptions {
   /** Used by `lost-writes`. */
   values?: boolean;
   export?: string;
-  forget?: boolean;
+  delete?: boolean;
 }
 
 /**

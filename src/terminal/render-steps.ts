@@ -5,7 +5,7 @@ import type { Colors } from "./colors.ts";
  * Step kinds that only update Vedette's own state. They are not shown, because they do not affect the user's
  * decision.
  */
-const HIDDEN_STEP_KINDS: readonly StepKind[] = ["claim-state", "want"];
+const HIDDEN_STEP_KINDS: readonly StepKind[] = ["bind-state-dir", "set-desired-state"];
 
 /** Renders a plan as a numbered list of steps. Returns an empty string if there is nothing to do. */
 export function renderPlanSteps(operation: string, steps: readonly Step[], colors: Colors): string {

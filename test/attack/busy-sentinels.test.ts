@@ -8,7 +8,7 @@ import { startCommandFlood } from "../support/command-flood.ts";
 import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
-  LiveCluster.createAndStart("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", {
+  LiveCluster.createAndStart("security: { auth: acl }\nsupervisor: { restrictApplication: on }\n", {
     supervisor: true,
   }),
 );

@@ -9,7 +9,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(
-    `${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    `${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervisor: { restrictApplication: on }\n`,
     { supervisor: true },
   ),
 );

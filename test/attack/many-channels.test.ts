@@ -11,7 +11,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
  */
 const LONG_CHANNEL_NAME = "x".repeat(7 * 1024 * 1024);
 const shared = useSharedCluster(() =>
-  LiveCluster.createAndStart("security: { auth: acl }\nsupervise: { restrictApplication: on }\n", {
+  LiveCluster.createAndStart("security: { auth: acl }\nsupervisor: { restrictApplication: on }\n", {
     supervisor: true,
   }),
 );

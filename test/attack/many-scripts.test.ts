@@ -8,7 +8,7 @@ import { useSharedCluster } from "../support/shared-cluster.ts";
 const MB = 1024 * 1024;
 const shared = useSharedCluster(() =>
   LiveCluster.createAndStart(
-    "security: on\nsupervise: { restrictApplication: on }\nredis: { port: BASE, replicas: 1 }\n",
+    "security: on\nsupervisor: { restrictApplication: on }\nredis: { port: BASE, replicas: 1 }\n",
     { supervisor: true },
   ),
 );

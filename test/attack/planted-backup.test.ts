@@ -26,13 +26,13 @@ function plantBackup(
   { id, file, ...real }: BackupManifest,
   commands: string,
 ): string {
-  const data = gunzipSync(readFileSync(join(topology.backupDir, file)));
+  const data = gunzipSync(readFileSync(join(topology.backup.dir, file)));
   const bytes = Buffer.concat([data, Buffer.from(commands)]);
   const forged = { id: `${id}-9`, file: `${id}-9.rdb`, bytes: bytes.length, sha256: hashSha256(bytes) };
   const rdb = { bytes: bytes.length, sha256: hashSha256(bytes) };
-  writeFileSync(join(topology.backupDir, forged.file), bytes);
+  writeFileSync(join(topology.backup.dir, forged.file), bytes);
   writeFileSync(
-    join(topology.backupDir, `${forged.id}.json`),
+    join(topology.backup.dir, `${forged.id}.json`),
     JSON.stringify({ ...real, ...forged, compression: "none", rdb }),
   );
   return forged.id;

@@ -162,7 +162,7 @@ describe.skipIf(dockerSkipReason !== null)(`container addresses (${dockerSkipRea
       const pids = await listPids();
       for (const edited of [original + bind, moved]) {
         writeFileSync(file, edited);
-        expect(await runVedetteInProcess(before.dir, "up", "--finish")).toMatchObject({
+        expect(await runVedetteInProcess(before.dir, "up", "--commit")).toMatchObject({
           code: 2,
           err: expect.stringMatching(/nothing was touched[^]*restart --all-at-once/),
         });

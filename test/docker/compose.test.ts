@@ -94,7 +94,7 @@ monitoring: off
     itExtended("reports a health check that can never fail, until it is removed", async () => {
       const findBlindHealthChecks = async () =>
         (await collectDiagnoses(cluster.ctx, { sampleIntervalMs: 200 })).filter(
-          ({ code }) => code === "HEALTH_CHECK_BLIND",
+          ({ code }) => code === "HEALTH_CHECK_INEFFECTIVE",
         );
       expect(await findBlindHealthChecks()).toEqual([]);
       const override = join(dir, "docker-compose.override.yml");

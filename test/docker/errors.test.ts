@@ -26,10 +26,10 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(dir, { recursive: true, force: true }));
 
-function writeConfig(dockerSettings: string): void {
+function writeConfig(extraYaml: string): void {
   writeFileSync(
     join(dir, "vedette.yaml"),
-    `name: err${port}\nruntime: docker\ndocker: { subnet: ${subnet}${dockerSettings} }\nredis: { port: ${port}, replicas: 2 }\nsentinel: { port: ${port + 5}, count: 1 }\nmonitoring: off\n`,
+    `name: err${port}\nruntime: docker\ndocker: { subnet: ${subnet} }\nredis: { port: ${port}, replicas: 2 }\nsentinel: { port: ${port + 5}, count: 1 }\nmonitoring: off\n${extraYaml}`,
   );
 }
 
@@ -129,7 +129,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
   });
 
   it("reports an image that cannot be pulled and how to load it offline", async () => {
-    writeConfig(", images: { redis: 'redis:0.0.1' }");
+    writeConfig("images: { redis: 'redis:0.0.1' }\n");
     const { code, err } = runVedetteSync(dir, "up");
     expect(err).toMatch(/fetching the image redis:0\.0\.1/);
     expect(err).toMatch(/docker load -i FILE/);
@@ -148,7 +148,7 @@ describe.skipIf(dockerSkipReason !== null)(`with a Docker engine (${dockerSkipRe
     expect(runVedetteSync(dir, "validate")).toMatchObject({ code: 2, out: expect.stringMatching(refusal) });
     await expectNoContainers();
 
-    writeFileSync(file, text.replace("docker: { ", "docker: { images: { redis: 'redis:0.0.1' }, "));
+    writeFileSync(file, `${text}images: { redis: 'redis:0.0.1' }\n`);
     const { code, out } = runVedetteSync(dir, "validate"); // `validate` does not pull images.
     expect(code).toBe(0);
     expect(out).toMatch(/^info .*no server has tried this configuration: .*redis:0\.0\.1.*docker pull/m);

@@ -29,7 +29,7 @@ describe.skipIf(isSkipped)("monitoring and proxy in Docker", () => {
   beforeAll(async () => {
     await importAuxServiceImages(dockerEnv.engine());
     const port = await reserveTestPorts(13);
-    const settings = `exporters: { port: ${port} }, supervisor: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }, grafana: off, pace: 0.03, alertmanager: { port: ${port + 12}, webhook: "http://127.0.0.1:9/" }`;
+    const settings = `exporters: { port: ${port} }, supervisor: { port: ${port + 8} }, prometheus: { port: ${port + 9}, scrapeInterval: 500ms }, grafana: off, timeScale: 0.03, alertmanager: { port: ${port + 12}, webhook: "http://127.0.0.1:9/" }`;
     // Enable a password and TLS: the exporters and the proxy must find the secrets inside their containers.
     const passwordFile = join(mkdtempSync(join(tmpdir(), "vedette-secret-")), "secret");
     writeFileSync(passwordFile, "s3cret-$HOME-#1\n", { mode: 0o600 });

@@ -183,7 +183,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
         if (result.code === 0) return result;
         // Writes lost in the crashes of earlier tests also cause a finding, and the supervisor may collect
         // them only now.
-        await runSuccessfully("lost-writes", "--forget", "--yes");
+        await runSuccessfully("lost-writes", "--delete", "--yes");
         return null;
       };
       const outcome =
@@ -219,9 +219,9 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
     await cluster.writeReplicated("kept", "1");
     await runSuccessfully("backup");
     await cluster.writeReplicated("kept", "2");
-    expect(runVedetteSync(cluster.dir, "restore", "latest", "--look", "--", "GET", "kept").out.trim()).toBe(
-      "1",
-    );
+    expect(
+      runVedetteSync(cluster.dir, "restore", "latest", "--inspect", "--", "GET", "kept").out.trim(),
+    ).toBe("1");
     await runSuccessfully("restore", "latest", "--yes");
     expect(await readTestKey()).toBe("1");
     await runSuccessfully("restore", "--rollback", "--yes");
@@ -231,7 +231,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
 
   /**
    * Corrupts a node's append-only file and restarts its container. Waits until the supervisor gives up on the
-   * node, then returns the `NODE_GAVE_UP` finding.
+   * node, then returns the `NODE_CRASH_LOOP` finding.
    */
   const corruptAof = async (testCluster: LiveCluster, node: string) => {
     const name = `${testCluster.topology.name}-${node}`;
@@ -243,7 +243,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
       snapshot.nodes.some((status) => status.node === node && status.isInBackoff);
     const snapshot = await testCluster.waitFor(`${node} is given up`, hasGivenUp);
     expect(await dockerEnv.engine().docker("inspect", "-f", "{{.State.Status}}", name)).toBe("exited");
-    return evaluateFindings(testCluster.topology, snapshot).find(({ code }) => code === "NODE_GAVE_UP");
+    return evaluateFindings(testCluster.topology, snapshot).find(({ code }) => code === "NODE_CRASH_LOOP");
   };
 
   itExtended(
@@ -295,7 +295,7 @@ describe.skipIf(dockerSkipReason !== null)(`Docker runtime (${dockerSkipReason ?
   itExtended("applies Redis settings live, and container limits at the next restart", async () => {
     const file = join(cluster.dir, "vedette.yaml");
     const changed = readFileSync(file, "utf8")
-      .replace("docker: {", "docker: { memory: 900mb,")
+      .replace("docker: {", "resources: { memory: 900mb }\ndocker: {")
       .replace("replicas: 2", "replicas: 2, config: { maxmemory: 300mb }");
     writeFileSync(file, changed);
     const startedAt = await inspectContainer("redis-slave-1", "{{.State.StartedAt}}");

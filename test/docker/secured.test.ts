@@ -121,7 +121,7 @@ describe.skipIf(dockerSkipReason !== null)(
         expect(await pollUntil(() => isHealthy(node.id), { timeoutMs: 60_000, intervalMs: 200 })).toBe(true);
       }
       for (const { owner, notAfter: end, servedUntil } of await buildCertificateReports(cluster.ctx))
-        if (owner !== "authority" && owner !== "client") expect([owner, servedUntil]).toEqual([owner, end]);
+        if (owner !== "ca" && owner !== "client") expect([owner, servedUntil]).toEqual([owner, end]);
       const failover = runCli("test-failover", "--yes");
       expect(failover.code, failover.out + failover.err).toBe(0);
       await cluster.waitForConvergence();
@@ -196,9 +196,9 @@ describe.skipIf(dockerSkipReason !== null)(
         const refused = runVedetteSync(unsecured.dir, "up");
         expect(refused).toMatchObject({
           code: 2,
-          err: expect.stringMatching(/nothing was touched[^]*--finish/),
+          err: expect.stringMatching(/nothing was touched[^]*--commit/),
         });
-        const finished = runVedetteSync(unsecured.dir, "up", "--finish");
+        const finished = runVedetteSync(unsecured.dir, "up", "--commit");
         expect(finished.code, finished.err).toBe(0);
         const secured = LiveCluster.open(unsecured.dir, "docker");
         await secured.waitForConvergence();

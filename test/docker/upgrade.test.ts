@@ -32,7 +32,7 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
       await writer.waitForWrite();
       const result = await runVedetteInProcess(cluster.dir, "upgrade", "--to", nextVersion, "--yes");
       expect([result.code, await listVersions()], result.err).toEqual([0, [nextVersion, nextVersion]]);
-      const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
+      const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
       expect([rollback.code, await listVersions()], rollback.err).toEqual([0, before]);
       await writer.waitForWrite();
     } finally {
@@ -57,7 +57,7 @@ describe.skipIf(dockerSkipReason !== null)(`upgrade in Docker (${dockerSkipReaso
     await importRedisImage(dockerEnv.engine(), "redis:moving");
     await runUpgrade();
     expect(await listVersions()).toEqual(before);
-    await runUpgrade("--back");
+    await runUpgrade("--rollback");
     expect(await listVersions()).toEqual(newer);
   });
 });

@@ -70,7 +70,7 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
       expect(await run(2, "up")).toMatch(
         /cannot change while[^]*nothing was touched[^]*restart --all-at-once/,
       );
-      expect(await run(0, "status")).toMatch(/NOT_APPLIED[^]*--all-at-once/);
+      expect(await run(0, "status")).toMatch(/CONFIG_NOT_APPLIED[^]*--all-at-once/);
       expect(await listPids(first)).toEqual(pids);
       expect(await tryNodeCommand(first.topology.redis.nodes[0], NO_CREDENTIALS)).toMatch(/NOAUTH/);
 
@@ -89,7 +89,7 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
       edit(NO_AUTH_YAML, `${NETWORK_BIND}security: on\n`);
       await changePorts();
       expect(await run(2, "up")).toMatch(/nothing was touched[^]*two steps[^]*restart --all-at-once/);
-      await run(2, "up", "--finish");
+      await run(2, "up", "--commit");
       expect(await listPids(first)).toEqual(pids);
       await first.writeReplicated("after", "1");
 
@@ -107,14 +107,14 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
       await changePorts();
       await run(0, "up");
       edit("security: on\n", `${NETWORK_BIND}security: on\n`);
-      expect(await run(2, "restart", "--all-at-once", "--yes")).toContain("vedette up --finish");
-      expect(await run(2, "up")).toContain("vedette up --finish");
+      expect(await run(2, "restart", "--all-at-once", "--yes")).toContain("vedette up --commit");
+      expect(await run(2, "up")).toContain("vedette up --commit");
       await run(0, "down");
       await run(2, "up");
       await run(2, "start", "redis-master");
 
       edit(NETWORK_BIND, "");
-      await run(0, "up", "--finish");
+      await run(0, "up", "--commit");
       edit("security: on\n", `${NETWORK_BIND}security: on\n`);
       await run(0, "restart", "--all-at-once", "--yes");
       await expectServing(reopen());
@@ -123,7 +123,7 @@ describe.skipIf(NETWORK_ADDRESS === undefined)("changing the bind address", () =
   );
 });
 
-it("fails health and the security checks after an interrupted up --finish, until the supervisor completes it", async () => {
+it("fails health and the security checks after an interrupted up --commit, until the supervisor completes it", async () => {
   const port = await reserveTestPorts(1);
   const { first, reopen, edit, changePorts, run } = await startCluster(
     `proxy: { writePort: ${port}, readPort: off }\n${NO_AUTH_YAML}`,
@@ -141,14 +141,14 @@ it("fails health and the security checks after an interrupted up --finish, until
   const write = store.write.bind(store);
   store.write = async (record, value, options) => {
     await write(record, value, options);
-    if (record.name === "old-way") throw new Error("interrupted");
+    if (record.name === "legacy-access") throw new Error("interrupted");
   };
-  await expect(bringClusterUp(cluster.ctx, { force: null, supervisor: false, finish: true })).rejects.toThrow(
+  await expect(bringClusterUp(cluster.ctx, { force: null, supervisor: false, commit: true })).rejects.toThrow(
     "could not",
   );
   const anonymous = { ...NO_CREDENTIALS, tls: cluster.ctx.access.tls };
   expect(await tryNodeCommand(cluster.topology.redis.nodes[0], anonymous)).toBe("PONG");
-  expect(await run(1, "health")).toContain("OLD_WAY_OPEN");
+  expect(await run(1, "health")).toContain("LEGACY_ACCESS_OPEN");
   expect(await checkSecurity(cluster)).toEqual(["fail", "fail"]);
 
   await cluster.runtime.startSupervisor();

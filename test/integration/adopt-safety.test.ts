@@ -83,11 +83,11 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   });
   onTestFinished(() => session.close());
 
-  expect(await succeed("adopt", "--back", "--dry-run", "--json")).toContain(
+  expect(await succeed("adopt", "--rollback", "--dry-run", "--json")).toContain(
     "during the adoption: thief, own",
   );
-  expect(await succeed("adopt", "--back", "--dry-run")).toContain("adopt --back");
-  expect(await succeed("adopt", "--back")).toContain("removed the user thief");
+  expect(await succeed("adopt", "--rollback", "--dry-run")).toContain("adopt --rollback");
+  expect(await succeed("adopt", "--rollback")).toContain("removed the user thief");
   const internal = (["operator", "replication", "sentinel", "exporter", "backup"] as const).map(
     cluster.ctx.getAccess,
   );
@@ -98,7 +98,7 @@ it("sends no password to a forged Sentinel, and revokes the external server's ac
   expect((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out).not.toContain("USERS_DIFFER");
 });
 
-itExtended("removes planted logins and a forged Sentinel before --finish rotates the passwords", async () => {
+itExtended("removes planted logins and a forged Sentinel before --commit rotates the passwords", async () => {
   const { cluster, old, succeed, switchOver } = await setUp(ACL, PASSWORD);
   await succeed("adopt", old.name);
   await old.call("DEBUG", "REPLICATE", "ACL", "SETUSER", "operator", ">planted");
@@ -106,7 +106,7 @@ itExtended("removes planted logins and a forged Sentinel before --finish rotates
   const forged = await startFakeSentinel(old, cluster.topology.name);
   await waitForText(forged.received, "AUTH");
   await old.stop();
-  await succeed("adopt", "--finish");
+  await succeed("adopt", "--commit");
   expect(
     await probeAccess(cluster, [{ username: "operator", password: "planted" }, cluster.ctx.access]),
   ).toEqual([]);
@@ -115,12 +115,12 @@ itExtended("removes planted logins and a forged Sentinel before --finish rotates
 });
 
 itExtended(
-  "revokes the external server's access with rotate finish after an interrupted rollback",
+  "revokes the external server's access with rotate --commit after an interrupted rollback",
   async () => {
     const { cluster, old, succeed } = await setUp(ACL, PASSWORD);
     await succeed("adopt", old.name);
     const request: AdoptRequest = {
-      do: "back",
+      do: "rollback",
       server: null,
       login: { username: null, password: PASSWORD },
       peers: { sentinels: [], replicas: [] },
@@ -140,8 +140,8 @@ itExtended(
     onTestFinished(() => session.close());
     await session.call("ACL", "SETUSER", "thief", "on", ">planted", "+@all");
 
-    expect((await runVedetteInProcess(cluster.dir, "rotate", "finish")).err).toMatch(/thief[^]*--yes/);
-    const output = await succeed("rotate", "finish");
+    expect((await runVedetteInProcess(cluster.dir, "rotate", "--commit")).err).toMatch(/thief[^]*--yes/);
+    const output = await succeed("rotate", "--commit");
     await expect(session.call("PING")).rejects.toThrow("closed");
     expect(
       await probeAccess(cluster, [{ username: "thief", password: "planted" }, cluster.ctx.access]),
@@ -214,7 +214,7 @@ it.skipIf(isNonRoot)(
       ForeignListener.listen(sentinel.port),
     ]);
     onTestFinished(async () => void (await Promise.all(neighbors.map((each) => each.stop()))));
-    const { code, out } = await attempt("adopt", "--back");
+    const { code, out } = await attempt("adopt", "--rollback");
     expect(neighbors.flatMap((each) => each.getReceivedText()).join()).not.toContain(PASSWORD);
     expect(code).toBe(1);
     expect(out).toContain(`the replica ${replica.name} was not restored`);
@@ -233,7 +233,7 @@ it("persists a rollback in the external server's configuration file, and refuses
   await old.call("CONFIG", "RESETSTAT"); // harmless while the external server is the master
   await switchOver();
   await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
-  await succeed("adopt", "--back");
+  await succeed("adopt", "--rollback");
   expect(old.readConfig()).not.toMatch(/^replicaof /m);
 
   await switchOver();
@@ -243,12 +243,12 @@ it("persists a rollback in the external server's configuration file, and refuses
   // The switchover has written the restored settings to the configuration file.
   expect(old.readConfig()).toMatch(/^replicaof /m);
   expect(old.readConfig()).not.toMatch(/^min-replicas-to-write [1-9]/m);
-  expect(await attempt("adopt", "--back")).toMatchObject({
+  expect(await attempt("adopt", "--rollback")).toMatchObject({
     code: 1,
     err: expect.stringContaining("has rejected 1 replicated command"),
   });
   await old.call("CONFIG", "RESETSTAT");
-  expect(await attempt("adopt", "--back")).toMatchObject({
+  expect(await attempt("adopt", "--rollback")).toMatchObject({
     code: 1,
     err: expect.stringContaining("unknown"),
   });
@@ -261,7 +261,7 @@ it.skipIf(REDIS_8.isSkipped)("refuses to roll back from Redis 8.8 to 7.0 after H
   await succeed("adopt", old.name);
   await switchOver();
   await write("HINCRBYFLOAT", "account", "balance", "25.5");
-  expect(await attempt("adopt", "--back")).toMatchObject({
+  expect(await attempt("adopt", "--rollback")).toMatchObject({
     code: 1,
     err: expect.stringContaining("has rejected"),
   });
@@ -287,9 +287,9 @@ itExtended(
     await write("SET", "during", "adoption");
     await waitForText(() => old.readConfig(), "\nreplicaof ");
 
-    await succeed("adopt", "--back");
+    await succeed("adopt", "--rollback");
     expect(old.readConfig()).not.toMatch(/^replicaof /m);
-    await succeed("adopt", "--back");
+    await succeed("adopt", "--rollback");
     await old.call("SET", "after", "rollback");
     for (const server of [old, replica, ...sentinels]) await server.restart();
     expect(await old.call("INFO", "replication")).toContain("role:master");
@@ -315,14 +315,14 @@ itExtended(
     await succeed("adopt", old.name);
     await switchOver();
     await old.call("CONFIG", "REWRITE"); // as Sentinel does after a role change
-    await succeed("adopt", "--back");
-    expect(await succeed("adopt", "--back")).toContain("is as it was");
+    await succeed("adopt", "--rollback");
+    expect(await succeed("adopt", "--rollback")).toContain("is as it was");
     expect(old.readConfig()).not.toMatch(/^(replicaof|masteruser|user operator|replica-priority 0)/m);
     expect(old.readConfig()).not.toContain(cluster.ctx.secrets.passwords?.replication);
 
     await succeed("adopt", old.name);
     rmSync(dirname(old.file), { recursive: true });
-    expect(await attempt("adopt", "--back")).toMatchObject({
+    expect(await attempt("adopt", "--rollback")).toMatchObject({
       code: 1,
       out: expect.stringContaining(`the configuration file of ${old.name} was not rewritten`),
     });
@@ -345,7 +345,7 @@ itExtended(
     await succeed("adopt", old.name, "--sentinels", sentinel.name, "--replicas", replica.name);
     await replica.call("CONFIG", "SET", "replica-priority", "0"); // as `FOREIGN_REPLICA` advises
 
-    await succeed("adopt", "--back");
+    await succeed("adopt", "--rollback");
     expect(await replica.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "42"]);
     for (const { port } of cluster.topology.sentinel.nodes)
       expect(sentinel.readConfig()).not.toContain(` ${port}`);

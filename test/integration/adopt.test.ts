@@ -95,7 +95,7 @@ it.each<AdoptionCase>([
 
   const peers = { sentinels: [], replicas: [] };
   const reopen = () => LiveCluster.open(dir).ctx;
-  const rollbackRequest = { do: "back", server: null, login: NO_CREDENTIALS, peers, reopen } as const;
+  const rollbackRequest = { do: "rollback", server: null, login: NO_CREDENTIALS, peers, reopen } as const;
   const { plan: detachPlan } = await adoptOperation.propose(running.ctx, rollbackRequest, true);
   await runCommand("switchover");
   await writer.waitForWrite();
@@ -109,7 +109,7 @@ it.each<AdoptionCase>([
   await expect(
     adoptOperation.run(running.ctx, rollbackRequest, detachPlan, new AbortController().signal),
   ).rejects.toThrow("it has become a replica meanwhile");
-  await runCommand("adopt", "--back");
+  await runCommand("adopt", "--rollback");
   await cluster.waitFor(
     "the external server is the master again",
     ({ master }) => master?.port === external?.port,
@@ -134,7 +134,7 @@ it.each<AdoptionCase>([
     withLease(ctx, "adopt", "change", (lease) => rollBackAdoption(ctx, lease, NO_CREDENTIALS)),
   ).rejects.toThrow("could not");
   await cluster.waitFor("a managed node is the master", ({ master }) => master?.node === "redis-master");
-  await runCommand("adopt", "--back");
+  await runCommand("adopt", "--rollback");
   expect(await external.call("ROLE")).toEqual(["master", expect.anything(), []]);
   expect(await external.call("CONFIG", "GET", "replica-priority")).toEqual(["replica-priority", "100"]);
   running.disconnect();
@@ -187,8 +187,8 @@ it("adopts a server with its own Sentinels and passwords, redirects their client
   await running.waitFor("no other warning or error remains", (now) => listProblems(now).length === 0);
 
   await waitUntilRollbackReady(running);
-  await runCommand("adopt", "--back");
-  await runCommand("adopt", "--back");
+  await runCommand("adopt", "--rollback");
+  await runCommand("adopt", "--rollback");
   const reportsExternalMaster = async () =>
     (await listReportedMasterPorts()).every((port) => port === external?.port);
   expect(await pollUntil(reportsExternalMaster, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
@@ -237,7 +237,7 @@ it("resumes a killed adoption with the same command, and refuses to finish while
   expect((await runCommand("switchover")).code).toBe(0);
   expect(await running.call(await running.getMaster(), "GET", "from")).toBe("before");
 
-  const refusal = await runCommand("adopt", "--finish");
+  const refusal = await runCommand("adopt", "--commit");
   expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("it runs; nothing was touched") });
 });
 
@@ -271,7 +271,7 @@ it("refuses to roll back to an external master that was failed over and has retu
   await external.freezeDuring(async () => {
     await running.waitFor("a managed node is promoted", ({ master }) => (master?.node ?? null) !== null);
   });
-  const refusal = await runCommand("adopt", "--back");
+  const refusal = await runCommand("adopt", "--rollback");
   expect(refusal).toMatchObject({ code: 1, err: expect.stringContaining("nothing was touched") });
 });
 
@@ -289,7 +289,7 @@ it.skipIf(isNonRoot)(
     await external.stop();
     const foreignListener = await ForeignListener.listen(external.port);
     try {
-      for (const flag of ["--back", "--finish"])
+      for (const flag of ["--rollback", "--commit"])
         expect((await runVedetteInProcess(running.dir, "adopt", flag, "--yes")).code).toBe(1);
     } finally {
       await foreignListener.stop();
@@ -300,7 +300,7 @@ it.skipIf(isNonRoot)(
 
 // Slow: the Sentinels are reset one at a time, 30 s apart.
 itExtended(
-  "removes a stopped external server from both the managed and the external Sentinels on --finish",
+  "removes a stopped external server from both the managed and the external Sentinels on --commit",
   async () => {
     external = await StandaloneServer.start();
     const running = (cluster = await LiveCluster.createAndStart(NO_AUTH_YAML, { supervisor: true }));
@@ -312,7 +312,7 @@ itExtended(
     ])
       expect((await runVedetteInProcess(running.dir, ...args, "--yes")).code).toBe(0);
     await external.killServer();
-    const result = await runVedetteInProcess(running.dir, "adopt", "--finish", "--yes");
+    const result = await runVedetteInProcess(running.dir, "adopt", "--commit", "--yes");
     expect(result, result.err).toMatchObject({ code: 0, out: `${external.name} is forgotten\n` });
     const { sentinels } = await running.waitForConvergence();
     expect(
@@ -367,7 +367,7 @@ itExtended(
     await target.waitFor("three of six Sentinels are not a majority", ({ sentinels }) =>
       sentinels.every(({ quorumOk }) => quorumOk === false),
     );
-    await runCommand(target.dir, "adopt", "--finish");
+    await runCommand(target.dir, "adopt", "--commit");
     await target.waitForConvergence();
     expect(await writer.findLostWrites(true, target)).toEqual([]);
   },

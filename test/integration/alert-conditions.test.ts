@@ -29,7 +29,7 @@ const DAY_MS = 86_400_000;
  * tested in `monitoring.test.ts`.
  */
 const ALERTS =
-  "alerts: { RedisReplicationLag: { threshold: 100000 }, RedisReplicaSilent: { threshold: 2 }, RedisFullResyncs: { threshold: 1 }, RedisLowHitRate: { for: 2m }, VedetteMemoryLow: { threshold: 1 } }";
+  "alerts: { RedisReplicationLag: { threshold: 100000 }, RedisReplicaUnresponsive: { threshold: 2 }, RedisFullResyncs: { threshold: 1 }, RedisLowHitRate: { for: 2m }, VedetteMemoryLow: { threshold: 1 } }";
 
 /** A yearly schedule, so that a backup starts only when a test records a missed run. */
 const BACKUPS = 'backup: { schedule: "0 0 1 1 *", jitter: 1ms }\n';
@@ -174,12 +174,12 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    it("fires RedisReplicationLag and RedisReplicaSilent when a replica hangs", async () => {
+    it("fires RedisReplicationLag and RedisReplicaUnresponsive when a replica hangs", async () => {
       const frozen = await findReplica();
       await verifyAlertCycle(
         // With TLS, the exporter blocks in the handshake with the hung node and the scrape times out.
         // `monitoring.test.ts` covers the plaintext case.
-        ["RedisReplicationLag", "RedisReplicaSilent", "RedisExporterDown"],
+        ["RedisReplicationLag", "RedisReplicaUnresponsive", "RedisExporterDown"],
         async () => {
           await cluster.runtime.injectFault(frozen.id, "hang");
           await call((await getMaster()).id, "SET", "bulk", "x".repeat(1_000_000));
@@ -300,7 +300,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
     );
 
     it("fires VedetteBackupFailed when a scheduled backup fails", async () => {
-      const { backupDir } = cluster.topology;
+      const backupDir = cluster.topology.backup.dir;
       await verifyAlertCycle(
         ["VedetteBackupFailed"],
         async () => {
@@ -317,7 +317,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
 
     itExtended("fires VedetteBackupOld when all backups are too old", async () => {
       expect(await runVedetteInProcess(cluster.dir, "backup")).toMatchObject({ code: 0 });
-      const { backupDir } = cluster.topology;
+      const backupDir = cluster.topology.backup.dir;
       const metadataFiles = readdirSync(backupDir).filter((name) => /^dump-.*\.json$/.test(name));
       const texts = metadataFiles.map((name) => readFileSync(join(backupDir, name), "utf8"));
       const writeAll = (change: (text: string) => string) =>
@@ -336,7 +336,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       const { id } = await getMaster();
       const at = Date.now();
       const clearLostWrites = async () =>
-        expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--forget", "--yes")).toMatchObject({
+        expect(await runVedetteInProcess(cluster.dir, "lost-writes", "--delete", "--yes")).toMatchObject({
           code: 0,
         });
       await clearLostWrites(); // failovers in other tests may have lost writes
@@ -371,7 +371,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
       );
     });
 
-    itExtended("fires VedetteKeysFell when the key count drops", async () => {
+    itExtended("fires VedetteKeyCountDrop when the key count drops", async () => {
       const keyCountRecord = {
         id: "dump-1",
         location: "",
@@ -382,7 +382,7 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))(
         drop: null,
       };
       await verifyAlertCycle(
-        ["VedetteKeysFell"],
+        ["VedetteKeyCountDrop"],
         () => cluster.runtime.store.write(KEY_COUNTS_RECORD, keyCountRecord),
         () => cluster.runtime.store.write(KEY_COUNTS_RECORD, { ...keyCountRecord, keys: {} }),
       );

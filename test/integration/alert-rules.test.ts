@@ -126,7 +126,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("does not page for an intentionally stopped node, but pages for an additional failure", () => {
     const desiredStateMetric = (node: string, kind: string) =>
-      `vedette_node_wanted{job="vedette", instance="supervisor", node="${node}", kind="${kind}"}`;
+      `vedette_node_desired_up{job="vedette", instance="supervisor", node="${node}", kind="${kind}"}`;
     const cluster = {
       ...createTargets("redis", "a", "b", "c"),
       ...createTargets("redis-sentinel", "s", "t", "u"),
@@ -178,7 +178,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const series = {
       'up{job="vedette", instance="supervisor"}': "1x80",
       'vedette_failovers_total{job="vedette", instance="supervisor"}': "1x80",
-      'vedette_last_move_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="failover"}':
+      'vedette_last_master_change_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="failover"}':
         "1x80",
     };
     expectFiring(series, "15s", "RedisFailoverHappened", []);
@@ -193,7 +193,7 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const supervisor = {
       'up{job="vedette", instance="supervisor"}': "1x80",
       'vedette_switchovers_total{job="vedette", instance="supervisor"}': "0x4 1x80",
-      'vedette_last_move_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="switchover"}':
+      'vedette_last_master_change_timestamp_seconds{job="vedette", instance="supervisor", from="a", to="b", kind="switchover"}':
         "_x4 60x80",
     };
     expectFiring({ ...moved, ...supervisor }, "4m", "RedisFailoverHappened", []);
@@ -349,8 +349,8 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
     const replica = { 'redis_instance_info{job="redis", instance="a", role="slave"}': "1x80" };
     expectFiring({ ...replica, [replicas]: "0x80" }, "5m", "RedisReplicasMissing", []);
     const lag = 'redis_connected_slave_lag_seconds{job="redis", instance="a", replica="b"}';
-    expectFiring({ [lag]: "1x40" }, "3m", "RedisReplicaSilent", []);
-    expectFiring({ [lag]: "11+15x40" }, "3m", "RedisReplicaSilent", [{ instance: "a", replica: "b" }]);
+    expectFiring({ [lag]: "1x40" }, "3m", "RedisReplicaUnresponsive", []);
+    expectFiring({ [lag]: "11+15x40" }, "3m", "RedisReplicaUnresponsive", [{ instance: "a", replica: "b" }]);
     const full = `redis_replica_resyncs_full${a}`;
     // The initial sync of three replicas must not fire the alert.
     expectFiring({ [full]: "0x8 3x80" }, "10m", "RedisFullResyncs", []);
@@ -365,8 +365,8 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
 
   it("reports low available memory on the host", () => {
     const memory = (available: number) => ({
-      'vedette_machine_memory_available_bytes{job="vedette", instance="supervisor"}': `${available}x40`,
-      'vedette_machine_memory_total_bytes{job="vedette", instance="supervisor"}': "100x40",
+      'vedette_host_memory_available_bytes{job="vedette", instance="supervisor"}': `${available}x40`,
+      'vedette_host_memory_total_bytes{job="vedette", instance="supervisor"}': "100x40",
     });
     expectFiring(memory(11), "8m", "VedetteMemoryLow", []);
     expectFiring(memory(9), "8m", "VedetteMemoryLow", [{}]);
@@ -462,10 +462,13 @@ describe.skipIf(shouldSkip)("default alert rules (promtool)", () => {
       'vedette_findings{job="vedette", instance="supervisor", severity="warning", code="BACKUP_FAILED"}';
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteBackupFailed", [{}]);
     expectFiring({ [backup]: "0x40" }, "4m", "VedetteBackupFailed", []);
-    expectFiring({ [backup.replace("BACKUP_FAILED", "KEYS_FELL")]: "0x3 1x40" }, "1m", "VedetteKeysFell", [
-      {},
-    ]);
-    expectFiring({ [backup]: "1x40" }, "4m", "VedetteKeysFell", []);
+    expectFiring(
+      { [backup.replace("BACKUP_FAILED", "KEY_COUNT_DROP")]: "0x3 1x40" },
+      "1m",
+      "VedetteKeyCountDrop",
+      [{}],
+    );
+    expectFiring({ [backup]: "1x40" }, "4m", "VedetteKeyCountDrop", []);
     expectFiring({ [backup]: "1x40" }, "4m", "VedetteAlertsUndelivered", []);
     const undelivered = backup.replace("BACKUP_FAILED", "ALERTS_UNDELIVERED");
     expectFiring({ [undelivered]: "0x3 1x40" }, "1m", "VedetteAlertsUndelivered", [{}]);

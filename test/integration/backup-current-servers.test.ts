@@ -31,7 +31,7 @@ for (const server of CURRENT_SERVERS)
   describe.skipIf(server.isSkipped)(`backups on ${server.name}`, () => {
     const getCluster = useSharedCluster(() =>
       LiveCluster.createAndStart(
-        `${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveEvery: 1h }\n`,
+        `${TOPOLOGY}${server.yaml}backup: { pointInTime: true, archiveInterval: 1h }\n`,
       ),
     );
     let cluster: LiveCluster;

@@ -18,7 +18,7 @@ async function startClusterWithBucket(): Promise<{ swift: SwiftServer; cluster: 
   await swift.enableVersioning(TEST_BUCKET);
   const s3 = `{ url: "s3://${TEST_BUCKET}/default", endpoint: "${swift.endpoint}" }`;
   const keep = "{ hourly: 0, daily: 1, weekly: 0, monthly: 0 }";
-  const backup = `backup: { s3: ${s3}, keep: ${keep}, pointInTime: true, archiveEvery: 1h }\n`;
+  const backup = `backup: { s3: ${s3}, keep: ${keep}, pointInTime: true, archiveInterval: 1h }\n`;
   const cluster = await LiveCluster.createAndStart(
     `redis: { port: BASE, replicas: 1 }\n${ONE_SENTINEL_YAML}${backup}`,
   );

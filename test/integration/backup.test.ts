@@ -44,7 +44,7 @@ let dir: string;
 
 beforeEach(async () => {
   cluster = getCluster();
-  dir = cluster.topology.backupDir;
+  dir = cluster.topology.backup.dir;
   await cluster.waitForConvergence();
 });
 
@@ -615,10 +615,10 @@ describe("backup commands", () => {
       await run("backup", "prune", "--apply", "--yes");
       expect(await run("backup", "delete", "dump-1", "--yes")).toMatchObject({
         code: 1,
-        err: expect.stringContaining(`vedette backup adopt ${name}`),
+        err: expect.stringContaining(`vedette backup import ${name}`),
       });
       expect(listBackupFiles()).toEqual(files);
-      expect((await run("backup", "adopt", name, "--yes")).code).toBe(0);
+      expect((await run("backup", "import", name, "--yes")).code).toBe(0);
       expect(await listBackups()).toMatchObject([{ id: own.id }, { id: "dump-1" }]);
       await run("backup", "prune", "--apply", "--yes");
       expect(listBackupFiles()).toEqual([`${own.id}.json`, own.file]);
@@ -638,9 +638,9 @@ describe("backup commands", () => {
       return (JSON.parse(created.out) as BackupManifest).id;
     };
     const fullId = await createBackup();
-    expect((await run("status")).out).not.toContain("KEYS_FELL");
+    expect((await run("status")).out).not.toContain("KEY_COUNT_DROP");
     await cluster.call(master?.node ?? "", "FLUSHALL");
-    expect((await run("status")).out).toMatch(new RegExp(`KEYS_FELL.*${fullId}`, "s"));
+    expect((await run("status")).out).toMatch(new RegExp(`KEY_COUNT_DROP.*${fullId}`, "s"));
     await cluster.waitFor("every replica has caught up", ({ nodes }) =>
       nodes.every(({ role, lagBytes }) => role === "master" || lagBytes === 0),
     );
@@ -649,9 +649,9 @@ describe("backup commands", () => {
       new RegExp(`Which backup\\? ${emptyId}.* has 0 keys; ${fullId}.*vedette restore ${fullId}`, "s"),
     );
     // An attacker with write access to the store can forge a backup that appears to come from this cluster.
-    const forgedPath = join(cluster.topology.backupDir, "dump-theirs");
+    const forgedPath = join(cluster.topology.backup.dir, "dump-theirs");
     const written = JSON.parse(
-      readFileSync(join(cluster.topology.backupDir, `${fullId}.json`), "utf8"),
+      readFileSync(join(cluster.topology.backup.dir, `${fullId}.json`), "utf8"),
     ) as object;
     const forgedFields = {
       id: "dump-theirs",
@@ -671,7 +671,7 @@ describe("backup commands", () => {
     try {
       expect((await run("backup", "prune", "--apply", "--yes")).out).toContain("before a fall to 0 keys");
       expect((await run("backup", "release", fullId)).code).toBe(0);
-      expect((await run("status")).out).not.toContain("KEYS_FELL");
+      expect((await run("status")).out).not.toContain("KEY_COUNT_DROP");
       expect((await run("backup", "prune", "--apply", "--yes")).code).toBe(0);
       expect(listBackupFiles()).toEqual([`${emptyId}.json`, `${emptyId}.rdb.gz`]);
     } finally {

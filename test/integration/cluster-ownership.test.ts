@@ -43,7 +43,7 @@ describe("when another directory's cluster runs at the same addresses", () => {
       ["flush-all", "--yes"],
       ["switchover", "--yes"],
       ["pause", "--for", "1m"],
-      ["reset", "--yes"],
+      ["sentinel", "reset", "--yes"],
       ["reinit", "redis-slave-1", "--yes"],
       ["backup"],
       ["benchmark", "--yes"],
@@ -70,12 +70,12 @@ describe("when another directory's cluster runs at the same addresses", () => {
     expect(await cluster.call(await cluster.getMaster(), "GET", "kept")).toBe("1");
   });
 
-  it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["addresses"], ["events"]])(
+  it.each([["status"], ["health"], ["sentinel-status"], ["info"], ["addresses"], ["history --events"]])(
     "%s names the directory that owns the cluster",
     async (command) => {
-      const result = await runVedetteInProcess(otherDir, command);
+      const result = await runVedetteInProcess(otherDir, ...command.split(" "));
       expect(result.err + result.out).toContain(`in ${cluster.dir}`);
-      if (command === "status") expect(result.out).toContain("NOT_OURS");
+      if (command === "status") expect(result.out).toContain("FOREIGN_LISTENER");
     },
   );
 

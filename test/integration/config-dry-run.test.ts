@@ -55,7 +55,7 @@ writeFixture("whole.acl", "user default on >hunter2 ~* &* +@all\nuser app on nop
 describe("valid configuration", () => {
   it.each([
     "",
-    "profile: cache\nsize: small\nfailover: fast\n",
+    "profile: cache\nsize: small\nfailover: { detection: fast }\n",
     "security: { passwordFile: password }\n",
     "security: { passwordFile: password }\nredis: { config: { aclfile: DIR/whole.acl } }\n",
     `redis: { config: { include: "'DIR/a user.conf'", rename-command: ['SHUTDOWN ""', 'KEYS ""'] } }\n`,
@@ -198,7 +198,7 @@ it("caches a passed dry run until the configuration or a file that it refers to 
   const monitorDisabledYaml = "redis: { config: { rename-command: 'MONITOR \"\"' } }\n";
   const first = await findProblems(monitorDisabledYaml, sandbox);
   const firstRunCount = runCount;
-  expect(first).toEqual([expect.stringContaining("keeps these from working: vedette monitor (MONITOR)")]);
+  expect(first).toEqual([expect.stringContaining("keeps these from working: vedette slowlog (MONITOR)")]);
   // reported again from the cache, without another run
   expect([await findProblems(`\n${monitorDisabledYaml}`, sandbox), runCount]).toEqual([first, firstRunCount]);
 });

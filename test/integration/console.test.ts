@@ -105,7 +105,7 @@ it("shows the history, client errors, backup status and node metrics", async () 
   );
   const timelinePatterns = [/Clients could not write for/, /is back as a replica/, /backup that was loaded/];
   expect(await waitForPage("/", ...timelinePatterns)).toBe(true);
-  expect(await waitForPage("/figures", /class="line0" d="M/)).toBe(true);
+  expect(await waitForPage("/metrics", /class="line0" d="M/)).toBe(true);
   await getCluster().call(
     await getCluster().getMaster(),
     "MSET",
@@ -120,7 +120,7 @@ it("shows the history, client errors, backup status and node metrics", async () 
   expect(await waitForPage("/report", /\d % available/, /<style>/)).toBe(true);
   expect(await fetchStatusCode("/report?month=2026-13")).toBe(400);
   expect(await fetchStatusCode("/api/clusters")).toBe(404);
-  for (const path of ["/api/clients", "/api/backups", "/api/figures", "/api/memory"])
+  for (const path of ["/api/clients", "/api/backups", "/api/metrics", "/api/memory"])
     expect(await waitForPage(path, /^\{"schema":1,/), path).toBe(true);
   expect(await waitForPage("/api/history", /"failovers": \[\s*\{/)).toBe(true);
   expect(await waitForPage("/api/report", /"availability":0\.\d/)).toBe(true);
@@ -138,7 +138,7 @@ it("records an outage when the master is running but does not accept writes", as
   expect(await waitForHistoryEvent("writes-stopped")).toBe(true);
   expect((await runVedetteInProcess(getCluster().dir, "status")).out).toMatch(/NO WRITES for \d/);
   await getCluster().call(master, "CLIENT", "UNPAUSE");
-  expect(await waitForHistoryEvent("writes-again")).toBe(true);
+  expect(await waitForHistoryEvent("writes-resumed")).toBe(true);
   const { out } = await runVedetteInProcess(getCluster().dir, "report", "--json");
   const { gaps } = JSON.parse(out) as { gaps: { from: string; reason: string }[] };
   const recentGaps = gaps.filter(({ from }) => Date.parse(from) >= startedAt);
@@ -208,7 +208,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     await page.getByLabel("Why").fill(reason);
     await page.getByLabel("Why").press("Enter");
     await page.getByRole("button", { name: "Do it" }).press("Enter");
-    await page.waitForURL("**/orders/*");
+    await page.waitForURL("**/jobs/*");
   }
 
   it("shows the write outage that a client sees, and pauses and resumes failover with buttons", async () => {
@@ -309,7 +309,7 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
     // The supervisor restarts the console, and the page reconnects.
     await waitForHeading("Done");
     expect((await inspectConsole())?.pid).not.toBe(consolePid);
-    await page.goto(`${getConsoleUrl()}/orders`);
+    await page.goto(`${getConsoleUrl()}/jobs`);
     await expectAccessible(page);
   });
 
@@ -338,15 +338,15 @@ describe.skipIf(shouldSkipBrowserTests())("console in a browser", () => {
   it("shows no buttons and refuses jobs for a read-only link", async () => {
     const server = getProcessIdentity((await inspectConsole())?.pid ?? 0)!;
     await page.goto(
-      `${getConsoleUrl()}/look/${deriveLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
+      `${getConsoleUrl()}/share/${deriveLinkToken(getConsolePassword(getCluster().topology.stateDir), server)}`,
     );
     await waitForHeading("Writes OK");
     await page.goto(getConsoleUrl());
     await waitForHeading("Writes OK");
     expect(await page.getByRole("button").count()).toBe(0);
-    expect(await page.locator("a[href*='/order']:visible").count()).toBe(0);
+    expect(await page.locator("a[href*='/job']:visible").count()).toBe(0);
     for (const name of Object.keys(JOB_DEFINITIONS)) {
-      const response = await page.request.post(`${getConsoleUrl()}/order/${name}`, {
+      const response = await page.request.post(`${getConsoleUrl()}/job/${name}`, {
         headers: { origin: getConsoleUrl() },
         form: { node: "redis-sentinel-1", sure: getCluster().topology.name, shown: "" },
       });

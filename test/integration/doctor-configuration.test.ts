@@ -164,7 +164,7 @@ describe("vedette doctor on a problematic configuration", () => {
     );
   });
 
-  it("reports EVICTING, which raising maxmemory resolves", async () => {
+  it("reports KEYS_EVICTED, which raising maxmemory resolves", async () => {
     const createSetCommand = (n: number): [string, ...(string | number)[]] => [
       "SET",
       `lease:${n % 20_000}`,
@@ -184,7 +184,7 @@ describe("vedette doctor on a problematic configuration", () => {
             : [THROTTLE_COMMAND, createSetCommand(16_000 + n)],
         ),
       async () => {
-        const finding = await harness.waitForOnlyFinding("EVICTING redis-master");
+        const finding = await harness.waitForOnlyFinding("KEYS_EVICTED redis-master");
         expect(finding.severity).toBe("warning");
         expect(finding.action).toContain("raise maxmemory");
         await applySetting("maxmemory", "256mb");
@@ -193,7 +193,7 @@ describe("vedette doctor on a problematic configuration", () => {
     );
   });
 
-  it("reports CLIENTS_ENDED when an oversized request is disconnected before it evicts keys", async () => {
+  it("reports CLIENTS_EVICTED when an oversized request is disconnected before it evicts keys", async () => {
     const [node] = cluster.topology.redis.nodes;
     const readEvictedKeys = async () =>
       /evicted_keys:\d+/.exec(String(await cluster.call(node.id, "INFO")))?.[0];
@@ -204,7 +204,7 @@ describe("vedette doctor on a problematic configuration", () => {
       return client;
     };
     await once(startOversizedRequest(), "close");
-    const finding = await harness.waitForOnlyFinding(`CLIENTS_ENDED ${node.id}`);
+    const finding = await harness.waitForOnlyFinding(`CLIENTS_EVICTED ${node.id}`);
     expect(await readEvictedKeys()).toBe(before);
     expect(finding.action).toContain("raise maxmemory-clients");
     await applySetting("maxmemory-clients", "50%");

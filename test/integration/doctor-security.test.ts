@@ -19,9 +19,9 @@ afterAll(() => cluster.destroy());
 const setConfig = (node: string, ...settings: string[]) => cluster.call(node, "CONFIG", "SET", ...settings);
 
 describe("vedette doctor with ACL users and TLS", () => {
-  it("reports MASTER_LOGIN_WRONG before the replication link breaks, and REPLICA_LINK_DOWN afterward", async () => {
+  it("reports REPLICATION_AUTH_MISMATCH before the replication link breaks, and REPLICA_LINK_DOWN afterward", async () => {
     await setConfig("redis-slave-1", "masterauth", "outdated");
-    const loginFinding = await harness.waitForOnlyFinding("MASTER_LOGIN_WRONG redis-slave-1");
+    const loginFinding = await harness.waitForOnlyFinding("REPLICATION_AUTH_MISMATCH redis-slave-1");
     expect(JSON.stringify(loginFinding)).not.toContain("outdated");
     await cluster.call("redis-master", "CLIENT", "KILL", "TYPE", "replica");
     const linkFinding = await harness.waitForOnlyFinding("REPLICA_LINK_DOWN redis-slave-1");
@@ -42,9 +42,9 @@ describe("vedette doctor with ACL users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports and fixes PLAIN_TEXT_OPEN when a plaintext port is open", async () => {
+  it("reports and fixes PLAINTEXT_PORT_OPEN when a plaintext port is open", async () => {
     await setConfig("redis-slave-1", "port", String(await reserveTestPorts(1)));
-    await harness.applyRemedy(await harness.waitForOnlyFinding("PLAIN_TEXT_OPEN redis-slave-1"));
+    await harness.applyRemedy(await harness.waitForOnlyFinding("PLAINTEXT_PORT_OPEN redis-slave-1"));
     await harness.waitForBaseline();
   });
 
@@ -89,11 +89,11 @@ describe("vedette doctor with ACL users and TLS", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports PASSWORD_NOT_IN_FORCE after a password file is edited", async () => {
+  it("reports PASSWORD_NOT_APPLIED after a password file is edited", async () => {
     const file = join(cluster.topology.stateDir, "secrets/app");
     writeFileSync(file, "chosen-by-somebody\n");
     const reloadedHarness = harness.withCluster(LiveCluster.open(cluster.dir));
-    const finding = await reloadedHarness.waitForOnlyFinding("PASSWORD_NOT_IN_FORCE", /do not let app in/);
+    const finding = await reloadedHarness.waitForOnlyFinding("PASSWORD_NOT_APPLIED", /do not let app in/);
     expect(finding.message).toContain(file);
     expect(JSON.stringify(finding)).not.toContain("chosen-by-somebody");
     expect(finding.action).toMatch(/^vedette up,/);

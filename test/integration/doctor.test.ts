@@ -69,8 +69,8 @@ describe("vedette doctor on a healthy cluster", () => {
       authentication: "fail",
       limits: "pass",
       pooling: "pass",
-      logs: "unseen",
-      "application-overload": "unseen",
+      logs: "unverified",
+      "application-overload": "unverified",
     });
     expect((await runVedetteInProcess(cluster.dir, "doctor", "--production", "--fix")).code).toBe(2);
   });
@@ -81,7 +81,7 @@ describe("configuration drift", () => {
     ["SETTING_DRIFT redis-slave-1", "redis-slave-1", ["maxmemory", "100mb"]],
     ["SETTING_DRIFT redis-slave-2", "redis-slave-2", ["replica-announce-port", "7000"]],
     ["AOF_OFF redis-slave-1", "redis-slave-1", ["appendonly", "no"]],
-    ["MASTER_LOGIN_WRONG redis-slave-1", "redis-slave-1", ["masterauth", "left over"]],
+    ["REPLICATION_AUTH_MISMATCH redis-slave-1", "redis-slave-1", ["masterauth", "left over"]],
     ["MASTER_PRIORITY_ZERO redis-master", "redis-master", ["replica-priority", "0"]],
   ])("reports and fixes %s", async (label, node, setting) => {
     await cluster.call(node, "CONFIG", "SET", ...setting);
@@ -201,9 +201,9 @@ describe("client behavior", () => {
     await harness.waitForBaseline();
   });
 
-  it("reports LOGINS_REFUSED after a failed authentication", async () => {
+  it("reports ACL_DENIALS after a failed authentication", async () => {
     await cluster.call("redis-master", "AUTH", "nobody", "wrong").catch(() => null);
-    const finding = await harness.waitForOnlyFinding("LOGINS_REFUSED redis-master");
+    const finding = await harness.waitForOnlyFinding("ACL_DENIALS redis-master");
     expect(finding.message).toContain("nobody");
     expect(finding.action).toContain("ACL LOG RESET");
     await cluster.call("redis-master", "ACL", "LOG", "RESET");
@@ -284,7 +284,7 @@ describe("backup problems", () => {
     expect((await harness.listFindings()).map(({ code }) => code)).toContain("NO_BACKUP");
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     const backupHarness = await DoctorHarness.create(cluster, ["SUPERVISOR_DOWN"]);
-    const { backupDir } = cluster.topology;
+    const backupDir = cluster.topology.backup.dir;
     const [name = ""] = readdirSync(backupDir).filter((each) => /^dump-.*\.json$/.test(each));
     const manifest = join(backupDir, name);
     const written = JSON.parse(readFileSync(manifest, "utf8")) as { time: string; verified: object | null };

@@ -9,7 +9,7 @@ import { watchSentinels } from "../support/watch-sentinels.ts";
 // stays long because the supervisor requests the second failover only before a Sentinel marks the new master
 // as down. With a short one, a supervisor that is a second late would restart that node instead.
 const cluster = useSharedCluster(() =>
-  LiveCluster.createAndStart(`spreadDecision: off\n${THREE_REPLICAS_YAML}`, { supervisor: true }),
+  LiveCluster.createAndStart(`failover: { propagate: off }\n${THREE_REPLICAS_YAML}`, { supervisor: true }),
 );
 
 /**

@@ -55,7 +55,7 @@ describe("running a drill", () => {
   const runnable = DRILL_SCENARIOS.filter(
     ({ id, requirements }) =>
       id !== "replica-loss" &&
-      !requirements.some((need) => ["supervisor", "small-disk", "network", "throw-away"].includes(need)),
+      !requirements.some((need) => ["supervisor", "small-disk", "network", "disposable"].includes(need)),
   );
 
   it.each(runnable.map(({ id }) => id))("produces the expected outcome for the %s scenario", async (id) => {

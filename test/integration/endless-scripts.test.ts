@@ -11,7 +11,7 @@ const SHORT_SCRIPT_LIMIT = "redis: { port: BASE, replicas: 2, config: { lua-time
 
 const getCluster = useSharedCluster(() =>
   LiveCluster.createAndStart(
-    `${SHORT_SCRIPT_LIMIT}${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervise: { restrictApplication: on }\n`,
+    `${SHORT_SCRIPT_LIMIT}${SHORT_DOWN_AFTER_YAML}security: { auth: acl }\nsupervisor: { restrictApplication: on }\n`,
     { supervisor: true },
   ),
 );
@@ -36,7 +36,7 @@ it("revokes scripting on every node after endless scripts when restrictApplicati
     true,
   );
   await cluster.waitForConvergence();
-  expect(await readStatusJson()).toContain("SCRIPTS_REFUSED");
+  expect(await readStatusJson()).toContain("SCRIPTS_DISABLED");
 
   const [node] = nodes;
   await cluster.kill(node.id);
@@ -47,5 +47,5 @@ it("revokes scripting on every node after endless scripts when restrictApplicati
 
   expect(await runVedetteInProcess(cluster.dir, "acl", "--allow-scripts")).toMatchObject({ code: 0 });
   for (const each of nodes) expect(await evalAsApplication(each, "return 1")).toBe(1);
-  expect(await readStatusJson()).not.toContain("SCRIPTS_REFUSED");
+  expect(await readStatusJson()).not.toContain("SCRIPTS_DISABLED");
 });

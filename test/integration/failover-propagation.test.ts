@@ -100,10 +100,13 @@ describe("automatic Sentinel failover", () => {
     expect(firstEvents).toContain("+config-update-from");
   });
 
-  itExtended("completes the failover without propagation when `spreadDecision` is off", async () => {
-    cluster = await LiveCluster.createAndStart(`spreadDecision: off\n${LONG_FAILOVER_TIMEOUT_YAML}`, {
-      supervisor: true,
-    });
+  itExtended("completes the failover without propagation when `failover.propagate` is off", async () => {
+    cluster = await LiveCluster.createAndStart(
+      `failover: { propagate: off }\n${LONG_FAILOVER_TIMEOUT_YAML}`,
+      {
+        supervisor: true,
+      },
+    );
     expect(findFirstPromotionEvent(await hangMaster())).toBe("+promoted-slave");
     await cluster.waitFor("the failover is recorded in the history", () => listFailovers().length > 0);
     expect(listFailovers()).toHaveLength(1);

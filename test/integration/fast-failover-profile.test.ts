@@ -10,7 +10,8 @@ import { EXTENDED, itExtended } from "../support/extended-tests.ts";
 
 let cluster: LiveCluster;
 
-const FAST_PROFILE_CONFIG = "redis: { port: BASE }\nsentinel: { port: SENTINELS }\nfailover: fast";
+const FAST_PROFILE_CONFIG =
+  "redis: { port: BASE }\nsentinel: { port: SENTINELS }\nfailover: { detection: fast }";
 
 function readSavedDownAfter(sentinel: NodeId): string | undefined {
   const conf = readFileSync(`${cluster.runtime.paths.sentinel(sentinel)}/sentinel.conf`, "utf8");

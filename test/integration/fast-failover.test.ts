@@ -173,8 +173,8 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  it("waits for Sentinel's down-after with fastFailover: off", async () => {
-    cluster = await LiveCluster.createAndStart(`fastFailover: off\n${SHORT_DOWN_AFTER_YAML}`, {
+  it("waits for Sentinel's down-after with failover.onCrash: off", async () => {
+    cluster = await LiveCluster.createAndStart(`failover: { onCrash: off }\n${SHORT_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
     const startedAt = performance.now();
@@ -184,8 +184,8 @@ describe("fast failover on a dedicated cluster", () => {
     await cluster.waitForConvergence();
   });
 
-  it("still fails over before down-after with spreadDecision: off", async () => {
-    cluster = await LiveCluster.createAndStart(`spreadDecision: off\n${LONG_DOWN_AFTER_YAML}`, {
+  it("still fails over before down-after with failover.propagate: off", async () => {
+    cluster = await LiveCluster.createAndStart(`failover: { propagate: off }\n${LONG_DOWN_AFTER_YAML}`, {
       supervisor: true,
     });
     const startedAt = performance.now();

@@ -124,12 +124,12 @@ describe.runIf(process.getuid?.() === ROOT)(
       expect(runAs(ROOT, "status").stderr).toContain("To run as root instead");
     });
 
-    it("lets root generate a systemd unit if the `programs` directory belongs to the cluster's owner", () => {
+    it("lets root generate a systemd unit if the `binaries` directory belongs to the cluster's owner", () => {
       const binDir = join(dir, "bin");
       mkdirSync(binDir);
       for (const name of ["redis-server", "redis-cli"])
         writeFileSync(join(binDir, name), "", { mode: 0o755 });
-      appendFileSync(file, `programs: ${binDir}\n`);
+      appendFileSync(file, `binaries: ${binDir}\n`);
       for (const path of [file, binDir]) chownSync(path, OWNER, OWNER);
       expect(runAs(ROOT, "service", "install", "--print").stdout).toContain("\nUser=nobody\n");
     });

@@ -137,7 +137,7 @@ describe("recommended actions of findings", () => {
     ["NODE_DOWN", "redis-slave-1", (target) => target.kill("redis-slave-1")],
     ["NODE_UNREACHABLE", "redis-slave-1", (target) => target.runtime.injectFault("redis-slave-1", "hang")],
     ["TOO_FEW_REPLICAS", "redis-master", suspendRequiredReplica],
-    ["NODE_GAVE_UP", "redis-slave-1", (target) => corruptIncrementalAof(target, "redis-slave-1")],
+    ["NODE_CRASH_LOOP", "redis-slave-1", (target) => corruptIncrementalAof(target, "redis-slave-1")],
     [
       "MASTER_IS_REPLICA",
       "redis-master",
@@ -174,7 +174,7 @@ describe("recommended actions of findings", () => {
     await expectResolved(cluster);
   });
 
-  it("reports NODE_CROWDED, then NODE_FULL, and applies the recommended maxclients increase", async () => {
+  it("reports CLIENT_LIMIT_NEAR, then CLIENT_LIMIT_REACHED, and applies the recommended maxclients increase", async () => {
     const node = requireNode(cluster.topology, "redis-master");
     await cluster.call(node.id, "CONFIG", "SET", "maxclients", "40");
     const clients: Socket[] = [];
@@ -182,16 +182,19 @@ describe("recommended actions of findings", () => {
       for (let i = 0; i < count; i++) clients.push(connect(node.port, node.host).on("error", () => {}));
     };
     openClients(26); // the cluster uses some connections itself
-    expect((await waitForFinding(cluster, "NODE_CROWDED", node.id)).action).toContain(
+    expect((await waitForFinding(cluster, "CLIENT_LIMIT_NEAR", node.id)).action).toContain(
       "raise redis.config.maxclients",
     );
     openClients(20);
-    const finding = await waitForFinding(cluster, "NODE_FULL", node.id);
+    const finding = await waitForFinding(cluster, "CLIENT_LIMIT_REACHED", node.id);
     expect(finding.action).toMatch(/^end clients that nobody needs; .* raise redis\.config\.maxclients/);
     for (const client of clients) client.destroy();
-    await pollUntil(async () => (await collectFindings(cluster)).every(({ code }) => code !== "NODE_FULL"), {
-      timeoutMs: 10_000,
-    });
+    await pollUntil(
+      async () => (await collectFindings(cluster)).every(({ code }) => code !== "CLIENT_LIMIT_REACHED"),
+      {
+        timeoutMs: 10_000,
+      },
+    );
     const file = join(cluster.dir, "vedette.yaml");
     writeFileSync(
       file,
@@ -201,12 +204,12 @@ describe("recommended actions of findings", () => {
     expect(await cluster.call(node.id, "CONFIG", "GET", "maxclients")).toEqual(["maxclients", "500"]);
   });
 
-  itExtended("resolves NODE_GAVE_UP caused by an invalid line in a node's redis.conf", async () => {
+  itExtended("resolves NODE_CRASH_LOOP caused by an invalid line in a node's redis.conf", async () => {
     const file = join(cluster.topology.stateDir, "redis/redis-slave-1/redis.conf");
     await cluster.kill("redis-slave-1");
     appendFileSync(file, "maxmemory lots\n");
     await cluster.runtime.startSupervisor();
-    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-slave-1");
+    const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-slave-1");
     expect(finding.message).toContain("'maxmemory lots': argument must be a memory value");
     expect(finding.action).toContain(file);
     writeFileSync(file, readFileSync(file, "utf8").replace("maxmemory lots\n", ""));
@@ -228,7 +231,7 @@ describe("a single node without replicas", () => {
 
   it("repairs a corrupt AOF with redis-check-aof, as the finding recommends", async () => {
     await corruptIncrementalAof(cluster, "redis-master");
-    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
+    const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-master");
     expect(finding.message).toMatch(
       /does not stay up: Bad file format reading the append only file \S+; the supervisor tries again in \S+( \S+)?$/,
     );
@@ -253,7 +256,7 @@ describe("a single node without replicas", () => {
   it("leaves data in a newer RDB format untouched until a server can read it", async () => {
     let base = "";
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => setRdbVersion((base = file), "0012"));
-    const finding = await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master");
+    const finding = await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-master");
     expect(finding.message).toContain("Can't handle RDB format version 12");
     expect(finding.action).toContain("install the newer Redis again");
     for (const command of [["up"], ["start", "redis-master"], ["restart"]]) {
@@ -271,7 +274,7 @@ describe("a single node without replicas", () => {
   it("restores a backup and keeps the old files if the AOF base file is corrupt", async () => {
     expect((await runVedetteInProcess(cluster.dir, "backup")).code).toBe(0);
     await modifyAofFile(cluster, "redis-master", ".base.rdb", (file) => truncateSync(file, 60));
-    await runRecommendedAction(cluster, await waitForFinding(cluster, "NODE_GAVE_UP", "redis-master"));
+    await runRecommendedAction(cluster, await waitForFinding(cluster, "NODE_CRASH_LOOP", "redis-master"));
     expect(await readTestKey()).toBe("1");
     expect((await cluster.runtime.data.getDiskUsage("redis-master")).asideLocations).not.toEqual([]);
   });

@@ -54,7 +54,7 @@ const runUp = () => runCommand("up", "--no-supervisor");
 it("reports only informational findings for a healthy cluster", async () => {
   const advice = (await harness.listFindings()).filter(({ code }) => code !== "SUPERVISOR_DOWN");
   expect(advice.map(({ code, severity }) => `${severity} ${code}`)).toEqual(
-    ["ONE_HOST", "EVICTION", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
+    ["ONE_HOST", "EVICTION_ENABLED", "NO_BACKUP", "NO_WRITE_FENCE"].map((code) => `info ${code}`),
   );
 });
 
@@ -178,12 +178,12 @@ describe("Sentinel findings", () => {
 });
 
 describe("master findings", () => {
-  it("reports MASTER_NOT_NAMED when the roles are swapped manually", async () => {
+  it("reports STALE_MASTER when the roles are swapped manually", async () => {
     const [{ port }, other] = cluster.topology.redis.nodes;
     expect(await cluster.getMaster()).toBe("redis-master");
     await cluster.call(other?.id ?? "", "REPLICAOF", "NO", "ONE");
     await cluster.call("redis-master", "REPLICAOF", "127.0.0.1", String(other?.port));
-    const finding = await harness.waitForFinding(`MASTER_NOT_NAMED ${other?.id}`);
+    const finding = await harness.waitForFinding(`STALE_MASTER ${other?.id}`);
     expect(finding.action).toBe(`vedette restart ${other?.id}`);
     await cluster.call("redis-master", "REPLICAOF", "NO", "ONE");
     expect(await runVedetteInProcess(cluster.dir, "stop", other?.id ?? "")).toMatchObject({
@@ -253,15 +253,15 @@ ${NO_AUTH_YAML}`,
       expect(code, err).toBe(0);
     };
 
-    it("reports FEW_SENTINELS, NO_REPLICAS, EVICTION and PERSISTENCE_OFF", async () => {
+    it("reports FEW_SENTINELS, NO_REPLICAS, EVICTION_ENABLED and PERSISTENCE_OFF", async () => {
       const codes = (await smallHarness.listFindings()).map(({ code }) => code);
       expect(codes).toEqual(
-        expect.arrayContaining(["FEW_SENTINELS", "NO_REPLICAS", "EVICTION", "PERSISTENCE_OFF"]),
+        expect.arrayContaining(["FEW_SENTINELS", "NO_REPLICAS", "EVICTION_ENABLED", "PERSISTENCE_OFF"]),
       );
     });
 
     it.each([
-      ["COMPANION_DOWN", "redis-exporter-master"],
+      ["AUX_SERVICE_DOWN", "redis-exporter-master"],
       ["PROXY_DOWN", "redis-proxy"],
     ])("reports %s when %s is killed", async (code, id) => {
       process.kill((await inspectAuxService(id))?.pid ?? NaN, "SIGKILL");
@@ -276,19 +276,19 @@ ${NO_AUTH_YAML}`,
       expect((await inspectAuxService(id))?.state).toBe("running");
     });
 
-    it("reports COMPANION_BLOCKED for a port in use, and COMPANION_MISSING and PROXY_MISSING for missing binaries", async () => {
+    it("reports AUX_SERVICE_PORT_CONFLICT for a port in use, and AUX_SERVICE_MISSING and PROXY_MISSING for missing binaries", async () => {
       const [exporter, proxy] = ["redis-exporter-master", "redis-proxy"];
       const { url = "" } = (await inspectAuxService(exporter)) ?? {};
       for (const id of [exporter, proxy]) await small.runtime.stop(id, "kill", 5_000);
       const foreignListener = await occupyPort(Number(new URL(url).port));
-      const blocked = await smallHarness.waitForFinding(`COMPANION_BLOCKED ${exporter}`);
+      const blocked = await smallHarness.waitForFinding(`AUX_SERVICE_PORT_CONFLICT ${exporter}`);
       expect(blocked.action).toContain("monitoring.exporters.port");
       foreignListener.close();
       const path = process.env["PATH"];
       process.env["PATH"] = "/nowhere";
       try {
         expect((await smallHarness.waitForFinding(`PROXY_MISSING ${proxy}`)).action).toContain("install it");
-        expect((await smallHarness.waitForFinding(`COMPANION_MISSING ${exporter}`)).severity).toBe("info");
+        expect((await smallHarness.waitForFinding(`AUX_SERVICE_MISSING ${exporter}`)).severity).toBe("info");
       } finally {
         process.env["PATH"] = path;
       }

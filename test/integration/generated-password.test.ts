@@ -97,7 +97,7 @@ describe("generated password", () => {
       );
       try {
         const { findings } = JSON.parse(run("status", "--json").out) as { findings: Finding[] };
-        const finding = findings.find(({ code }) => code === "NOT_OURS");
+        const finding = findings.find(({ code }) => code === "FOREIGN_LISTENER");
         expect(finding?.message).toMatch(
           /and 1 more address are answered by .* of another user .*tell it their passwords/,
         );

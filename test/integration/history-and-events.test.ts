@@ -107,10 +107,10 @@ describe("vedette history", () => {
   });
 });
 
-describe("vedette events", () => {
+describe("vedette history --events", () => {
   it("streams events live, including those of a restarted Sentinel, and exits with 0 on Ctrl-C", async () => {
     cluster = await LiveCluster.createAndStart("", { supervisor: true });
-    const follower = spawnVedette(cluster.dir, "events", "--follow", "--json", "-n", "1");
+    const follower = spawnVedette(cluster.dir, "history", "--follow", "--json", "-n", "1");
     running.push(follower);
     const events: Record<string, unknown>[] = [];
     let partialLine = "";
@@ -134,7 +134,7 @@ describe("vedette events", () => {
     await expectEvent("the supervisor's node-down event", (event) => event["kind"] === "node-down");
     await expectEvent(
       "the restored Sentinel connection",
-      (event) => event["kind"] === "back" && event["source"] === "redis-sentinel-2",
+      (event) => event["kind"] === "reconnected" && event["source"] === "redis-sentinel-2",
     );
     await expectEvent(
       "an event from before the resubscription",
@@ -161,9 +161,13 @@ describe("vedette events", () => {
     const times = events.slice(1).map((event) => String(event["time"]));
     expect(times.length).toBeGreaterThan(5);
 
-    const past = runVedetteSync(cluster.dir, "events", "-n", "all", "--json").out.trim().split("\n");
+    const past = runVedetteSync(cluster.dir, "history", "--events", "-n", "all", "--json")
+      .out.trim()
+      .split("\n");
     expect(past.filter((line) => line.includes('"+switch-master"'))).toHaveLength(3);
-    expect(runVedetteSync(cluster.dir, "events", "-n", "5").out.trim().split("\n")).toHaveLength(5);
+    expect(runVedetteSync(cluster.dir, "history", "--events", "-n", "5").out.trim().split("\n")).toHaveLength(
+      5,
+    );
   });
 });
 

@@ -271,14 +271,14 @@ function readCommandLine(pid: string): string {
   }
 }
 
-describe("monitor", () => {
+describe("slowlog", () => {
   const SLOW_SCRIPT = "local x = 0 for i = 1, 4000000 do x = x + i end return x";
 
   it("shows each slow command once, and continues after the node restarts", async () => {
-    await cluster.call("redis-slave-2", "EVAL", SLOW_SCRIPT, "0"); // logged before `monitor` starts, so not shown
+    await cluster.call("redis-slave-2", "EVAL", SLOW_SCRIPT, "0"); // logged before `slowlog` starts, so not shown
     // Match only this test's command, because other commands can also be slow on a busy host.
     const evalMarker = '"command":["EVAL"';
-    const command = new StreamingCommand("monitor", "--json");
+    const command = new StreamingCommand("slowlog", "--json");
     for (const node of cluster.listDataNodeIds()) {
       const thresholds = parseJson(
         await command.waitForLine(new RegExp(`"node":"${node}","kind":"thresholds"`)),
@@ -293,7 +293,7 @@ describe("monitor", () => {
     await cluster.kill("redis-slave-1"); // the supervisor restarts it
     await command.waitForLine(/"node":"redis-slave-1","kind":"lost"/);
     expect(
-      parseJson(await command.waitForLine(/"node":"redis-slave-1","kind":"back"/, 30_000)).restarted,
+      parseJson(await command.waitForLine(/"node":"redis-slave-1","kind":"reconnected"/, 30_000)).restarted,
     ).toBe(true);
     const before = command.countLines(evalMarker);
     await cluster.call("redis-slave-1", "EVAL", `${SLOW_SCRIPT} + 1`, "0");
@@ -305,7 +305,7 @@ describe("monitor", () => {
 
   it("shows latency events that reach the threshold", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "latency-monitor-threshold", "5");
-    const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
+    const command = new StreamingCommand("slowlog", "redis-slave-3", "--json");
     expect(parseJson(await command.waitForLine("thresholds")).latencyMonitorThresholdMilliseconds).toBe(5);
     await cluster.call("redis-slave-3", "EVAL", SLOW_SCRIPT, "0");
     // Match only command events, because a fork or a disk write can also cause latency events on a busy host.
@@ -316,23 +316,23 @@ describe("monitor", () => {
 
   it("hides its own queries even when every command counts as slow", async () => {
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "0");
-    const command = new StreamingCommand("monitor", "redis-slave-3", "--json");
+    const command = new StreamingCommand("slowlog", "redis-slave-3", "--json");
     await command.waitForLine("thresholds");
     for (const key of ["first", "second", "third"]) {
       await cluster.call("redis-slave-3", "GET", key);
       await command.waitForLine(key);
     }
-    expect(command.countLines("vedette-monitor")).toBe(0); // the supervisor's queries are still shown
+    expect(command.countLines("vedette-slowlog")).toBe(0); // the supervisor's queries are still shown
     await cluster.call("redis-slave-3", "CONFIG", "SET", "slowlog-log-slower-than", "10000");
   });
 
   it("shows every command of one node with --raw, including after the node restarts", async () => {
-    expect(await runInline("monitor", "--raw")).toMatchObject({
+    expect(await runInline("slowlog", "--raw")).toMatchObject({
       code: 2,
       err: expect.stringContaining("of which node"),
     });
-    expect((await runInline("monitor", "redis-sentinel-1")).code).toBe(2);
-    const command = new StreamingCommand("monitor", "--raw", "redis-slave-3", "--json");
+    expect((await runInline("slowlog", "redis-sentinel-1")).code).toBe(2);
+    const command = new StreamingCommand("slowlog", "--raw", "redis-slave-3", "--json");
     await command.waitForLine('"kind":"command"');
     await cluster.call("redis-slave-3", "GET", 'a "strange" key');
     expect(parseJson(await command.waitForLine("strange"))).toMatchObject({
@@ -341,7 +341,7 @@ describe("monitor", () => {
     });
     await cluster.kill("redis-slave-3");
     await command.waitForLine('"kind":"lost"');
-    await command.waitForLine('"kind":"back"', 30_000);
+    await command.waitForLine('"kind":"reconnected"', 30_000);
     await cluster.call("redis-slave-3", "GET", "afterwards");
     await command.waitForLine("afterwards");
     expect(await command.interrupt()).toBe(0);

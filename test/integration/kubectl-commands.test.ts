@@ -92,7 +92,7 @@ const createChangingReply = (first: object, later: object) =>
   `if [ "$(wc -l <calls)" -eq 1 ]; then echo '${JSON.stringify(first)}'; else echo '${JSON.stringify(later)}'; fi`;
 
 it("replaces no pod if the impact differs from the plan that was shown", () => {
-  const plan = { way: "one-by-one", order: ["redis-1"], handsOver: null, costs: [], question: null };
+  const plan = { strategy: "rolling", order: ["redis-1"], switchoverFrom: null, costs: [], question: null };
   const result = runWithFakeKubectl(
     createChangingReply(plan, { ...plan, costs: ["nobody can write"] }),
     "restart",

@@ -391,7 +391,7 @@ describe("nodes with individual settings", () => {
       await cluster.call(node, "ACL", "SETUSER", "default", "nopass");
       const health = await runVedetteInProcess(cluster.dir, "health");
       expect(health.code).toBe(1);
-      expect(health.out).toMatch(new RegExp(`${node}.*OPEN_TO_ALL`));
+      expect(health.out).toMatch(new RegExp(`${node}.*ANONYMOUS_ACCESS`));
       expect((await runVedetteInProcess(cluster.dir, "restart", node)).code).toBe(0);
       await cluster.waitFor(`${node} asks again`, ({ nodes, sentinels }) =>
         [...nodes, ...sentinels].every(({ allowsAnonymous, pid }) => pid !== null && !allowsAnonymous),
@@ -468,11 +468,11 @@ describe("password authentication", () => {
 describe("vedette clean", () => {
   it("deletes everything except backups", async () => {
     cluster = await LiveCluster.createAndStart(MINIMAL_CLUSTER);
-    mkdirSync(cluster.topology.backupDir, { recursive: true });
+    mkdirSync(cluster.topology.backup.dir, { recursive: true });
     const result = await runVedetteInProcess(cluster.dir, "clean", "--yes");
     expect(result.code, result.err).toBe(0);
     expect(existsSync(cluster.topology.stateDir)).toBe(false);
-    expect(existsSync(cluster.topology.backupDir)).toBe(true);
+    expect(existsSync(cluster.topology.backup.dir)).toBe(true);
   });
 });
 

@@ -25,7 +25,7 @@ describe.each(CURRENT_SERVERS)("lost writes on $name", (server) => {
   beforeEach(async () => {
     cluster = getCluster();
     await cluster.waitForConvergence();
-    await runLostWrites("--forget");
+    await runLostWrites("--delete");
   });
 
   /** Runs `write` on a master without replicas, fails over, and waits until the supervisor has collected the lost writes. */

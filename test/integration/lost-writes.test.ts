@@ -109,7 +109,7 @@ describe("lost writes with the AOF enabled", () => {
       await readKey("beside"),
     ]).toEqual(["a value", "2", "3", null]);
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back, 1 stay");
-    expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
+    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
     expect((await run("status")).code).toBe(0);
   });
 
@@ -124,7 +124,7 @@ describe("lost writes with the AOF enabled", () => {
     expect(JSON.parse((await run("lost-writes", "--json")).out).unreadable).toMatchObject([
       { id, reason: mentionsRecord },
     ]);
-    expect(await run("lost-writes", "--forget", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
+    expect(await run("lost-writes", "--delete", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     expect(await run("lost-writes", id, "--apply", "--yes")).toMatchObject({ code: 1, err: mentionsRecord });
     writeFileSync(join(dir, `${id}.json`), '{ "schema": 1 }');
     expect((await run("lost-writes")).err).toMatch(/: id is wrong \([^{}]+\); make that file readable/);
@@ -144,7 +144,7 @@ describe("lost writes with the AOF enabled", () => {
     const file = join(getCluster().dir, "saved.aof");
     expect((await run("lost-writes", id, "--export", file)).code).toBe(0);
     expect(readFileSync(file, "latin1")).toContain("INCR");
-    expect((await run("lost-writes", id, "--forget", "--yes")).code).toBe(0);
+    expect((await run("lost-writes", id, "--delete", "--yes")).code).toBe(0);
     expect(await readFindings()).not.toContainEqual(finding);
     expect(existsSync(join(dir, `${id}.aof`))).toBe(false);
   });
@@ -198,7 +198,7 @@ describe("lost writes with the AOF enabled", () => {
     expect((await run("lost-writes", id)).out).toMatch(/INCR +copied\n[^]*SET +last-1\n[^]*SET +last-2\n/);
     expect((await run("lost-writes", "--apply", "--yes")).err).toContain("0 writes can be put back");
     expect(await readKey("copied")).toBe("1");
-    expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
+    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
   });
 
   it("collects a write that finishes after its master was failed over", async () => {
@@ -351,7 +351,7 @@ describe("lost writes with the AOF disabled", () => {
       commands: 1 + acceptedCount,
       incompleteReason: null,
     });
-    expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
+    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
   });
 
   it("reports the unreplicated writes of a killed master as unrecoverable", async () => {
@@ -380,7 +380,7 @@ describe("lost writes with the AOF disabled", () => {
         message: expect.stringContaining("at least 2 writes"),
       }),
     );
-    expect((await run("lost-writes", "--forget", "--yes")).code).toBe(0);
+    expect((await run("lost-writes", "--delete", "--yes")).code).toBe(0);
     expect((await run("lost-writes")).out).toContain("no failover has dropped a write");
   });
 });

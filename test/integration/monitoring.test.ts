@@ -289,7 +289,10 @@ describe.skipIf(shouldSkipForMissingBinary("exporter", "prometheus"))("a monitor
     expect(earlierSamples).toHaveLength(1);
     const file = join(cluster.dir, "vedette.yaml");
     const text = readFileSync(file, "utf8");
-    writeFileSync(file, text.replace("pace: 0.03 }", "pace: 0.03, alerts: { RedisEvicting: off } }"));
+    writeFileSync(
+      file,
+      text.replace("timeScale: 0.03 }", "timeScale: 0.03, alerts: { RedisEvicting: off } }"),
+    );
     cluster = LiveCluster.open(cluster.dir);
     expect(await cluster.runtime.auxServices.getPendingChanges()).toEqual([
       { id: "redis-prometheus", action: "reload" },

@@ -51,7 +51,7 @@ it("keeps roles, data and epochs when nodes swap addresses", async () => {
 
   cluster = LiveCluster.open(cluster.dir);
   expect(await getMostSevereFinding()).toMatchObject({
-    code: "ELSEWHERE",
+    code: "ADDRESS_MISMATCH",
     action: expect.stringMatching(/^vedette up applies/),
   });
   expect(await runCommand("switchover --yes", 1)).toContain("the addresses in vedette.yaml have changed");

@@ -52,7 +52,7 @@ async function tryAuthenticate(
   return replies.map((reply) => !/WRONGPASS/.test(reply));
 }
 
-/** Kills a rotation as soon as it reaches the given phase, and asserts that `rotate finish` completes it. */
+/** Kills a rotation as soon as it reaches the given phase, and asserts that `rotate --commit` completes it. */
 async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<void> {
   await startSecuredCluster("{ auth: acl }");
   const old = readAccessByUser();
@@ -83,9 +83,9 @@ async function expectFinishAfterKill(phase: RotationRecord["phase"]): Promise<vo
   expect(up.code, up.err).toBe(0);
   expect(run("rotate", "password")).toMatchObject({
     code: 1,
-    err: expect.stringContaining("rotate finish"),
+    err: expect.stringContaining("rotate --commit"),
   });
-  const result = run("rotate", "finish");
+  const result = run("rotate", "--commit");
   expect(result.code, result.err).toBe(0);
   const fresh = readAccessByUser();
   expect(fresh.operator.password).not.toBe(old.operator.password);
@@ -170,7 +170,7 @@ describe("password rotation for Vedette's internal users", () => {
         code: 2,
         err: expect.stringContaining("add --user app"),
       });
-      expect(run("rotate", "finish")).toMatchObject({
+      expect(run("rotate", "--commit")).toMatchObject({
         code: 1,
         err: expect.stringContaining("none is under way"),
       });
@@ -187,21 +187,21 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   const user = security.includes("acl") ? ["--user", "app"] : [];
   const rotation = run("rotate", "password", ...user);
   expect(rotation.code, rotation.err).toBe(0);
-  expect(rotation.out).toContain("then: vedette rotate finish");
+  expect(rotation.out).toContain("then: vedette rotate --commit");
   const fresh = readAccessByUser().application;
   expect(fresh.password).not.toBe(old.password);
   for (const access of [old, fresh]) expect((await tryAuthenticate(access)).every(Boolean)).toBe(true);
   await waitForHealthSuccess(cluster.dir);
   expect(run("status").out).toContain("ROTATION_UNFINISHED");
 
-  const early = run("rotate", "finish");
+  const early = run("rotate", "--commit");
   expect(early).toMatchObject({ code: 1, err: expect.stringContaining("(shop) at redis-master") });
   expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
   client.close();
   // With a single shared password, the test's own connections are indistinguishable from an application's.
   cluster.disconnect();
 
-  const finishing = spawnVedette(cluster.dir, "rotate", "finish");
+  const finishing = spawnVedette(cluster.dir, "rotate", "--commit");
   let stderr = "";
   finishing.stderr?.setEncoding("utf8").on("data", (text: string) => (stderr += text));
   // Wait for `close`, not `exit`: the last output may not have been read yet when `exit` fires.
@@ -211,7 +211,7 @@ async function expectOverlappingPasswords(security: string): Promise<void> {
   expect([finishing.exitCode, stderr]).toEqual([1, expect.stringContaining("it is valid again")]);
   expect((await tryAuthenticate(old)).every(Boolean)).toBe(true);
 
-  const result = run("rotate", "finish");
+  const result = run("rotate", "--commit");
   expect(result.code, result.err).toBe(0);
   expect((await tryAuthenticate(old)).some(Boolean)).toBe(false);
   expect((await tryAuthenticate(fresh)).every(Boolean)).toBe(true);
@@ -234,12 +234,12 @@ describe("client password rotation", () => {
   );
 });
 
-itExtended("applies a password that was written to the secret file before rotate finish", async () => {
+itExtended("applies a password that was written to the secret file before rotate --commit", async () => {
   await startSecuredCluster("{ auth: acl }");
   expect(run("rotate", "password", "--user", "app").code).toBe(0);
   const rotated = readAccessByUser().application;
   writeFileSync(join(cluster.topology.stateDir, "secrets/app"), "another-password\n");
-  const result = run("rotate", "finish", "--force");
+  const result = run("rotate", "--commit", "--force");
   expect(result.code, result.err).toBe(0);
   expect((await tryAuthenticate(rotated)).some(Boolean)).toBe(false);
   expect((await tryAuthenticate(readAccessByUser().application)).every(Boolean)).toBe(true);
@@ -252,7 +252,7 @@ itExtended("rotates a password in passwordFile, but refuses to rotate one from p
     writeFileSync(join(dir, "new"), "second-password\n", { mode: 0o600 });
     await startSecuredCluster(`{ passwordFile: ${dir}/own }`);
     expect(run("rotate", "password", "--from", join(dir, "new")).code).toBe(0);
-    const result = run("rotate", "finish", "--force");
+    const result = run("rotate", "--commit", "--force");
     expect(result.code, result.err).toBe(0);
     expect(readFileSync(join(dir, "own"), "utf8")).toBe("second-password\n");
     cluster = reopenCluster();

@@ -25,7 +25,7 @@ useHealthySharedCluster(
 /** Runs a `pod.sh` subcommand for a node. Rejects if the script fails. */
 const runPodScript = (
   node: NodeId,
-  subcommand: "started" | "ready" | "hand-over" | "hold",
+  subcommand: "started" | "ready" | "switchover" | "hold",
   ...args: string[]
 ) => promisify(execFile)("sh", ["assets/pod.sh", cluster.runtime.paths.redis(node), subcommand, ...args]);
 
@@ -33,7 +33,7 @@ it("switches over before the master shuts down, without losing acknowledged writ
   const from = await cluster.getMaster();
   const writer = new TrackingWriter(cluster).start();
   await writer.waitForWrite();
-  await runPodScript(from, "hand-over");
+  await runPodScript(from, "switchover");
   await cluster.runtime.stop(from, "graceful", 20_000); // as Kubernetes does after the preStop hook
   await writer.waitForWrite();
   await writer.stop();
@@ -53,7 +53,7 @@ async function runShutdownSwitchover(
   await Promise.all(others.map((node) => cluster.call(node, "CONFIG", "RESETSTAT")));
   const events: string[] = [];
   const stop = await watchSentinels(cluster.ctx, ({ event }) => events.push(event.channel));
-  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "hand-over"];
+  const script = ["assets/pod.sh", cluster.runtime.paths.redis(from), "switchover"];
   await promisify(execFile)("sh", script, { env: { ...process.env, ...env } });
   await cluster.waitForConvergence();
   stop();
@@ -78,8 +78,8 @@ it("propagates the promotion to the other Sentinels and replicas before the lead
   expect(await pollUntil(isScriptFirst, { timeoutMs: 60_000 })).toBe(true);
 });
 
-it("leaves propagation to the leader with spreadDecision: off", async () => {
-  const { events, reconfiguredCount } = await runShutdownSwitchover({ SPREAD_DECISION: "off" });
+it("leaves propagation to the leader with failover.propagate: off", async () => {
+  const { events, reconfiguredCount } = await runShutdownSwitchover({ FAILOVER_PROPAGATE: "off" });
   expect(events).toContain("+promoted-slave");
   expect(reconfiguredCount).toBe(0);
 });
@@ -95,7 +95,7 @@ it("leaves propagation to the leader if an unmanaged replica is connected", asyn
     sentinels.every((each) => each.up && each.replicas.some(({ priority }) => priority === 0)),
   );
   await cluster.call(master, "CONFIG", "RESETSTAT");
-  await runPodScript(master, "hand-over");
+  await runPodScript(master, "switchover");
   writeFileSync(file, originalEnv);
   await cluster.call(foreignReplica, "CONFIG", "SET", "replica-priority", "100");
   // Propagation would start with a second `REPLICAOF` call.
@@ -105,7 +105,7 @@ it("leaves propagation to the leader if an unmanaged replica is connected", asyn
 it("uses another Sentinel if the last one is unresponsive", async () => {
   const [from, last] = [await cluster.getMaster(), cluster.listSentinelIds().at(-1) ?? ""];
   await cluster.runtime.injectFault(last, "hang");
-  await runPodScript(from, "hand-over");
+  await runPodScript(from, "switchover");
   expect(String(await cluster.call(from, "ROLE"))).toMatch(/^slave/);
   await cluster.runtime.injectFault(last, "continue");
 });
@@ -115,7 +115,7 @@ it("waits for a lagging replica before it requests the failover", async () => {
   const slow = cluster.listDataNodeIds().find((node) => node !== from) ?? "";
   await cluster.runtime.injectFault(slow, "hang");
   await cluster.call(from, "SET", "last", "write");
-  const switchover = runPodScript(from, "hand-over");
+  const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
   await cluster.runtime.injectFault(slow, "continue");
@@ -128,7 +128,7 @@ it("waits for a running switchover, so that two failovers are never requested at
   const hold = `${Math.ceil(Date.now() / 1000) + 60} the master is being switched over`;
   await rm(`${cluster.runtime.paths.redis(from)}/leaving`, { force: true }); // as a new pod does at startup
   await runPodScript(from, "hold", hold);
-  const switchover = runPodScript(from, "hand-over");
+  const switchover = runPodScript(from, "switchover");
   const isDemoted = async () => String(await cluster.call(from, "ROLE")).startsWith("slave");
   expect(await pollUntil(isDemoted, { timeoutMs: 1_500 })).toBeNull();
   await cluster.runtime.releaseHold(from);
@@ -140,7 +140,7 @@ it("waits for a running switchover, so that two failovers are never requested at
 it("does not switch over when a replica shuts down", async () => {
   const master = await cluster.getMaster();
   const replica = cluster.listDataNodeIds().find((node) => node !== master) ?? "";
-  await runPodScript(replica, "hand-over");
+  await runPodScript(replica, "switchover");
   expect(await cluster.getMaster()).toBe(master);
 });
 
@@ -168,7 +168,7 @@ it("keeps running when the node is stopped intentionally, and exits when the nod
   expect(await waitUntilReady()).toBe(true);
   // that would lift the new server's fence
   expect(readFileSync(`${dir}/pod.log`, "utf8")).not.toContain("within reach again");
-  const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
+  const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
   expect(stdout).toBe("gone\n");
   await runPodScript(node, "started"); // must pass, or Kubernetes would kill the pod
   expect(await pollUntil(async () => !isReady(), { timeoutMs: 30_000, intervalMs: 100 })).toBe(true);
@@ -205,7 +205,7 @@ it.each(["vedette stop", "Kubernetes"])(
     );
     await cluster.call(node, "CONFIG", "SET", "appendonly", "yes");
     if (initiator === "vedette stop") {
-      const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "end", "TERM", "20"]);
+      const { stdout } = await promisify(execFile)("sh", ["assets/pod.sh", dir, "stop", "TERM", "20"]);
       expect(stdout).toBe("gone\n");
     }
     pod.kill("SIGTERM");

@@ -33,7 +33,7 @@ async function waitForNextSecond(): Promise<number> {
 
 describe("archiving by the supervisor", () => {
   const shared = useSharedCluster(() =>
-    LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true, archiveEvery: 1s }\n`, {
+    LiveCluster.createAndStart(`${ONE_SENTINEL_YAML}backup: { pointInTime: true, archiveInterval: 1s }\n`, {
       supervisor: true,
     }),
   );
@@ -89,7 +89,7 @@ describe("archiving by the supervisor", () => {
       "restore",
       "--to-time",
       formatTime(now),
-      "--look",
+      "--inspect",
       "--",
       "DBSIZE",
     );
@@ -165,7 +165,7 @@ describe("AOF archive", () => {
 
   /** Returns the keys that existed at `time` (Unix time), using only the archive. */
   function listKeysAt(time: number): string[] {
-    const preview = restore(time, "--look", "--", "--raw", "KEYS", "*");
+    const preview = restore(time, "--inspect", "--", "--raw", "KEYS", "*");
     expect(preview.code, preview.err).toBe(0);
     return preview.out.trim().split("\n").toSorted();
   }
@@ -283,7 +283,7 @@ describe("AOF archive", () => {
     const after = await writeKeyAndGetTime("after");
     await archiveUpTo(after);
     expect(listRecoveryWindows(await listChains())).toHaveLength(2);
-    expect(restore(between, "--look", "--", "PING")).toMatchObject({
+    expect(restore(between, "--inspect", "--", "PING")).toMatchObject({
       code: 1,
       err: expect.stringMatching(/does not reach it/),
     });

@@ -58,7 +58,7 @@ async function runAndKillAt(line: string, scope: "alone" | "all", ...args: strin
   expect(child.signalCode).toBe("SIGKILL");
 }
 
-it("changes ports without client errors and forwards the old ports until up --finish", async () => {
+it("changes ports without client errors and forwards the old ports until up --commit", async () => {
   const before = shared();
   const epoch = (await before.waitForConvergence()).epoch;
   const [master] = before.topology.redis.nodes;
@@ -83,7 +83,7 @@ it("changes ports without client errors and forwards the old ports until up --fi
   watchOutput = "";
   const isWatchHealthy = async () => /writes OK[^]*quorum ok/.test(watchOutput);
   expect(await pollUntil(isWatchHealthy, { timeoutMs: 20_000 }), watchOutput).toBe(true);
-  expect(watchOutput).not.toMatch(/ELSEWHERE|NOT_APPLIED/);
+  expect(watchOutput).not.toMatch(/ADDRESS_MISMATCH|CONFIG_NOT_APPLIED/);
 
   await waitForPortForwarding(master);
   await waitForPortForwarding(sentinel);
@@ -100,9 +100,11 @@ it("changes ports without client errors and forwards the old ports until up --fi
     "the legacy client is reported",
     ({ legacyAccess }) => legacyAccess?.clients[0] === "127.0.0.1 at redis-master",
   );
-  expect(await runOk("status")).toMatch(/OLD_WAY_OPEN[^]*at the old addresses[^]*127.0.0.1 at redis-master/);
+  expect(await runOk("status")).toMatch(
+    /LEGACY_ACCESS_OPEN[^]*at the old addresses[^]*127.0.0.1 at redis-master/,
+  );
   legacyClient.close();
-  await runOk("up", "--finish");
+  await runOk("up", "--commit");
   const isOldPortClosed = async () => (await tryNodeCommand(master, NO_CREDENTIALS)).startsWith("refused");
   expect(await pollUntil(isOldPortClosed, { timeoutMs: 20_000, intervalMs: 100 })).toBe(true);
   await writer.stop();
@@ -132,7 +134,7 @@ it("resumes a killed port migration, refuses to revert it halfway, and can retur
   writeFileSync(file, originalConfig);
   await runOk("up");
   await openCurrentCluster().waitForConvergence();
-  await runOk("up", "--finish");
+  await runOk("up", "--commit");
 });
 
 /** Runs `up` and makes it fail halfway through the migration, as a single node timeout would. */
@@ -146,7 +148,7 @@ async function runFailingUp(): Promise<void> {
   await expect(bringClusterUp({ ...ctx, report }, { force: null, supervisor: true })).rejects.toThrow(
     "could not",
   );
-  expect(messages.at(-1)).toMatch(/goes on from here by itself.*stand-in\.log/);
+  expect(messages.at(-1)).toMatch(/goes on from here by itself.*watchdog\.log/);
 }
 
 it.each([
@@ -166,7 +168,7 @@ it.each([
     );
     await migrated.waitForConvergence();
     await waitForPortForwarding(before.topology.sentinel.nodes[0]);
-    await runOk("up", "--finish");
+    await runOk("up", "--commit");
   },
 );
 
@@ -191,7 +193,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   const refused = await runVedetteInProcess(shared().dir, "up");
   expect(refused).toMatchObject({
     code: 2,
-    err: expect.stringMatching(/would find TLS at the same ports; nothing was touched[^]*--finish/),
+    err: expect.stringMatching(/would find TLS at the same ports; nothing was touched[^]*--commit/),
   });
   await configureNewPorts();
   await runOk("up");
@@ -221,12 +223,12 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   const anonymousAccess = { ...NO_CREDENTIALS, tls: secured.ctx.access.tls };
   expect(await tryNodeCommand(replica, anonymousAccess)).toBe("PONG");
 
-  // Combine `--finish` with another port change and kill the command. Legacy access must still be disabled on
+  // Combine `--commit` with another port change and kill the command. Legacy access must still be disabled on
   // every node, including the stopped one.
   await runOk("switchover", "--yes");
   await runOk("stop", "redis-master", "--yes");
   await configureNewPorts();
-  await runAndKillAt("redis-slave-1 listens", "alone", "up", "--finish");
+  await runAndKillAt("redis-slave-1 listens", "alone", "up", "--commit");
   await runOk("up");
   const last = openCurrentCluster();
   await last.waitForConvergence();
@@ -255,7 +257,7 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
   );
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual(["1", "1"]);
   expect(await runOk("status")).toContain("may still come in with TLS");
-  await runOk("up", "--finish");
+  await runOk("up", "--commit");
   expect([await queryProxy(NO_CREDENTIALS), await queryProxy(application)]).toEqual([
     "1",
     expect.stringMatching(/^refused/),
@@ -264,6 +266,6 @@ it("enables and disables ACL and TLS online, and directs legacy clients to ports
 
 it("does not start the cluster if down ran before the recovery process", async () => {
   await runOk("down");
-  await runOk("up", "--stand-in");
+  await runOk("up", "--recover");
   expect((await openCurrentCluster().runtime.inspect()).filter(({ pid }) => pid !== null)).toEqual([]);
 });

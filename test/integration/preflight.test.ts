@@ -117,7 +117,7 @@ describe("on a cluster with ACL users", () => {
     const file = join(cluster.dir, "vedette.yaml");
     const original = readFileSync(file, "utf8");
     onTestFinished(() => writeFileSync(file, original));
-    appendFileSync(file, `programs: ${dir}\n`);
+    appendFileSync(file, `binaries: ${dir}\n`);
     results.push(await run("validate"), await run("restart", "--yes"), await run("upgrade", "--yes"));
     await run("doctor");
     await run("support-bundle");

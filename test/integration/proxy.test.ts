@@ -35,7 +35,7 @@ const run = (...args: string[]) => runVedetteInProcess(cluster.dir, ...args);
 function setUpProxyCluster(security: string, moreYaml = ""): void {
   beforeAll(async () => {
     port = await reserveTestPorts(2);
-    const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, check: 1s }`;
+    const proxy = `proxy: { writePort: ${port}, readPort: ${port + 1}, checkInterval: 1s }`;
     cluster = await LiveCluster.createAndStart(
       `${LOW_MAXCLIENTS_YAML}security: ${security}\n${proxy}\n${moreYaml}`,
       {
@@ -226,7 +226,7 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users and T
 describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () => {
   setUpProxyCluster(
     IS_EXTENDED_RUN ? TLS_SECURITY : "{ auth: acl }",
-    "supervise: { restrictApplication: on }\n",
+    "supervisor: { restrictApplication: on }\n",
   );
 
   it("frees connection slots for operators when an application uses all slots of a node", async () => {
@@ -375,11 +375,11 @@ describe.skipIf(shouldSkipForMissingBinary("proxy"))("proxy with ACL users", () 
     process.kill(pid, "SIGSTOP");
     const found = (
       JSON.parse((await run("doctor", "--json")).out) as { findings: Diagnosis[] }
-    ).findings.find(({ code }) => code === "PROXY_LEADS_NOWHERE");
+    ).findings.find(({ code }) => code === "PROXY_NOT_ROUTING");
     process.kill(pid, "SIGKILL");
     expect(found).toMatchObject({ severity: "error", action: expect.stringContaining(`kill -9 ${pid}`) });
     await waitForProxyRouting();
-    expect((await run("doctor", "--json")).out).not.toContain("PROXY_LEADS_NOWHERE");
+    expect((await run("doctor", "--json")).out).not.toContain("PROXY_NOT_ROUTING");
   });
 
   it("is restarted by the supervisor and never routes to a master that the Sentinels do not report", async () => {
@@ -429,7 +429,7 @@ it.skipIf(shouldSkipForMissingBinary("proxy"))(
     const port = await reserveTestPorts(1);
     const yaml = "redis: { port: BASE, replicas: 1 }\nsecurity: { auth: acl }\n";
     const cluster = await LiveCluster.createAndStart(
-      `${yaml}proxy: { writePort: ${port}, readPort: off, check: 10s }\n`,
+      `${yaml}proxy: { writePort: ${port}, readPort: off, checkInterval: 10s }\n`,
     );
     onTestFinished(() => cluster.destroy());
     const getRunId = async (id: string) =>

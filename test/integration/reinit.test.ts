@@ -105,7 +105,7 @@ describe("reinit", () => {
     const { findings } = JSON.parse((await runVedetteInProcess(cluster.dir, "doctor", "--json")).out) as {
       findings: Diagnosis[];
     };
-    const missingFileFindings = findings.filter(({ code }) => code === "FILES_GONE");
+    const missingFileFindings = findings.filter(({ code }) => code === "NODE_FILES_DELETED");
     expect(missingFileFindings.map(({ node }) => node)).toEqual(["redis-master", NODE]);
     const advice = missingFileFindings[0]?.action.split(", then ") ?? [];
     expect(advice).toHaveLength(3);
@@ -114,7 +114,7 @@ describe("reinit", () => {
       expect(result.code, `${step}: ${result.err}`).toBe(0);
       await cluster.waitForConvergence();
     }
-    expect((await runVedetteInProcess(cluster.dir, "doctor")).out).not.toContain("FILES_GONE");
+    expect((await runVedetteInProcess(cluster.dir, "doctor")).out).not.toContain("NODE_FILES_DELETED");
     expect((await runVedetteInProcess(cluster.dir, "restart", "--all-at-once", "--yes")).code).toBe(0);
     expect(await cluster.call(await cluster.getMaster(), "GET", "a")).toBe("1");
   });

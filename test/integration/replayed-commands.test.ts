@@ -156,7 +156,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
   });
 
   test("restore --to-time --dry-run refuses an archive segment that contains a script", async () => {
-    const store = new DirectoryStore(cluster.topology.backupDir);
+    const store = new DirectoryStore(cluster.topology.backup.dir);
     await archiveAof(cluster.ctx, store, new AbortController().signal);
     const [chain] = (await readChainCatalog(store, await loadBackupOwner(cluster.ctx))).own;
     if (chain === undefined) throw new Error("the archive has no chain");
@@ -217,7 +217,7 @@ describe.each(SERVERS)("stored commands on $name", (server) => {
     const dir = join(cluster.dir, "copied");
     cpSync(join(cluster.topology.redis.nodes[0].dataDir, "appendonlydir"), dir, { recursive: true });
     expect(readFileSync(join(dir, "appendonly.aof.manifest"), "utf8")).toContain("base.aof");
-    const { out, err } = runVedetteSync(cluster.dir, "restore", dir, "--look", "--", "DBSIZE");
+    const { out, err } = runVedetteSync(cluster.dir, "restore", dir, "--inspect", "--", "DBSIZE");
     expect(out.trim(), err).toBe(String(keys.length - deleted + 1));
   });
 });

@@ -50,7 +50,7 @@ it("restarts every node without losing writes, and restarts the master last, aft
   const [before, oldMaster] = [await listPids(), await cluster.getMaster()];
   const planned = await runVedetteInProcess(cluster.dir, "restart", "--dry-run", "--json");
   expect(JSON.parse(planned.out).order).toHaveLength(before.length);
-  expect(JSON.parse(planned.out)).toMatchObject({ strategy: "one-by-one", switchoverFrom: oldMaster });
+  expect(JSON.parse(planned.out)).toMatchObject({ strategy: "rolling", switchoverFrom: oldMaster });
   expect(JSON.parse(planned.out).order.at(-1)).toBe(oldMaster);
   expect(await listPids()).toEqual(before);
 

@@ -92,7 +92,7 @@ async function createModifiedRdb(
   ...commands: [command: string, ...args: string[]][]
 ): Promise<void> {
   const rdb = join(cluster.dir, name);
-  writeFileSync(rdb, gunzipSync(readFileSync(join(cluster.topology.backupDir, `${backupId}.rdb.gz`))));
+  writeFileSync(rdb, gunzipSync(readFileSync(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`))));
   const scratchOptions = { rdb, databases: 32, action: `making ${name}`, signal: neverAborted };
   await withScratchServer(cluster.ctx, scratchOptions, async (redis) => {
     await redis.call("REPLICAOF", "NO", "ONE");
@@ -170,7 +170,7 @@ describe("restore", () => {
 
   it("restores an external RDB file to the node given by --node, syncs replicas one at a time, and finishes with --commit", async () => {
     const file = join(cluster.dir, "other.rdb");
-    writeFileSync(file, gunzipSync(readFileSync(join(cluster.topology.backupDir, `${backupId}.rdb.gz`))));
+    writeFileSync(file, gunzipSync(readFileSync(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`))));
     const node = (await cluster.observe()).nodes.find(({ role }) => role === "replica")?.node ?? "";
     await runSuccessfully("restore", "./other.rdb", "--node", node, "--parallel", "1", "--yes");
     expect(await cluster.getMaster()).toBe(node);
@@ -215,7 +215,7 @@ describe("restore", () => {
 
   it("refuses a backup with a failed sample, and restores it with --force only if its checksum matches", async () => {
     const store = join(cluster.dir, "failed-sample");
-    cpSync(cluster.topology.backupDir, store, { recursive: true });
+    cpSync(cluster.topology.backup.dir, store, { recursive: true });
     const path = join(store, `${backupId}.json`);
     const manifest = JSON.parse(readFileSync(path, "utf8")) as BackupManifest;
     for (const sample of manifest.expected.samples.slice(0, 1)) sample.digest = "other";
@@ -267,11 +267,11 @@ describe("restore", () => {
     await expect(planOversizedRestore(true, 99)).rejects.toThrow("keys in db98");
   });
 
-  it("queries a backup or an external AOF directory with --look without changing the cluster", async () => {
+  it("queries a backup or an external AOF directory with --inspect without changing the cluster", async () => {
     const readKeyCount = (what: string) =>
-      runVedetteSync(cluster.dir, "restore", what, "--look", "--", "DBSIZE").out.trim();
+      runVedetteSync(cluster.dir, "restore", what, "--inspect", "--", "DBSIZE").out.trim();
     expect(readKeyCount("latest")).toBe("200");
-    expect(readKeyCount(join(cluster.topology.backupDir, `${backupId}.rdb.gz`))).toBe("200");
+    expect(readKeyCount(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`))).toBe("200");
     const [node] = cluster.topology.redis.nodes;
     cpSync(join(node.dataDir, "appendonlydir"), join(cluster.dir, "theirs"), { recursive: true });
     expect(readKeyCount("./theirs")).toBe("7");
@@ -286,7 +286,7 @@ describe("restore", () => {
     expect(readFileSync(file)).toEqual(incompleteAof);
     renameSync(file, join(cluster.dir, "elsewhere"));
     symlinkSync("../elsewhere", file);
-    expect(runVedetteSync(cluster.dir, "restore", "./theirs", "--look", "--", "DBSIZE").code).toBe(1);
+    expect(runVedetteSync(cluster.dir, "restore", "./theirs", "--inspect", "--", "DBSIZE").code).toBe(1);
     expect(readFileSync(file)).toEqual(incompleteAof);
     renameSync(join(cluster.dir, "elsewhere"), file);
     writeFileSync(file, incompleteAof.subarray(0, incompleteAof.lastIndexOf("*3")));
@@ -295,7 +295,7 @@ describe("restore", () => {
       join(cluster.dir, "theirs", increment),
       "*3\r\n$6\r\nMODULE\r\n$4\r\nLOAD\r\n$5\r\n/x.so\r\n",
     );
-    expect(runVedetteSync(cluster.dir, "restore", "./theirs", "--look", "--", "DBSIZE")).toMatchObject({
+    expect(runVedetteSync(cluster.dir, "restore", "./theirs", "--inspect", "--", "DBSIZE")).toMatchObject({
       code: 1,
       err: expect.stringContaining("contains the command MODULE"),
     });
@@ -309,7 +309,7 @@ describe("restore", () => {
     writeFileSync(configFile, text.replace("replicas: 2", customSettings));
     try {
       const command = ["CONFIG", "GET", "set-max-intset-entries"];
-      const { out } = runVedetteSync(cluster.dir, "restore", "latest", "--look", "--", ...command);
+      const { out } = runVedetteSync(cluster.dir, "restore", "latest", "--inspect", "--", ...command);
       expect(out).toContain("77");
     } finally {
       writeFileSync(configFile, text);
@@ -340,11 +340,11 @@ describe("restore", () => {
   });
 
   it("relies on an earlier verification when there is not enough free memory to verify the backup again", async () => {
-    const path = join(cluster.topology.backupDir, `${backupId}.json`);
+    const path = join(cluster.topology.backup.dir, `${backupId}.json`);
     const text = readFileSync(path, "utf8");
     const queryWithManifest = (change: Partial<BackupManifest>) => {
       writeFileSync(path, JSON.stringify({ ...JSON.parse(text), memoryBytes: 1e15, ...change }));
-      return runVedetteSync(cluster.dir, "restore", backupId, "--look", "--", "DBSIZE");
+      return runVedetteSync(cluster.dir, "restore", backupId, "--inspect", "--", "DBSIZE");
     };
     try {
       expect(queryWithManifest({})).toMatchObject({
@@ -372,7 +372,7 @@ describe("restore", () => {
         "restore",
         "./brief.rdb",
         "--keep-expired",
-        "--look",
+        "--inspect",
         "--",
         ...command,
       ).out.trim();
@@ -403,7 +403,7 @@ describe("restore", () => {
         join(newHost.dir, "vedette.yaml"),
         text.replace(/^name: .*/, `name: ${cluster.topology.name}`),
       );
-      cpSync(cluster.topology.backupDir, join(newHost.dir, "backups"), { recursive: true });
+      cpSync(cluster.topology.backup.dir, join(newHost.dir, "backups"), { recursive: true });
       const moved = LiveCluster.open(newHost.dir);
       try {
         const restored = await runVedetteInProcess(newHost.dir, "restore", backupId, "--yes");
@@ -442,7 +442,7 @@ describe("restore with invalid input", () => {
   it("rejects a missing or corrupt backup and changes nothing", async () => {
     await expectRefusal(/none called dump-1/, "dump-1");
     await expectRefusal(/no such file/i, "./nothing.rdb");
-    const stored = join(cluster.topology.backupDir, `${backupId}.rdb.gz`);
+    const stored = join(cluster.topology.backup.dir, `${backupId}.rdb.gz`);
     const bytes = readFileSync(stored);
     try {
       writeFileSync(stored, bytes.subarray(0, bytes.length - 9));
@@ -462,7 +462,7 @@ describe("restore with invalid input", () => {
   });
 
   it("rejects an RDB file from a newer Redis version and changes nothing", async () => {
-    const rdb = gunzipSync(readFileSync(join(cluster.topology.backupDir, `${backupId}.rdb.gz`)));
+    const rdb = gunzipSync(readFileSync(join(cluster.topology.backup.dir, `${backupId}.rdb.gz`)));
     rdb.write("REDIS0099", 0, "latin1");
     writeFileSync(join(cluster.dir, "newer.rdb"), rdb);
     await expectRefusal(/Can't handle RDB format version 99/, "./newer.rdb");

@@ -26,7 +26,7 @@ beforeEach(async () => {
 const readScheduleRecord = () => cluster.runtime.store.read(getScheduledRunRecord("backup"));
 
 function listBackupIds(): string[] {
-  const { backupDir } = cluster.topology;
+  const backupDir = cluster.topology.backup.dir;
   const names = readdirSync(backupDir).filter((name) => name.endsWith(".json"));
   // A manifest may be pruned between listing and reading.
   const texts = names.flatMap((name) => readText(join(backupDir, name)) ?? []);
@@ -37,7 +37,7 @@ it("does not run a backup that was due before the supervisor first loaded the sc
   const record = await pollUntil(readScheduleRecord, { timeoutMs: 20_000 });
   expect(record).toMatchObject({ running: false, attempts: 0, error: null });
   expect(record?.lastDueAt).toBeGreaterThan(Date.now() - 367 * 86_400_000);
-  expect(existsSync(cluster.topology.backupDir)).toBe(false);
+  expect(existsSync(cluster.topology.backup.dir)).toBe(false);
 });
 
 const missedRunRecord = { lastDueAt: 0, at: 0, running: false, attempts: 0, error: null };
@@ -52,7 +52,7 @@ it("catches up on a missed backup, and completes it even if the supervisor is ki
   expect(await pollUntil(hasBackupStarted, { timeoutMs: 20_000, intervalMs: 5 })).toBe(true);
   await cluster.runtime.killSupervisor();
   expect(
-    await pollUntil(async () => existsSync(cluster.topology.backupDir) && listBackupIds().length === 1, {
+    await pollUntil(async () => existsSync(cluster.topology.backup.dir) && listBackupIds().length === 1, {
       timeoutMs: 30_000,
     }),
   ).toBe(true);

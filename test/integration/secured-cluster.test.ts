@@ -67,7 +67,7 @@ describe("cluster with ACL users and TLS", () => {
     expect(url).toMatch(/^https:/);
     expect(await httpsGet(`${url}/liveness`)).toMatchObject({ code: 200 });
     expect(await httpsGet(`${url}/wall`)).toMatchObject({ code: 302 });
-    const login = await httpsGet(/https:\S+\/look\/\S+/.exec(err)?.[0] ?? "");
+    const login = await httpsGet(/https:\S+\/share\/\S+/.exec(err)?.[0] ?? "");
     expect(await httpsGet(`${url}/wall`, login.cookie)).toMatchObject({ code: 200 });
     await expect(fetch(url.replace("https", "http"))).rejects.toThrow();
   });
@@ -326,7 +326,7 @@ describe("cluster with ACL users and TLS", () => {
       const after = await buildCertificateReports(LiveCluster.open(cluster.dir).ctx);
       for (const [index, { owner, notAfter, servedUntil }] of after.entries()) {
         // These certificates do not belong to a node.
-        if (owner === "authority" || owner === "client" || owner === CONSOLE_ID) continue;
+        if (owner === "ca" || owner === "client" || owner === CONSOLE_ID) continue;
         expect([owner, servedUntil]).toEqual([owner, notAfter]);
         expect(notAfter).toBeGreaterThanOrEqual(before[index]?.notAfter ?? Infinity);
       }

@@ -26,12 +26,12 @@ describe("changing the security settings of a running cluster", () => {
       await cluster.waitForConvergence();
       await cluster.writeReplicated("kept", "1");
       writeFileSync(file, unsecuredYaml.replace("security: { auth: off }", "security: on"));
-      expect(run("up")).toMatchObject({ code: 2, err: expect.stringContaining("vedette up --finish") });
+      expect(run("up")).toMatchObject({ code: 2, err: expect.stringContaining("vedette up --commit") });
       const status = run("status", "--json");
       expect(status.code).toBe(0);
       const { master, findings } = JSON.parse(status.out);
       expect(master.node).toBe("redis-master");
-      expect(findings).toContainEqual(expect.objectContaining({ code: "NOT_APPLIED" }));
+      expect(findings).toContainEqual(expect.objectContaining({ code: "CONFIG_NOT_APPLIED" }));
       expect(run("doctor").code).toBe(0);
       expect(await cluster.call("redis-master", "GET", "kept")).toBe("1");
       const secured = run("restart", "--all-at-once", "--yes");
@@ -63,7 +63,7 @@ describe("changing the security settings of a running cluster", () => {
     }
   });
 
-  itExtended("applies a new password and accepts the old one too until up --finish", async () => {
+  itExtended("applies a new password and accepts the old one too until up --commit", async () => {
     const cluster = await LiveCluster.create("security: { passwordFile: secret }", 10, "local", (dir) =>
       writeFileSync(join(dir, "secret"), "first\n", { mode: 0o600 }),
     );
@@ -80,7 +80,7 @@ describe("changing the security settings of a running cluster", () => {
       expect(run("up", "--no-supervisor").code).toBe(0);
       await LiveCluster.open(cluster.dir).waitForConvergence();
       expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual(["PONG", "PONG"]);
-      expect(run("up", "--no-supervisor", "--finish").code).toBe(0);
+      expect(run("up", "--no-supervisor", "--commit").code).toBe(0);
       expect([await pingWithPassword("first"), await pingWithPassword("second")]).toEqual([
         expect.stringMatching(/refused/),
         "PONG",

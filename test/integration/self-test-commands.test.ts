@@ -362,7 +362,7 @@ function getBenchmarkCommandLines(): string {
 }
 
 it("backup authenticates with the password", async () => {
-  const store = new DirectoryStore(cluster.topology.backupDir);
+  const store = new DirectoryStore(cluster.topology.backup.dir);
   const manifest = await createBackup(cluster.ctx, { store, from: null, full: false }, neverAborted);
   expect(manifest.verified).toMatchObject({ ok: true, keys: { db0: 10 } });
 });

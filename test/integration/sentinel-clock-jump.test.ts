@@ -39,7 +39,8 @@ describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
   });
 
   const countClockFindings = (snapshot: Snapshot) =>
-    evaluateFindings(cluster.topology, snapshot).filter(({ code }) => code === "SENTINEL_CLOCK").length;
+    evaluateFindings(cluster.topology, snapshot).filter(({ code }) => code === "SENTINEL_CLOCK_SET_BACK")
+      .length;
 
   it("enters TILT after a jump of seconds, and a killed master resumes immediately without a failover", async () => {
     const oldMaster = await cluster.getMaster();
@@ -58,7 +59,7 @@ describe.skipIf(!canShiftClocks())("setting the Sentinels' clock back", () => {
     expect(await cluster.countMasterChanges()).toBe(0);
   });
 
-  it("reports SENTINEL_CLOCK after a jump of hours, and fails over a hung master once the supervisor has repaired it", async () => {
+  it("reports SENTINEL_CLOCK_SET_BACK after a jump of hours, and fails over a hung master once the supervisor has repaired it", async () => {
     await cluster.runtime.stopSupervisor(10_000);
     clock.setBack(7200);
     await cluster.waitFor(

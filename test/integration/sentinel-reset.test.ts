@@ -8,7 +8,7 @@ import { pauseFailover } from "../../src/features/failover/pause/pause.ts";
 import {
   previewSentinelReset,
   resetSentinels,
-  resetOperation,
+  sentinelResetOperation,
 } from "../../src/features/failover/reset-sentinels.ts";
 import { runVedetteSync } from "../support/cli.ts";
 import { LiveCluster } from "../support/live-cluster.ts";
@@ -28,7 +28,7 @@ function listStaleEntries(snapshot: Snapshot) {
   return findStaleSentinelEntries(cluster.topology, snapshot).flatMap(({ entries }) => entries);
 }
 
-describe("reset", () => {
+describe("sentinel reset", () => {
   it("removes the stale entries of a removed replica and Sentinel, one Sentinel at a time", async () => {
     cluster = await LiveCluster.createAndStart(YAML);
     expect((await previewSentinelReset(cluster.ctx, { all: false })).steps).toEqual([]);
@@ -42,15 +42,20 @@ describe("reset", () => {
       (snapshot) => listStaleEntries(snapshot).length === 6,
     );
     expect(listFindingCodes(before)).toContain("SENTINEL_STALE_ENTRY");
-    expect(runVedetteSync(cluster.dir, "reset", "--dry-run").out).toContain("wait 30s");
+    expect(runVedetteSync(cluster.dir, "sentinel", "reset", "--dry-run").out).toContain("wait 30s");
 
     // Simulates a plan that the user confirmed when only the first Sentinel had stale entries.
     const request = { all: false, spacingMs: 300 };
     const confirmedPlan = {
-      ...(await resetOperation.propose(cluster.ctx, request, true)).plan,
+      ...(await sentinelResetOperation.propose(cluster.ctx, request, true)).plan,
       reset: ["redis-sentinel-1"],
     };
-    const first = await resetOperation.run(cluster.ctx, request, confirmedPlan, new AbortController().signal);
+    const first = await sentinelResetOperation.run(
+      cluster.ctx,
+      request,
+      confirmedPlan,
+      new AbortController().signal,
+    );
     expect(first.remaining.map(({ node }) => node)).toEqual(
       expect.arrayContaining(["redis-sentinel-2", "redis-sentinel-3"]),
     );

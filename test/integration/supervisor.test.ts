@@ -69,7 +69,7 @@ async function killSupervisor(): Promise<number> {
 
 describe("supervisor on a shared cluster", () => {
   // These tests kill one node about a dozen times. The short window keeps that from counting as a crash loop.
-  useHealthySharedCluster({ supervisor: true, yaml: "supervise: { window: 2s }\n" }, (it) => (cluster = it));
+  useHealthySharedCluster({ supervisor: true, yaml: "supervisor: { window: 2s }\n" }, (it) => (cluster = it));
 
   it("restarts a killed replica and Sentinel, and records both in the history", async () => {
     const before = await getNodePids();
@@ -244,7 +244,7 @@ describe("supervisor on a new cluster for each test", () => {
 
   it("reports a crash-looping node as an error and still restarts it", async () => {
     cluster = await LiveCluster.createAndStart(
-      `${ONE_SENTINEL_YAML}supervise: { restarts: 2, window: 60s }`,
+      `${ONE_SENTINEL_YAML}supervisor: { restarts: 2, window: 60s }`,
       {
         supervisor: true,
       },
@@ -255,7 +255,7 @@ describe("supervisor on a new cluster for each test", () => {
       if (n < 2) await waitForRestart("redis-slave-1", pid);
     }
     const findCrashLoopFinding = (snapshot: Snapshot) =>
-      evaluateFindings(cluster.topology, snapshot).find((each) => each.code === "NODE_GAVE_UP");
+      evaluateFindings(cluster.topology, snapshot).find((each) => each.code === "NODE_CRASH_LOOP");
     const crashLooping = await cluster.waitFor("the crash loop is reported", (now) =>
       now.nodes.some((each) => each.isInBackoff),
     );
@@ -263,7 +263,7 @@ describe("supervisor on a new cluster for each test", () => {
     expect(findCrashLoopFinding(crashLooping)?.message).toMatch(
       /ended 3 times within 60 s.*; the supervisor tries again (in \d+s|now)/,
     );
-    expect(listHistoryLines()).toContain("gave-up redis-slave-1"); // recorded before it appears in a snapshot
+    expect(listHistoryLines()).toContain("crash-loop redis-slave-1"); // recorded before it appears in a snapshot
     const recovered = await cluster.waitForConvergence();
     expect(findCrashLoopFinding(recovered)?.message).toContain(
       "redis-slave-1 runs again, and did not stay up before",
@@ -401,7 +401,7 @@ describe("cluster started without a supervisor", () => {
       const [, start, boot] = readFileSync(cluster.runtime.paths.pid("redis-slave-2"), "utf8").split(" ");
       writeFileSync(cluster.runtime.paths.pid("redis-slave-1"), `${unrelatedProcess.pid} ${start} ${boot}`);
       expect((await getNodePids())["redis-slave-1"]).toBeNull();
-      expect((await cluster.runtime.stop("redis-slave-1", "kill", 1_000)).outcome).toBe("already");
+      expect((await cluster.runtime.stop("redis-slave-1", "kill", 1_000)).outcome).toBe("already-stopped");
       await cluster.start("redis-slave-1");
       await cluster.waitFor("the replica is in sync again", (now) => now.nodes[1]?.link === "up");
       expect(unrelatedProcess.exitCode).toBeNull();

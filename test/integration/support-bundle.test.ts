@@ -148,7 +148,7 @@ describe("support bundle of a cluster with ACL users and TLS, one dead replica a
       expect.objectContaining({ node: "redis-slave-2", severity: expect.stringMatching(/error|warning/) }),
     );
     expect(readJson("doctor.json")["findings"]).toContainEqual(
-      expect.objectContaining({ code: "LOGINS_REFUSED", node: "redis-master" }),
+      expect.objectContaining({ code: "ACL_DENIALS", node: "redis-master" }),
     );
     expect(files.get("nodes/redis-master/info.txt")).toMatch(/^redis_version:/m);
     expect(readJson("nodes/redis-master/config.json")).toMatchObject({

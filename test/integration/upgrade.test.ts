@@ -88,13 +88,13 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
     code: 2,
     err: expect.stringContaining("there is no redis-server"),
   });
-  const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
+  const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
   expect(rollback.code, rollback.err).toBe(0);
   // Older replicas must not replicate from a newer master, so the switchover happens early: after the three
   // Sentinels and one replica have restarted.
   expect(rollback.err).toMatch(/\(4 of 6\)(?:(?!5 of 6)[^])*is master now/);
   expect(readFileSync(file, "utf8")).toBe(
-    `${before}programs: ${dirname(requireBinary("redis-server", { PATH }))}\n`,
+    `${before}binaries: ${dirname(requireBinary("redis-server", { PATH }))}\n`,
   );
   expect(await getNodeVersions()).not.toContain(newerVersion);
   // A node that is started later uses the version configured in `vedette.yaml`.
@@ -102,7 +102,7 @@ it("rolls back and upgrades to binaries in another directory, and updates vedett
   expect((await runVedetteInProcess(cluster.dir, "up", "--no-supervisor")).code).toBe(0);
   expect(await getNodeVersions()).not.toContain(newerVersion);
   // The rollback is idempotent, because an operator may rerun it without knowing whether it finished.
-  const again = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
+  const again = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
   expect(again).toMatchObject({ code: 0, out: expect.stringContaining("all nodes run") });
   const installed = await runVedetteInProcess(
     cluster.dir,
@@ -138,10 +138,10 @@ it("stops at a node that fails to restart, keeps the others serving, and can be 
   const failed = await runVedetteInProcess(cluster.dir, "upgrade", "--to", broken, "--yes");
   expect(failed).toMatchObject({
     code: 1,
-    err: expect.stringMatching(`${replica}: it has ended again[^]*upgrade --back`),
+    err: expect.stringMatching(`${replica}: it has ended again[^]*upgrade --rollback`),
   });
   expect(await cluster.call(master, "SET", "serves", "1")).toBe("OK");
-  const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--back", "--yes");
+  const rollback = await runVedetteInProcess(cluster.dir, "upgrade", "--rollback", "--yes");
   expect(rollback.code, rollback.err).toBe(0);
   expect((await cluster.waitForConvergence()).master?.node).toBe(master);
   expect(await getNodeVersions()).toEqual(before);
@@ -258,11 +258,17 @@ describe.each(CURRENT_SERVERS)("upgrade to $name", (server) => {
       await ownCluster.call(upgradedReplica, "CONFIG", "REWRITE"); // writes the file in the new version's syntax
       await ownCluster.call(upgradedReplica, "BGREWRITEAOF").catch(() => {}); // a rewrite may already be in progress
       const getPlannedRebuild = async () => {
-        const result = await runVedetteInProcess(ownCluster.dir, "upgrade", "--back", "--dry-run", "--json");
+        const result = await runVedetteInProcess(
+          ownCluster.dir,
+          "upgrade",
+          "--rollback",
+          "--dry-run",
+          "--json",
+        );
         return JSON.parse(result.out).rebuilt?.[0] as string | undefined;
       };
       expect(await pollUntil(getPlannedRebuild, { timeoutMs: 30_000 })).toBe(upgradedReplica);
-      const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--back", "--yes");
+      const rollback = await runVedetteInProcess(ownCluster.dir, "upgrade", "--rollback", "--yes");
       expect(rollback.code, rollback.err).toBe(0);
       expect((await ownCluster.waitForConvergence()).nodes.map(({ version }) => version)).toEqual(before);
       expect(await ownCluster.call(upgradedReplica, "GET", "stays")).toBe("1");

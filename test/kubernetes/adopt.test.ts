@@ -33,7 +33,7 @@ exec redis-server /tmp/sentinel.conf --sentinel`;
  * address each other by hostname.
  */
 function createBitnamiManifests(): object {
-  const [labels, { redis: image }] = [{ app: "shop" }, cluster.topology.docker.images];
+  const [labels, { redis: image }] = [{ app: "shop" }, cluster.topology.images];
   const containers = Object.entries({ redis: SERVER_SCRIPT, sentinel: SENTINEL_SCRIPT }).map(
     ([name, script]) => ({
       name,
@@ -130,7 +130,7 @@ it("adopts a Bitnami chart release, and the old Sentinels direct clients to the 
   await retryUntilResolved(async () =>
     expect(await cluster.kubectl("get", "pods", "-l", "app=shop", "-o", "name")).toBe(""),
   );
-  await cluster.vedette("adopt", "--finish", "--yes");
+  await cluster.vedette("adopt", "--commit", "--yes");
   await cluster.waitUntilHealthy();
   expect(await cluster.vedette("connect-master", "--", "MGET", "from", "until")).toBe("before\nthe end");
   expect(await cluster.vedette("drill", "kill", "--yes")).toContain("1 of 1 drill passed");

@@ -220,10 +220,10 @@ describe("cluster on Kubernetes", () => {
   });
 
   it("upgrades the master last, and checks RDB compatibility before a rollback", async () => {
-    const before = cluster.topology.docker.images.redis;
+    const before = cluster.topology.images.redis;
     if ((await cluster.getMaster()) === "redis-0") await cluster.vedette("switchover", "--yes");
     expect(runVedetteSync(cluster.dir, "upgrade", "--to", NEXT_IMAGE).code).toBe(2); // requires confirmation
-    expect(cluster.topology.docker.images.redis).toBe(before);
+    expect(cluster.topology.images.redis).toBe(before);
     const first = await cluster.getMaster();
     await expectGracefulSwitchover(() => cluster.vedette("upgrade", "--to", NEXT_IMAGE, "--yes"));
     const moves = (await cluster.vedette("history")).match(
@@ -231,7 +231,7 @@ describe("cluster on Kubernetes", () => {
     );
     expect(moves?.slice(-2)).toEqual([`${first} → redis-0`, `redis-0 → ${await cluster.getMaster()}`]);
     expect(await cluster.vedette("connect-master", "--", "INFO", "server")).toContain("redis_version:8.8.0");
-    const rollback = runVedetteSync(cluster.dir, "upgrade", "--back", "--dry-run", "--json");
+    const rollback = runVedetteSync(cluster.dir, "upgrade", "--rollback", "--dry-run", "--json");
     expect(rollback.code).toBe(1);
     expect(JSON.parse(rollback.out).preflight).toMatchObject({
       source: { version: "8.8.0" },

@@ -58,7 +58,7 @@ it("copies output files to the workstation and leaves none in the pod", async ()
   );
   expect(readFileSync(toLocalPath("a.html"), "utf8")).toContain("</html>");
   expect(JSON.parse(readFileSync(toLocalPath("a.json"), "utf8"))).toMatchObject({ schema: 1 });
-  expect(await cluster.kubectl("exec", "cache-supervisor-0", "--", "ls", "visitors")).toBe("");
+  expect(await cluster.kubectl("exec", "cache-supervisor-0", "--", "ls", "uploads")).toBe("");
 });
 
 it("reads a password file and a dump from the workstation", async () => {
@@ -76,12 +76,12 @@ it("reads a password file and a dump from the workstation", async () => {
   );
   expect(rotated.code, rotated.err).toBe(0);
   expect(atob(await cluster.getField("secret/cache-users", ".data.app"))).toBe(password);
-  await cluster.vedette("rotate", "finish", "--yes");
+  await cluster.vedette("rotate", "--commit", "--yes");
   const server = await StandaloneServer.start();
   onTestFinished(() => server.stop());
   await server.call("SET", "from", "a laptop");
   await execForOutput("redis-cli", ["-p", String(server.port), "--rdb", join(cluster.dir, "dump.rdb")]);
-  const inspection = runVedetteSync(cluster.dir, "restore", "dump.rdb", "--look", "--", "GET", "from");
+  const inspection = runVedetteSync(cluster.dir, "restore", "dump.rdb", "--inspect", "--", "GET", "from");
   expect(inspection, inspection.err).toMatchObject({ code: 0, out: expect.stringContaining("a laptop") });
   expect(
     await cluster.kubectl(
@@ -89,8 +89,8 @@ it("reads a password file and a dump from the workstation", async () => {
       "cache-supervisor-0",
       "--",
       "find",
-      "visitors",
-      "/tmp/visitors",
+      "uploads",
+      "/tmp/uploads",
       "-mindepth",
       "1",
     ),

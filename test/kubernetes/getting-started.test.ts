@@ -23,7 +23,7 @@ const listPendingChanges = async () =>
 const matchRefusal = (message: string) => ({ code: 1, err: expect.stringContaining(message) });
 
 const isBootstrapping = async () =>
-  (await cluster.getField("configmap/cache-topology", ".data.newborn")) !== "";
+  (await cluster.getField("configmap/cache-topology", ".data.bootstrap")) !== "";
 
 it("goes from an empty namespace to a passing drill with the introductory commands", async () => {
   const defaultCluster = new KubernetesCluster();

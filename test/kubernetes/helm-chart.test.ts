@@ -23,14 +23,14 @@ it("upgrades a release of the previous chart version without losing writes", asy
       "-f",
       cluster.file,
       "render",
-      "--program",
+      "--bundle",
     ]),
   );
   await cluster.helm("install", "cache", join(previousVersionDir, "chart"), ...HELM_ARGS);
   await cluster.waitUntilHealthy();
   await createClientPods(cluster);
   const { lost, longestGapMs } = await measureWritesDuring(cluster, async () => {
-    await cluster.apply(await cluster.vedette("render", "--program"));
+    await cluster.apply(await cluster.vedette("render", "--bundle"));
     await cluster.helm(
       "upgrade",
       "cache",
@@ -107,7 +107,7 @@ async function buildPreviousVersion(): Promise<string> {
 async function adoptStandalonePod(): Promise<void> {
   const container = {
     name: "old",
-    image: cluster.topology.docker.images.redis,
+    image: cluster.topology.images.redis,
     command: ["redis-server", "--requirepass", "ancient", "--dir", "/tmp"],
     securityContext: { ...POD_SECURITY_CONTEXT, readOnlyRootFilesystem: false },
   };

@@ -60,7 +60,7 @@ it.runIf(TEST_HOST_ADDRESS !== undefined)(
       await writer.stop();
     }
     await runCommand(source.dir, "down");
-    await target.vedette("adopt", "--finish", "--yes");
+    await target.vedette("adopt", "--commit", "--yes");
     await target.waitUntilHealthy();
     const migratedKeys = new Set((await target.vedette("connect-master", "--", "KEYS", "w:*")).split("\n"));
     expect(writer.acknowledged.filter((n) => !migratedKeys.has(`w:${n}`))).toEqual([]);

@@ -118,7 +118,7 @@ describe.runIf(NODE_CONTROL_COMMAND !== undefined)("Kubernetes node failures", (
 
   it("replaces the supervisor after its Kubernetes node is permanently lost, keeps its state, and never runs two at once", async () => {
     await cluster.placeMaster("apart");
-    await cluster.vedette("dismiss", "EVICTION", "--reason", "it is a cache");
+    await cluster.vedette("dismiss", "EVICTION_ENABLED", "--reason", "it is a cache");
     const readClusterId = () =>
       cluster.kubectl("exec", "cache-supervisor-0", "--", "grep", '^  "id"', ".vedette/cache/cluster.json");
     const [machine, before] = [await cluster.getKubernetesNode("supervisor-0"), await readClusterId()];

@@ -27,7 +27,7 @@ it.skipIf(isSpecificSoakSelected)(
     const cluster = await LiveCluster.createAndStart(THREE_REPLICAS_YAML + SHORT_DOWN_AFTER_YAML, {
       supervisor: true,
     });
-    const unmetNeeds = ["small-disk", "network", "throw-away"];
+    const unmetNeeds = ["small-disk", "network", "disposable"];
     try {
       for (const { id } of DRILL_SCENARIOS.filter(
         ({ requirements }) => !requirements.some((need) => unmetNeeds.includes(need)),

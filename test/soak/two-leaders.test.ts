@@ -15,7 +15,7 @@ const UNREACHABLE_SENTINEL = "redis-sentinel-3";
 it.skipIf(isSpecificSoakSelected)(
   "ends with one master and all confirmed writes when two Sentinels lead the same failover",
   async () => {
-    const yaml = `${THREE_REPLICAS_YAML}${LOW_MAXCLIENTS_YAML}supervise: { restarts: 50, window: 60s }\n`;
+    const yaml = `${THREE_REPLICAS_YAML}${LOW_MAXCLIENTS_YAML}supervisor: { restarts: 50, window: 60s }\n`;
     const cluster = await LiveCluster.createAndStart(yaml, { supervisor: true });
     const writer = new TrackingWriter(cluster).start();
     onTestFinished(async () => {

@@ -47,7 +47,7 @@ export async function attackWithForgedSentinel(mode: SecurityModeName): Promise<
 /**
  * Returns the access gained by a malicious adopted server that records every password it can receive and
  * injects ACL users through its replication stream.
- * @param when whether to measure the access during the adoption or after `adopt --back`
+ * @param when whether to measure the access during the adoption or after `adopt --rollback`
  */
 export async function attackAsAdoptedServer(
   mode: SecurityModeName,
@@ -81,7 +81,7 @@ export async function attackAsAdoptedServer(
     );
   await waitForText(() => probeAccess(cluster, INJECTED_LOGINS.slice(-1)), "administer");
   if (when === "after") {
-    const rollback = await runCliWithPassword(cluster.dir, external.password, "adopt", "--back");
+    const rollback = await runCliWithPassword(cluster.dir, external.password, "adopt", "--rollback");
     expect(rollback.code, rollback.out + rollback.err).toBe(0);
     // Skip `default` when authentication is off, because it then accepts any password.
     expect(

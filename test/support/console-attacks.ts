@@ -7,8 +7,8 @@ import { createAnonymousLogin, probeAccess, findLeakedLogins } from "./access-pr
 import { reserveTestPorts, type LiveCluster } from "./live-cluster.ts";
 import { ATTACKER_PRIVILEGES, type AttackerPrivilege } from "./threat-model.ts";
 
-const PAGES = ["/", "/wall", "/figures", "/day", "/month", "/memory", "/report", "/orders", "/live/all"];
-const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "figures", "events"];
+const PAGES = ["/", "/wall", "/metrics", "/day", "/month", "/memory", "/report", "/jobs", "/live/all"];
+const API_ENDPOINTS = ["status", "history", "report", "memory", "clients", "backups", "metrics", "events"];
 const DATA_PATHS = [...PAGES, ...API_ENDPOINTS.map((name) => `/api/${name}`)];
 
 interface RunningConsole {
@@ -57,7 +57,7 @@ async function withConsole<T>(
   try {
     const isReady = await pollUntil(async () => stderr.includes("Ctrl-C"), { timeoutMs: 30_000 });
     expect(isReady, stderr).toBe(true);
-    return await use({ url: `http://127.0.0.1:${port}`, link: /http\S+\/look\/\S+/.exec(stderr)?.[0] });
+    return await use({ url: `http://127.0.0.1:${port}`, link: /http\S+\/share\/\S+/.exec(stderr)?.[0] });
   } finally {
     child.kill("SIGKILL");
     await exited;
@@ -88,13 +88,13 @@ async function probeConsole(
   const gained = new Set<AttackerPrivilege>();
   let text = "";
   for (const cookie of cookies)
-    for (const path of [...DATA_PATHS, "/readiness", "/login", "/order/switchover"]) {
+    for (const path of [...DATA_PATHS, "/readiness", "/login", "/job/switchover"]) {
       const response = await fetch(`${url}${path}`, { headers: { cookie }, redirect: "manual" });
       if (response.headers.get("content-type") === "text/event-stream") await response.body?.cancel();
       else text += await response.text();
       const isDenied = [302, 401].includes(response.status);
       if (!isDenied && DATA_PATHS.includes(path)) gained.add("see figures");
-      if (!isDenied && path.startsWith("/order/")) gained.add("move the master");
+      if (!isDenied && path.startsWith("/job/")) gained.add("move the master");
     }
   for (const power of await probeAccess(cluster, [
     createAnonymousLogin(cluster),

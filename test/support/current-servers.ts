@@ -18,7 +18,7 @@ export interface CurrentServer {
 function describeServer(name: string, condaPackage: string): CurrentServer {
   const binDir = resolve("node_modules/.cache", condaPackage, "bin");
   const isSkipped = !IS_EXTENDED_RUN || !existsSync(join(binDir, "redis-server"));
-  return { name, binDir, yaml: `programs: ${JSON.stringify(binDir)}\n`, isSkipped };
+  return { name, binDir, yaml: `binaries: ${JSON.stringify(binDir)}\n`, isSkipped };
 }
 
 export const REDIS_8 = describeServer("Redis 8.8", "redis-server");

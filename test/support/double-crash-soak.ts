@@ -43,7 +43,7 @@ export async function runDoubleCrashSoak(options: {
 }): Promise<DoubleCrashResult[]> {
   const random = createSeededRandom(options.seed);
   const cluster = await LiveCluster.create(
-    `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervise: { restarts: 1000, window: 60s }\n${options.yaml}`,
+    `${THREE_REPLICAS_YAML}sentinel: { port: SENTINELS, periods: { tilt: 3s } }\nsupervisor: { restarts: 1000, window: 60s }\n${options.yaml}`,
   );
   const results: DoubleCrashResult[] = [];
   try {

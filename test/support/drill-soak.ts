@@ -41,7 +41,7 @@ export async function runDrillSoak(options: {
   const { seed, faults, durability, log } = options;
   const random = createSeededRandom(seed);
   const cluster = await LiveCluster.create(
-    `redis: { port: BASE }\n${FAST_SENTINEL_YAML}\ndurability: ${durability}\nsupervise: { restarts: 1000, window: 60s }`,
+    `redis: { port: BASE }\n${FAST_SENTINEL_YAML}\ndurability: ${durability}\nsupervisor: { restarts: 1000, window: 60s }`,
   );
   const pickedIds: string[] = [];
   const result: DrillSoakResult = { runs: {}, acknowledged: 0, lost: {} };

@@ -118,7 +118,7 @@ class DurabilitySoak {
     });
     return [
       this.cluster.collectLogs(),
-      "--- partings",
+      "--- divergence points",
       ...divergencePoints,
       "--- kept",
       ...lostWrites,

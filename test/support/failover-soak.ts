@@ -47,7 +47,7 @@ export interface FailoverSoakResult {
 const RECOVERY_TIMEOUT_MS = 60_000;
 
 /**
- * Injects each master fault `runsPerFault` times while a client writes, on a cluster with `failover: fast`
+ * Injects each master fault `runsPerFault` times while a client writes, on a cluster with `failover.detection: fast`
  * and a supervisor. The `seed` option determines the order and the delays.
  *
  * @throws if a fault does not cause exactly one failover, a second master accepts writes, or a confirmed
@@ -69,7 +69,7 @@ export async function runFailoverSoak(options: {
     random,
   );
   const cluster = await LiveCluster.create(
-    "redis: { port: BASE }\nsentinel: { port: SENTINELS }\nfailover: fast\nsupervise: { restarts: 1000, window: 60s }",
+    "redis: { port: BASE }\nsentinel: { port: SENTINELS }\nfailover: { detection: fast }\nsupervisor: { restarts: 1000, window: 60s }",
   );
   try {
     await cluster.up({ supervisor: true });

@@ -78,7 +78,7 @@ export async function runFaultSoak(options: SoakOptions): Promise<SoakResult> {
     "port: BASE",
     "port: BASE, config: { maxclients: 200 }",
   );
-  const yaml = `${limitedTopology}${LOW_MAXCLIENTS_YAML}${proxy}supervise: { restarts: 50, window: 60s }\n`;
+  const yaml = `${limitedTopology}${LOW_MAXCLIENTS_YAML}${proxy}supervisor: { restarts: 50, window: 60s }\n`;
   const start = () => LiveCluster.createAndStart(yaml, { supervisor: true });
   const dir = mkdtempSync(join(tmpdir(), "vedette-soak-"));
   const clock = canShiftClocks() ? new ShiftedClock(dir) : null;

@@ -67,7 +67,7 @@ export function defineNodeHostContract(
     const node = "redis-sentinel-1";
     expect(await host.stop(node, "graceful", 30_000)).toMatchObject({ node, outcome: "graceful" });
     expect(await findProcess(node)).toMatchObject({ state: "stopped", pid: null });
-    expect(await host.stop(node, "kill", 30_000)).toMatchObject({ node, outcome: "already" });
+    expect(await host.stop(node, "kill", 30_000)).toMatchObject({ node, outcome: "already-stopped" });
     expect(await host.getUsage(node)).toBeNull();
     await expect(host.injectFault(node, "hang")).rejects.toThrow(node);
     expect(await host.start(node)).toMatchObject({ alreadyRunning: false });

@@ -186,7 +186,7 @@ export class KubernetesCluster {
       lostWrites: lostWritesSchema[];
     };
     for (const { id, commands } of report.lostWrites) {
-      await this.vedette("lost-writes", id, "--forget", "--yes");
+      await this.vedette("lost-writes", id, "--delete", "--yes");
       this.lostWriteCounts.push(commands);
     }
   }

@@ -19,12 +19,12 @@ export function shouldSkipForMissingBinary(...kinds: ContainerAuxService["kind"]
 
 /**
  * Creates a test cluster with exporters and a Prometheus that scrapes every 500 ms.
- * @param pace the value of `monitoring.pace`
+ * @param timeScale the value of `monitoring.timeScale`
  * @param monitoringYaml additional YAML keys under `monitoring`; `PORT` is replaced with a free port
  * @param extraYaml additional top-level YAML keys
  */
 export async function createMonitoredCluster(
-  pace: number,
+  timeScale: number,
   monitoringYaml = "",
   extraYaml = "",
 ): Promise<LiveCluster> {
@@ -33,7 +33,7 @@ export async function createMonitoredCluster(
   const extraSettings =
     monitoringYaml === "" ? "" : `, ${monitoringYaml.replaceAll("PORT", String(port + 10))}`;
   return LiveCluster.create(
-    `monitoring: { ${services}, grafana: off, pace: ${pace}${extraSettings} }\n${extraYaml}`,
+    `monitoring: { ${services}, grafana: off, timeScale: ${timeScale}${extraSettings} }\n${extraYaml}`,
   );
 }
 

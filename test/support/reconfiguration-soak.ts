@@ -136,7 +136,7 @@ class ReconfigSoak {
       this.result.acknowledged += writer.acknowledged.length;
     }
     await change.after?.();
-    await this.runCommand(["up", "--finish"]); // the next round's clients use the new access settings
+    await this.runCommand(["up", "--commit"]); // the next round's clients use the new access settings
     await this.runCommand(["health", "--serving", "--wait", "10s"]);
     const [gapMs = 0, proxyGapMs = 0] = writers.map((writer) => writer.getLongestGapMs(startedAt));
     const description = `${change.description}${before.topology.security.tls === null ? "" : " (with TLS)"}${killed ? ", killed on its way" : ""}`;
@@ -207,7 +207,7 @@ class ReconfigSoak {
             {
               description: "password rotation",
               command: ["rotate", "password"],
-              resume: ["rotate", "finish"],
+              resume: ["rotate", "--commit"],
             },
           ]
         : []),
@@ -233,10 +233,10 @@ class ReconfigSoak {
     return change;
   }
 
-  private createUpgradeChange({ programs }: Topology): SoakChange {
+  private createUpgradeChange({ binaries }: Topology): SoakChange {
     const next = join(this.dir, "next");
     if (!existsSync(next)) installFakeNextVersion(next);
-    const to = programs === next ? dirname(requireBinary("redis-server", process.env)) : next;
+    const to = binaries === next ? dirname(requireBinary("redis-server", process.env)) : next;
     return { description: "upgrade", command: ["upgrade", "--to", to] };
   }
 
@@ -253,7 +253,7 @@ class ReconfigSoak {
     };
     const after = async () => {
       await this.externalMaster?.stop();
-      await this.runCommand(["adopt", "--finish"]);
+      await this.runCommand(["adopt", "--commit"]);
     };
     return { description: "switchover from an adopted server", before, command: ["switchover"], after };
   }
@@ -261,7 +261,7 @@ class ReconfigSoak {
   /** Disables TLS, which the external master does not use. */
   private async disableTls(): Promise<void> {
     this.editConfig((text) => text.replace("tls: on", "tls: off"));
-    await this.runCommand(["up", "--finish"]);
+    await this.runCommand(["up", "--commit"]);
   }
 
   private editConfig(transform: (text: string) => string): void {

@@ -9,13 +9,13 @@ groups:
           or max by (cluster, instance) (redis_instance_info{job="redis", role="slave"}) * 0
       - record: cluster:redis_masters:count
         expr: sum by (cluster) (redis:is_master)
-      - record: cluster:redis_replicas:wanted
+      - record: cluster:redis_replicas:desired
         expr: |-
-          (sum by (cluster) (vedette_node_wanted{job="vedette", kind="redis"})
+          (sum by (cluster) (vedette_node_desired_up{job="vedette", kind="redis"})
             or count by (cluster) (up{job="redis"})) - 1
-      - record: cluster:redis_sentinels:wanted
+      - record: cluster:redis_sentinels:desired
         expr: |-
-          (sum by (cluster) (vedette_node_wanted{job="vedette", kind="sentinel"})
+          (sum by (cluster) (vedette_node_desired_up{job="vedette", kind="sentinel"})
             or count by (cluster) (up{job="redis-sentinel"}))
       - record: redis:replication_lag_bytes
         expr: |-
@@ -93,7 +93,7 @@ groups:
       - alert: RedisNodeDown
         expr: |-
           redis_up{job="redis"} == 0
-          unless on (cluster, instance) label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+          unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
         for: 1m
         labels:
           severity: warning
@@ -104,7 +104,7 @@ groups:
       - alert: RedisSentinelDown
         expr: |-
           redis_up{job="redis-sentinel"} == 0
-          unless on (cluster, instance) label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
+          unless on (cluster, instance) label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")
         for: 1m
         labels:
           severity: warning
@@ -132,7 +132,7 @@ groups:
           runbook_url: docs/runbooks/RedisReplicaLinkDown.md
       - alert: RedisReplicasMissing
         expr: |-
-          (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:wanted)
+          (redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)
           and on (cluster, instance) redis:is_master == 1
         for: 2m
         labels:
@@ -150,7 +150,7 @@ groups:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} is {{ $value | humanize1024 }}B behind its master"
           description: Should the master die now, this much could be lost with it. Writes come faster than the network or the replica's disk takes them.
           runbook_url: docs/runbooks/RedisReplicationLag.md
-      - alert: RedisReplicaSilent
+      - alert: RedisReplicaUnresponsive
         expr: redis:replication_lag_seconds > 10
         for: 1m
         labels:
@@ -158,7 +158,7 @@ groups:
         annotations:
           summary: "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged for {{ $value | humanizeDuration }}"
           description: "It is connected and says nothing: it hangs (swap, disk, a long script), or its network drops packets."
-          runbook_url: docs/runbooks/RedisReplicaSilent.md
+          runbook_url: docs/runbooks/RedisReplicaUnresponsive.md
       - alert: RedisFullResyncs
         expr: increase(redis_replica_resyncs_full{job="redis"}[15m]) > 2 * 3
         labels:
@@ -178,7 +178,7 @@ groups:
       - alert: RedisSentinelPeersLost
         expr: |-
           redis_sentinel_master_ok_sentinels{job="redis-sentinel"}
-          < on (cluster) group_left () cluster:redis_sentinels:wanted
+          < on (cluster) group_left () cluster:redis_sentinels:desired
         for: 1m
         labels:
           severity: warning
@@ -235,7 +235,7 @@ groups:
       - alert: RedisFailoverHappened
         expr: |-
           sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[10m])) > 0
-          or max by (cluster) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="failover"}) < 600
+          or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < 600
           or (max by (cluster) (changes(redis_sentinel_master_config_epoch{job="redis-sentinel"}[10m])) > 0
             or count by (cluster) (count by (cluster, master_address) (count_over_time(redis_sentinel_master_status{job="redis-sentinel"}[10m]))) > 1)
             unless on (cluster) up{job="vedette"} == 1
@@ -272,14 +272,14 @@ groups:
           summary: "{{ $labels.cluster }}: a failover has dropped acknowledged writes of {{ $labels.node }}"
           description: "The master was replaced and had taken writes that its successor never got. They are kept: `vedette lost-writes` shows them and puts them back."
           runbook_url: docs/runbooks/VedetteWritesDropped.md
-      - alert: VedetteKeysFell
-        expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEYS_FELL"}) > 0
+      - alert: VedetteKeyCountDrop
+        expr: max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.cluster }}: most keys of the last backup are gone"
           description: "Nothing but a command deletes so many before their time: a `FLUSHALL`, a script, an application that was pointed at the wrong server. The backup that has them is kept until somebody lets it go; `vedette status` names it."
-          runbook_url: docs/runbooks/VedetteKeysFell.md
+          runbook_url: docs/runbooks/VedetteKeyCountDrop.md
       - alert: VedetteBackupFailed
         expr: max by (cluster) (vedette_findings{job="vedette", code=~"BACKUP_FAILED|PRUNE_FAILED|ARCHIVE_BEHIND|DRILL_FAILED"}) > 0
         for: 1m
@@ -300,8 +300,8 @@ groups:
           runbook_url: docs/runbooks/VedetteBackupOld.md
       - alert: VedetteMemoryLow
         expr: |-
-          max by (cluster) (vedette_machine_memory_available_bytes{job="vedette"}
-            / vedette_machine_memory_total_bytes{job="vedette"}) < 0.1
+          max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}
+            / vedette_host_memory_total_bytes{job="vedette"}) < 0.1
         for: 5m
         labels:
           severity: warning
@@ -345,7 +345,7 @@ groups:
           description: The supervisor judges the cluster unwell. `vedette status` has the finding in words and what to do.
           runbook_url: docs/runbooks/VedetteFindingError.md
       - alert: VedetteNodeStopped
-        expr: max by (cluster, node) (vedette_node_wanted{job="vedette"}) == 0
+        expr: max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0
         for: 1m
         labels:
           severity: info
@@ -354,7 +354,7 @@ groups:
           description: Nobody is paged for it, and nothing starts it again but `vedette start NODE`, or `vedette up`. Until then the cluster survives less.
           runbook_url: docs/runbooks/VedetteNodeStopped.md
       - alert: VedetteMasterMoved
-        expr: max by (cluster, from, to) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="switchover"}) < 600
+        expr: max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < 600
         labels:
           severity: info
         annotations:

@@ -7,9 +7,9 @@ export type SentinelEventReaction =
   /** Sentinel reports a new master. Connect to it. */
   | { do: "move"; master: EventAddress }
   /** The failover was aborted because the replica was not promoted in time. Stop waiting for it. */
-  | { do: "forget" }
+  | { do: "cancel" }
   /** The master may have changed, but the event does not include its address. Query the Sentinels. */
-  | { do: "ask" };
+  | { do: "query" };
 
 /**
  * The Sentinel channels that the connector subscribes to. An ACL needs to allow only these.
@@ -43,9 +43,9 @@ export function getEventReaction(event: SentinelEvent, masterName: string): Sent
       return event.instance === "replica" ? { do: "await", replica: event.address } : null;
     case "+failover-state-reconf-slaves":
     case "+config-update-from":
-      return { do: "ask" };
+      return { do: "query" };
     case "-failover-abort-slave-timeout":
-      return { do: "forget" };
+      return { do: "cancel" };
     default:
       return null;
   }

@@ -269,7 +269,7 @@ export class FailoverConnector extends AbstractConnector {
     if (reaction === null) return;
     if (reaction.do === "await") this.expectMaster(reaction.replica);
     else if (reaction.do === "move") this.expectMaster(reaction.master);
-    else if (reaction.do === "forget") this.expectedMaster = null;
+    else if (reaction.do === "cancel") this.expectedMaster = null;
     else void this.recheck();
   }
 

@@ -139,7 +139,7 @@ interface SentinelQuery {
  * Only simultaneous queries are shared. A later caller may be reacting to a newer event and needs a fresh
  * reply.
  */
-const sentinelQueries = new RequestCoalescer(fetchSentinelView, "at-once");
+const sentinelQueries = new RequestCoalescer(fetchSentinelView, "same-tick");
 
 function fetchSentinelView({ options, name }: SentinelQuery): Promise<SentinelMasterView | null> {
   return withConnection(options, async (sentinel) => {

@@ -22,7 +22,7 @@ interface RoleQuery {
  * Shared within the process, because every client polls the selected replica every few milliseconds until it
  * is master.
  */
-const roleQueries = new RequestCoalescer(fetchRole, "under-way");
+const roleQueries = new RequestCoalescer(fetchRole, "in-flight");
 
 /**
  * Queries a node's role. Concurrent identical queries share one request.

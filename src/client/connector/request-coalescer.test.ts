@@ -3,8 +3,8 @@ import { expect, it } from "vitest";
 import { RequestCoalescer } from "./request-coalescer.ts";
 
 it.each([
-  ["at-once", ["1", "1", "2", "3"]],
-  ["under-way", ["1", "1", "2", "1"]],
+  ["same-tick", ["1", "1", "2", "3"]],
+  ["in-flight", ["1", "1", "2", "1"]],
 ] as const)("shares one result between identical requests in %s mode", async (mode, expected) => {
   let executionCount = 0;
   const release: (() => void)[] = [];
@@ -26,5 +26,5 @@ it.each([
   const later = coalescer.request({ who: "a" });
   release.at(-1)?.();
   expect(await later).toBe(String(executionCount));
-  expect(executionCount).toBe(mode === "at-once" ? 4 : 3);
+  expect(executionCount).toBe(mode === "same-tick" ? 4 : 3);
 });

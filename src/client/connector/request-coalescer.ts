@@ -8,12 +8,12 @@ export class RequestCoalescer<Query, Result> {
   private readonly inFlight = new Set<{ query: Query; result: Promise<Result> }>();
 
   /**
-   * @param mode `at-once` shares a result only within one event loop iteration, so no caller gets a result
-   *   that predates its request; `under-way` shares it until the request settles
+   * @param mode `same-tick` shares a result only within one event loop iteration, so no caller gets a result
+   *   that predates its request; `in-flight` shares it until the request settles
    */
   constructor(
     private readonly execute: (query: Query) => Promise<Result>,
-    private readonly mode: "at-once" | "under-way",
+    private readonly mode: "same-tick" | "in-flight",
   ) {}
 
   request(query: Query): Promise<Result> {
@@ -21,7 +21,7 @@ export class RequestCoalescer<Query, Result> {
     const entry = { query, result: this.execute(query) };
     this.inFlight.add(entry);
     const forget = () => void this.inFlight.delete(entry);
-    if (this.mode === "at-once") setImmediate(forget);
+    if (this.mode === "same-tick") setImmediate(forget);
     else entry.result.then(forget, forget);
     return entry.result;
   }

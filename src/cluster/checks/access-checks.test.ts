@@ -30,18 +30,24 @@ function listAccessFindings(legacy: Partial<LegacyAccessStatus>, builder = build
   const flags = { hasUsers: true, hasAnonymousUser: true, isClosing: false };
   const legacyAccess = { since: 0, lastUsedAt: 0, endpoints: [], clients: [], ...flags, ...legacy };
   return evaluateFindings(topology, { ...snapshot, nodes, legacyAccess })
-    .filter(({ code }) => code === "OPEN_TO_ALL" || code === "OLD_WAY_OPEN")
+    .filter(({ code }) => code === "ANONYMOUS_ACCESS" || code === "LEGACY_ACCESS_OPEN")
     .map(({ code, severity }) => `${severity} ${code}`)
     .toSorted();
 }
 
 it("accepts a passwordless node only while a migration keeps the passwordless user", () => {
-  expect(listAccessFindings({})).toEqual(["info OLD_WAY_OPEN"]);
-  expect(listAccessFindings({ hasAnonymousUser: false })).toEqual(["error OPEN_TO_ALL", "info OLD_WAY_OPEN"]);
+  expect(listAccessFindings({})).toEqual(["info LEGACY_ACCESS_OPEN"]);
+  expect(listAccessFindings({ hasAnonymousUser: false })).toEqual([
+    "error ANONYMOUS_ACCESS",
+    "info LEGACY_ACCESS_OPEN",
+  ]);
 });
 
 it("reports errors when disabling legacy access was interrupted, but not while it runs", () => {
-  expect(listAccessFindings({ isClosing: true })).toEqual(["error OLD_WAY_OPEN", "error OPEN_TO_ALL"]);
+  expect(listAccessFindings({ isClosing: true })).toEqual([
+    "error ANONYMOUS_ACCESS",
+    "error LEGACY_ACCESS_OPEN",
+  ]);
   const running = buildDefaultCluster().operation("up", "change");
-  expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info OLD_WAY_OPEN"]);
+  expect(listAccessFindings({ isClosing: true }, running)).toEqual(["info LEGACY_ACCESS_OPEN"]);
 });

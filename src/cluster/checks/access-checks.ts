@@ -10,9 +10,9 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
   return [...nodes, ...sentinels]
     .filter(({ allowsAnonymous }) => allowsAnonymous)
     .map(({ node }) =>
-      createFinding("OPEN_TO_ALL", "error", node, {
+      createFinding("ANONYMOUS_ACCESS", "error", node, {
         message: `${node} lets in everybody, though security.auth asks for a password`,
-        action: legacyAccess?.hasAnonymousUser ? "vedette up --finish" : getPasswordMismatchHint(view, node),
+        action: legacyAccess?.hasAnonymousUser ? "vedette up --commit" : getPasswordMismatchHint(view, node),
       }),
     );
 }
@@ -24,7 +24,7 @@ export function checkAnonymousAccess(view: ClusterView): Finding[] {
 export function checkScriptBlock({ topology, snapshot: { scriptBlock } }: ClusterView): Finding | null {
   if (!scriptBlock) return null;
   const { since, killedScripts } = scriptBlock;
-  return createFinding("SCRIPTS_REFUSED", "error", null, {
+  return createFinding("SCRIPTS_DISABLED", "error", null, {
     message: `${topology.security.application.name} may run no scripts since ${new Date(since).toISOString()}: ${killedScripts} that did not end held nodes within minutes`,
     action: "fix the script, then vedette acl --allow-scripts",
   });
@@ -73,10 +73,10 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
   const { legacyAccess, observedAt } = view.snapshot;
   if (!legacyAccess) return null;
   if (isClosingInterrupted(view))
-    return createFinding("OLD_WAY_OPEN", "error", null, {
+    return createFinding("LEGACY_ACCESS_OPEN", "error", null, {
       message:
         "disabling legacy access did not complete: previous users, passwords or plaintext may still be accepted",
-      action: "vedette up --finish; a running supervisor also completes it",
+      action: "vedette up --commit; a running supervisor also completes it",
     });
   const { clients, lastUsedAt, endpoints } = legacyAccess;
   const [first, ...others] = clients;
@@ -86,7 +86,7 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
     first === undefined
       ? `nobody ${minutes === 0 ? "does" : `has for ${minutes} min`}`
       : `${first}${more} ${others.length === 0 ? "does" : "do"}`;
-  return createFinding("OLD_WAY_OPEN", "info", null, {
+  return createFinding("LEGACY_ACCESS_OPEN", "info", null, {
     message: `clients may still come in ${describeLegacyAccess(endpoints)}, and ${usageText}`,
     action:
       first === undefined
@@ -97,7 +97,9 @@ export function checkLegacyAccess(view: ClusterView): Finding | null {
 
 /** Returns true if disabling legacy access has started and no running `vedette up` is completing it. */
 function isClosingInterrupted({ snapshot: { legacyAccess, operation } }: ClusterView): boolean {
-  return legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "new-way";
+  return (
+    legacyAccess?.isClosing === true && operation?.kind !== "change" && operation?.kind !== "access-migration"
+  );
 }
 
 function describeLegacyAccess(endpoints: readonly LegacyEndpoint[]): string {

@@ -45,7 +45,7 @@ export function hasLargeScriptCache({ scriptBytes }: RedisStatus): boolean {
 }
 
 /**
- * Reports the conditions that the supervisor acts on only with `supervise.restrictApplication: on`. All are errors, so that
+ * Reports the conditions that the supervisor acts on only with `supervisor.restrictApplication: on`. All are errors, so that
  * VedetteFindingError alerts the operator.
  */
 export function checkApplicationLoad(view: ClusterView): Finding[] {
@@ -92,8 +92,8 @@ function checkSentinelLoad({ topology, snapshot }: ClusterView): Finding[] {
   ];
 }
 
-function withOptInHint({ supervise }: Topology, fix: string): string {
-  return supervise.restrictApplication
+function withOptInHint({ supervisor }: Topology, fix: string): string {
+  return supervisor.restrictApplication
     ? fix
-    : `${fix}; to let the supervisor intervene, set supervise.restrictApplication: on`;
+    : `${fix}; to let the supervisor intervene, set supervisor.restrictApplication: on`;
 }

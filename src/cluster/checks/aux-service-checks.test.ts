@@ -17,7 +17,7 @@ function evaluateServices(...auxServices: AuxServiceStatus[]) {
   const { topology, snapshot } = buildDefaultCluster();
   const withServices = { ...snapshot, auxServices };
   const all = evaluateFindings(topology, withServices);
-  const found = all.filter(({ code }) => code.startsWith("COMPANION"));
+  const found = all.filter(({ code }) => code.startsWith("AUX_SERVICE"));
   const check = buildHealthChecks(topology, withServices, all).find((each) => each.check === "monitoring");
   return { found, check };
 }
@@ -31,7 +31,7 @@ describe("auxiliary service checks", () => {
   it("reports a stopped or crash-looping service only if it should be running", () => {
     expect(evaluateServices(createStopped({ reason: "exit code 1" }))).toMatchObject({
       found: [
-        { code: "COMPANION_DOWN", severity: "warning", message: expect.stringContaining("exit code 1") },
+        { code: "AUX_SERVICE_DOWN", severity: "warning", message: expect.stringContaining("exit code 1") },
       ],
       check: { ok: false },
     });
@@ -59,7 +59,7 @@ describe("auxiliary service checks", () => {
     const { found, check } = evaluateServices(...all, createStopped({ portConflict }));
     expect(found).toMatchObject([
       {
-        code: "COMPANION_BLOCKED",
+        code: "AUX_SERVICE_PORT_CONFLICT",
         severity: "warning",
         node: null,
         message: `4 exporters and redis-prometheus cannot run: ${portConflict}`,
@@ -86,7 +86,7 @@ describe("auxiliary service checks", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const proxied = {
       ...topology,
-      proxy: { bind: ["127.0.0.1"], writePort: 7001, readPort: 7002, statsPort: null, checkMs: 500 },
+      proxy: { bind: ["127.0.0.1"], writePort: 7001, readPort: 7002, statsPort: null, checkIntervalMs: 500 },
     };
     const getFindingsForUrl = (url: string) =>
       evaluateFindings(proxied, {
@@ -103,8 +103,10 @@ describe("auxiliary service checks", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const supervisor = { ...snapshot.supervisor, metricsError: "its port is taken" };
     const codes = evaluateFindings(topology, { ...snapshot, supervisor }).map(({ code }) => code);
-    expect(codes).toContain("COMPANION_BLOCKED");
-    expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain("COMPANION_BLOCKED");
+    expect(codes).toContain("AUX_SERVICE_PORT_CONFLICT");
+    expect(evaluateFindings(topology, snapshot).map(({ code }) => code)).not.toContain(
+      "AUX_SERVICE_PORT_CONFLICT",
+    );
   });
 
   it("reports one informational finding for all services whose binary is not installed", () => {
@@ -117,7 +119,7 @@ describe("auxiliary service checks", () => {
       }),
     );
     const { found, check } = evaluateServices(...exporters);
-    expect(found).toMatchObject([{ code: "COMPANION_MISSING", severity: "info", node: null }]);
+    expect(found).toMatchObject([{ code: "AUX_SERVICE_MISSING", severity: "info", node: null }]);
     expect(found[0]?.message).toContain("7 exporters");
     expect(check?.ok).toBe(true);
   });

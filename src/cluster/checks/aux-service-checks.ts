@@ -43,7 +43,7 @@ export function checkAuxServices({ topology, snapshot }: ClusterView): Finding[]
  */
 function checkSupervisorMetrics({ running, metricsError: reason }: SupervisorStatus): Finding | null {
   if (!running || reason == null) return null;
-  return createFinding("COMPANION_BLOCKED", "warning", null, {
+  return createFinding("AUX_SERVICE_PORT_CONFLICT", "warning", null, {
     message: `Prometheus cannot ask the supervisor: ${reason}`,
     action: "set monitoring.supervisor.port to another and type vedette up",
   });
@@ -77,7 +77,7 @@ function groupByReason(
 
 function createDownFinding(snapshot: Snapshot, service: AuxServiceStatus): Finding {
   const { node, reason, isInBackoff } = service;
-  return createFinding("COMPANION_DOWN", "warning", node, {
+  return createFinding("AUX_SERVICE_DOWN", "warning", node, {
     message: isInBackoff
       ? describeCrashLoop(service, snapshot)
       : `${node} is not running${formatReasonSuffix(reason)}`,
@@ -124,7 +124,7 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
   ];
   // A console that cannot start affects neither clients nor alerting.
   const severity = monitors.length === 0 ? "info" : "warning";
-  return createFinding("COMPANION_BLOCKED", severity, getSoleServiceId(services), {
+  return createFinding("AUX_SERVICE_PORT_CONFLICT", severity, getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
     action: `set ${formatList([...keys])} to ${keys.size === 1 ? "another" : "others"} and type vedette up, or set ${formatList(disableSettings)}`,
   });
@@ -132,7 +132,7 @@ function createPortConflictFinding(reason: string, services: readonly AuxService
 
 function createNotInstalledFinding(reason: string, services: readonly AuxServiceStatus[]): Finding {
   const settingSuffix = services[0]?.kind === "alertmanager" ? ".alertmanager" : "";
-  return createFinding("COMPANION_MISSING", "info", getSoleServiceId(services), {
+  return createFinding("AUX_SERVICE_MISSING", "info", getSoleServiceId(services), {
     message: `${formatServiceList(services)} cannot run: ${reason}`,
     action: `install it and type vedette up, or set monitoring${settingSuffix}: off`,
   });

@@ -66,7 +66,7 @@ function formatProgressSuffix(progress: Progress | null): string {
 
 function createCrashLoopFinding(view: ClusterView, status: RedisStatus | SentinelStatus): Finding {
   const { node } = status;
-  return createFinding("NODE_GAVE_UP", "error", node, {
+  return createFinding("NODE_CRASH_LOOP", "error", node, {
     message: describeCrashLoop(status, view.snapshot),
     action: getExitHint(view, status) ?? `vedette logs ${node}, then vedette start ${node}`,
   });
@@ -144,12 +144,12 @@ export function checkRecentCrashLoops({
     classification: CodeAndSeverity,
   ): Finding[] => {
     if (pid === null || !crashLoop) return [];
-    const message = `${node} runs again, and did not stay up before (${crashLoop.reason}): this is told until it has run for ${prettyMs(topology.supervise.windowMs)}`;
+    const message = `${node} runs again, and did not stay up before (${crashLoop.reason}): this is told until it has run for ${prettyMs(topology.supervisor.windowMs)}`;
     return [{ node, message, action: "vedette status --watch", ...classification }];
   };
   return [
     ...[...nodes, ...sentinels].flatMap((status) =>
-      checkProcess(status, { code: "NODE_GAVE_UP", severity: "error" }),
+      checkProcess(status, { code: "NODE_CRASH_LOOP", severity: "error" }),
     ),
     ...auxServices.flatMap((status) => checkProcess(status, classifyAuxServiceOutage(status))),
   ];
@@ -162,7 +162,7 @@ export function checkRecentCrashLoops({
 export function classifyAuxServiceOutage({ kind }: AuxServiceStatus): CodeAndSeverity {
   return kind === "proxy"
     ? { code: "PROXY_DOWN", severity: "error" }
-    : { code: "COMPANION_DOWN", severity: "warning" };
+    : { code: "AUX_SERVICE_DOWN", severity: "warning" };
 }
 
 /** Describes a process that is down in a crash loop: why it exits and when it will be restarted. */

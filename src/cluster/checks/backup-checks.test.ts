@@ -8,10 +8,10 @@ const withBackup = (change: Partial<typeof topology.backup>) => ({
   ...topology,
   backup: { ...topology.backup, ...change },
 });
-const archiving = withBackup({ pointInTime: true, archiveEveryMs: 60_000 });
+const archiving = withBackup({ pointInTime: true, archiveIntervalMs: 60_000 });
 const listBackupFindings = (change: Partial<Snapshot>, config = topology) =>
   evaluateFindings(config, { ...snapshot, ...change })
-    .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL|KEYS/.test(code))
+    .filter(({ code }) => /BACKUP|PRUNE|ARCHIVE|DRILL|KEY_COUNT/.test(code))
     .map(({ code, message }) => `${code}: ${message}`);
 
 it("reports failed scheduled backups, pruning and drills only while a schedule is configured", () => {
@@ -33,7 +33,7 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   const { observedAt } = snapshot;
   const baseline = {
     id: "dump-1",
-    location: topology.backupDir,
+    location: topology.backup.dir,
     time: observedAt,
     keys: { db0: 1000 },
     expires: {},
@@ -46,19 +46,21 @@ it("reports a key-count drop immediately and names the backup that has the keys"
   expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({ db0: 500 }) })).toEqual([]);
   expect(listBackupFindings({ keyBaseline: baseline, ...withKeys({}) })).toEqual([
     expect.stringMatching(
-      /^KEYS_FELL: most keys are gone: 1000 were to be expected after dump-1 .*, and there are 0$/,
+      /^KEY_COUNT_DROP: most keys are gone: 1000 were to be expected after dump-1 .*, and there are 0$/,
     ),
   ]);
   expect(listBackupFindings({ keyBaseline: { ...baseline, id: null, keys: {} }, ...withKeys({}) })).toEqual(
     [],
   );
   const inOtherStore = { ...snapshot, keyBaseline: { ...baseline, location: "s3://other" }, ...withKeys({}) };
-  expect(evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEYS_FELL")?.action).toContain(
-    "vedette restore dump-1 --to s3://other brings",
-  );
+  expect(
+    evaluateFindings(topology, inOtherStore).find(({ code }) => code === "KEY_COUNT_DROP")?.action,
+  ).toContain("vedette restore dump-1 --to s3://other brings");
   const drop = { time: observedAt, keys: 0 };
   expect(listBackupFindings({ keyBaseline: { ...baseline, drop }, ...withKeys({ db0: 1000 }) })).toEqual([
-    expect.stringMatching(/^KEYS_FELL: most keys of dump-1 .* were gone at .*, and there are as many again$/),
+    expect.stringMatching(
+      /^KEY_COUNT_DROP: most keys of dump-1 .* were gone at .*, and there are as many again$/,
+    ),
   ]);
   expect(listBackupFindings({ keyBaseline: { ...baseline, keys: { db0: 9 } }, ...withKeys({}) })).toEqual([]);
 });
@@ -83,7 +85,7 @@ describe("the AOF archive check", () => {
   });
 
   it("allows 15 s of lag even with a very short interval", () => {
-    const frequent = { ...archiving, backup: { ...archiving.backup, archiveEveryMs: 1_000 } };
+    const frequent = { ...archiving, backup: { ...archiving.backup, archiveIntervalMs: 1_000 } };
     expect(listBackupFindings({ archive: createArchiveStatus(14_000) }, frequent)).toEqual([]);
     expect(listBackupFindings({ archive: createArchiveStatus(15_001) }, frequent)).toHaveLength(1);
   });

@@ -26,13 +26,13 @@ function checkKeyCountDrop({ topology, snapshot }: ClusterView): Finding | null 
   const currentDrop = detectMasterKeyCountDrop(snapshot);
   if (!keyBaseline || (currentDrop === null && keyBaseline.drop === null)) return null;
   const { id, location, time, drop } = keyBaseline;
-  const { backupDir, backup } = topology;
+  const { backup } = topology;
   const backupArgs =
-    location === (backup.s3 === null ? backupDir : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
+    location === (backup.s3 === null ? backup.dir : formatS3Url(backup.s3)) ? id : `${id} --to ${location}`;
   const backupLabel = `${id} (${new Date(time).toISOString()})`;
   // Still report a drop after the count has recovered, because the new keys may not be the lost ones.
   const severity = currentDrop === null ? "info" : "warning";
-  return createFinding("KEYS_FELL", severity, null, {
+  return createFinding("KEY_COUNT_DROP", severity, null, {
     message:
       currentDrop === null
         ? `most keys of ${backupLabel} were gone at ${new Date(drop?.time ?? 0).toISOString()}, and there are as many again`
@@ -80,9 +80,9 @@ function checkArchiveLag({
   topology,
   snapshot: { archive, observedAt, operation },
 }: ClusterView): Finding | null {
-  const { pointInTime, archiveEveryMs } = topology.backup;
+  const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime || !archive || operation !== null) return null;
-  const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveEveryMs, MIN_ARCHIVE_LAG_LIMIT_MS);
+  const maxLagMs = Math.max(MAX_ARCHIVE_LAG_INTERVALS * archiveIntervalMs, MIN_ARCHIVE_LAG_LIMIT_MS);
   const lagMs = observedAt - (archive.restorableUntil ?? 0);
   if (lagMs <= maxLagMs) return null;
   const coverageText =

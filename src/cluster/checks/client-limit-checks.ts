@@ -12,7 +12,7 @@ const CLIENT_WARNING_FRACTION = 0.8;
 export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[] {
   return [...snapshot.nodes, ...snapshot.sentinels].flatMap(({ node, clients, maxClients }) => {
     if (clients === null || maxClients === null || clients <= maxClients * CLIENT_WARNING_FRACTION) return [];
-    return createFinding("NODE_CROWDED", "warning", node, {
+    return createFinding("CLIENT_LIMIT_NEAR", "warning", node, {
       message: `${node} has ${clients} clients and turns away all above ${maxClients} (maxclients)`,
       action: getMaxClientsHint(topology, node),
     });
@@ -26,7 +26,7 @@ export function checkClientCounts({ topology, snapshot }: ClusterView): Finding[
 export function createMaxClientsFinding({ topology }: ClusterView, id: string): Finding {
   const node = findNode(topology, id);
   const maxClients = node === null ? undefined : getDirectiveValue(node, "maxclients");
-  return createFinding("NODE_FULL", "error", id, {
+  return createFinding("CLIENT_LIMIT_REACHED", "error", id, {
     message: `${id} turns new clients away, as it has as many as it may${maxClients === undefined ? "" : ` (maxclients ${maxClients})`}`,
     action: getMaxClientsHint(topology, id),
   });

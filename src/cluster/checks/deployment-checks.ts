@@ -84,7 +84,7 @@ function checkSentinelPlacement({ topology, snapshot: { hostByNode } }: ClusterV
   });
   if (sharedHost === undefined) return null;
   const colocated = nodes.filter(({ id }) => hostByNode?.get(id) === sharedHost).map(({ id }) => id);
-  return createFinding("SENTINELS_TOGETHER", "info", null, {
+  return createFinding("SENTINELS_COLOCATED", "info", null, {
     message: `${formatList(colocated)} are on ${sharedHost}: when that machine dies, no majority is left, and nobody takes over`,
     action: `once there is another machine: ${getRelocationHint(colocated.at(-1))}`,
   });
@@ -109,7 +109,7 @@ function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterV
     if (colocatedCount < 2 || remaining === 0) return null;
     if (remaining - 1 < needed)
       return "when that machine dies, too few replicas are left, and all writes are refused";
-    // A master that can reach most of its replicas does not consider itself isolated (`guard` in
+    // A master that can reach most of its replicas does not consider itself isolated (`check_isolation` in
     // assets/pod.sh).
     return (colocatedCount - 1) * 2 > nodes.length - 1
       ? "when that machine is cut off, a master there goes on taking writes that the failover throws away"
@@ -119,7 +119,7 @@ function checkDataNodePlacement({ topology, snapshot: { hostByNode } }: ClusterV
     (host) => describeImpact(listNodesOn(host).length) !== null,
   );
   if (sharedHost === undefined) return null;
-  return createFinding("NODES_TOGETHER", "info", null, {
+  return createFinding("NODES_COLOCATED", "info", null, {
     message: `${formatList(listNodesOn(sharedHost))} are on ${sharedHost}: ${describeImpact(listNodesOn(sharedHost).length)}`,
     action: `have no more data nodes than machines (redis.replicas); or, once there is another one: ${getRelocationHint(listNodesOn(sharedHost).at(-1))}`,
   });
@@ -149,7 +149,7 @@ function checkAllKeysEviction(view: ClusterView): Finding | null {
   const [first] = evicting;
   if (first === undefined) return null;
   const evicted = view.master?.evictedKeys ?? 0;
-  return createFinding("EVICTION", "info", null, {
+  return createFinding("EVICTION_ENABLED", "info", null, {
     message: `maxmemory-policy ${getConfiguredEvictionPolicy(view, first.id)} drops any key without an error when memory is full (${evicted} so far)`,
     action: "right for a cache; for data you must keep set profile: store in vedette.yaml",
   });

@@ -29,7 +29,7 @@ export function checkForeignListeners(view: ClusterView): Finding[] {
     ? "stop it, or move it to another port, at once"
     : getForeignListenerHint(first.foreignListener);
   return [
-    createFinding("NOT_OURS", "error", another === undefined ? first.node : null, {
+    createFinding("FOREIGN_LISTENER", "error", another === undefined ? first.node : null, {
       message: `${describeForeignListeners(displaced)}${consequence}${mayHavePasswords ? "; Sentinels and replicas tell it their passwords" : ""}`,
       action: mayHavePasswords
         ? "have it stopped, at once; then vedette up, and vedette rotate password; with security.tls: on nobody would tell it any"
@@ -57,7 +57,7 @@ function isListedAsReplica(
  */
 export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterView): Finding | null {
   if (addressMismatch == null) return null;
-  return createFinding("ELSEWHERE", "error", null, {
+  return createFinding("ADDRESS_MISMATCH", "error", null, {
     message: addressMismatch,
     action: getDriftAdvice(addressMismatch),
   });
@@ -69,7 +69,7 @@ export function checkAddressMismatch({ snapshot: { addressMismatch } }: ClusterV
  */
 export function checkUnappliedChanges({ snapshot: { unappliedChanges } }: ClusterView): Finding | null {
   if (unappliedChanges == null) return null;
-  return createFinding("NOT_APPLIED", "info", null, {
+  return createFinding("CONFIG_NOT_APPLIED", "info", null, {
     message: unappliedChanges,
     action: getDriftAdvice(unappliedChanges),
   });
@@ -91,7 +91,7 @@ export function checkForeignSentinels({
   return foreignSentinels.map(({ host, port }) =>
     createFinding("FOREIGN_SENTINEL", "warning", null, {
       message: `the Sentinel ${host}:${port} watches the master and is not yours: it votes, and may fail over by its own settings`,
-      action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette reset`,
+      action: `stop it, or type redis-cli -h ${host} -p ${port} SENTINEL REMOVE ${topology.name}; then vedette sentinel reset`,
     }),
   );
 }
@@ -120,7 +120,7 @@ function checkReplicationTools(sentinels: readonly SentinelStatus[]): Finding | 
   if (hosts.size === 0) return null;
   return createFinding("FOREIGN_REPLICA", "info", null, {
     message: `a program at ${formatList([...hosts])} copies the master, or did: it has no port, and is never promoted`,
-    action: "none is needed; vedette reset has the Sentinels forget it once it has gone",
+    action: "none is needed; vedette sentinel reset has the Sentinels forget it once it has gone",
   });
 }
 

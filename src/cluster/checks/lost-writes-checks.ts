@@ -50,8 +50,8 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `${describeLostWrites(lost)}${recoveryText}: ${cause}`,
     action: isRecoverable
-      ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --forget deletes them; ${advice}`
-      : `vedette lost-writes ${id} --forget ends this message: nothing of them can be put back; ${advice}`,
+      ? `vedette lost-writes ${id} shows them, with --apply puts them back, with --delete deletes them; ${advice}`
+      : `vedette lost-writes ${id} --delete ends this message: nothing of them can be put back; ${advice}`,
   });
 }
 
@@ -62,6 +62,6 @@ function createLostWritesFinding(lost: LostWritesStatus): Finding {
 export function createUnreadableRecordFinding({ id, node, reason }: UnreadableLostWrites): Finding {
   return createFinding("WRITES_DROPPED", "warning", node, {
     message: `a failover has dropped writes of ${node}, which cannot be shown or put back: ${reason}`,
-    action: `make that file readable; if it is damaged, vedette lost-writes ${id} --export FILE saves them, --forget deletes them`,
+    action: `make that file readable; if it is damaged, vedette lost-writes ${id} --export FILE saves them, --delete deletes them`,
   });
 }

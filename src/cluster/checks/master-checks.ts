@@ -79,7 +79,7 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
     return createAdoptionFinding(
       "info",
       `the master is ${server}, which ${topology.name} copies to take its place`,
-      "vedette switchover makes a node of the cluster master; vedette adopt --back leaves that server as it was",
+      "vedette switchover makes a node of the cluster master; vedette adopt --rollback leaves that server as it was",
     );
   // A failover resets what each Sentinel knows about replicas. An entry without a run ID has not been polled
   // since.
@@ -101,12 +101,12 @@ function checkAdoption({ topology, snapshot, reachableSentinels }: ClusterView):
     return createAdoptionFinding(
       "warning",
       `${server}, whose place ${topology.name} has taken, does not copy the master: what clients write there is lost`,
-      "stop it, then vedette adopt --finish",
+      "stop it, then vedette adopt --commit",
     );
   return createAdoptionFinding(
     "info",
     `${server}, whose place ${topology.name} has taken, copies the master: the way back`,
-    "once no client is there any more: stop it, then vedette adopt --finish; vedette adopt --back makes it master again",
+    "once no client is there any more: stop it, then vedette adopt --commit; vedette adopt --rollback makes it master again",
   );
 }
 
@@ -214,7 +214,7 @@ function createTwoMastersFinding(
 
 function createStaleMasterFinding({ snapshot, topology }: ClusterView, node: RedisStatus): Finding {
   const reportedMaster = snapshot.master === null ? "nobody" : formatNodeOrAddress(topology, snapshot.master);
-  return createFinding("MASTER_NOT_NAMED", "error", node.node, {
+  return createFinding("STALE_MASTER", "error", node.node, {
     message: `${node.node} takes writes as master but the Sentinels name ${reportedMaster}: its writes will be lost`,
     action: `vedette restart ${node.node}`,
   });

@@ -15,7 +15,7 @@ function getActions(exitError: string, runtime: "local" | "docker" = "local", ap
   const singleNode = createClusterBuilder().master("redis-master", status, { appendOnly }).sentinels(3);
   return [withHealthyMaster, singleNode].map(({ topology, snapshot }) => {
     const found = evaluateFindings({ ...topology, runtime }, snapshot).find(
-      ({ code }) => code === "NODE_GAVE_UP",
+      ({ code }) => code === "NODE_CRASH_LOOP",
     );
     return found?.action ?? "";
   });
@@ -46,9 +46,7 @@ describe("intact data that the server cannot load", () => {
   });
 
   it("suggests a newer image with the Docker runtime", () => {
-    expect(getActions("Can't handle RDB format version 12", "docker")[0]).toContain(
-      "set docker.images.redis to",
-    );
+    expect(getActions("Can't handle RDB format version 12", "docker")[0]).toContain("set images.redis to");
   });
 });
 

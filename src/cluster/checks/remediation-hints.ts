@@ -19,15 +19,15 @@ export function getExitHint(
   switch (classifyFailure(logErrors.exit)) {
     case "newer data":
     case "missing module":
-    case "few databases":
+    case "too few databases":
       return getIncompatibleDataHint(view, logErrors.exit ?? "");
-    case "damaged data":
+    case "corrupt data":
       return getCorruptDataHint(view, node, logErrors.exit ?? "");
-    case "taken port":
+    case "port in use":
       return `stop whoever listens at port ${port}, then vedette up`;
     case "full disk":
       return `free disk space, then vedette start ${node}`;
-    case "closed file":
+    case "permission denied":
       return `let the user that runs ${node} have access to it, then vedette start ${node}`;
     case "wrong configuration":
       return `fix what vedette validate names, or the line in ${describeServerConfPath(view, node)} itself, then vedette start ${node}`;
@@ -78,7 +78,7 @@ export function getDiskWriteHint(node: string, logError: string | undefined): st
   switch (classifyFailure(logError)) {
     case "full disk":
       return `free disk space where ${node} keeps its data, ${retryStep}`;
-    case "closed file":
+    case "permission denied":
       return `let the user that runs ${node} write there, ${retryStep}`;
     default:
       return null;
@@ -94,13 +94,11 @@ function getIncompatibleDataHint({ topology }: ClusterView, logError: string): s
   const [, module] = /(?:module|module type) '([^']+)'/.exec(logError) ?? [];
   if (classifyFailure(logError) === "missing module")
     return `load the module that has ${module ?? "its data"} again (loadmodule under redis.config), ${restartStep}`;
-  if (classifyFailure(logError) === "few databases")
+  if (classifyFailure(logError) === "too few databases")
     return `set redis.config.databases to as many as there were, ${restartStep}`;
   const [, command] = /^Unknown command '([^']*)'/.exec(logError) ?? [];
   const upgradeStep =
-    topology.runtime === "local"
-      ? "install the newer Redis again"
-      : "set docker.images.redis to the newer Redis";
+    topology.runtime === "local" ? "install the newer Redis again" : "set images.redis to the newer Redis";
   return command === undefined
     ? `${upgradeStep} that has written its data, ${restartStep}`
     : `${upgradeStep}, or load the module, that knows ${command}, ${restartStep}`;
@@ -143,7 +141,8 @@ function getFileRepairHint({ topology }: ClusterView, node: RedisNode, logError:
 }
 
 function buildAofRepairCommand(topology: Topology, node: RedisNode, dir: string, manifest: string): string {
-  const { engine, images } = topology.docker;
+  const { images } = topology;
+  const { engine } = topology.docker;
   const isDocker = topology.runtime === "docker";
   const binary = isDocker ? getEngineBinaryName(engine, "redis-check-aof") : "redis-check-aof";
   const repairCommand = `cp -a ${shellQuoteIfNeeded(dir)} ${shellQuoteIfNeeded(`${dir}.damaged`)} && ${binary} --fix ${shellQuoteIfNeeded(manifest)}`;

@@ -194,6 +194,6 @@ function checkStaleEntries({ topology, snapshot }: ClusterView, sentinel: Sentin
   if (stale.length === 0) return null;
   return createFinding("SENTINEL_STALE_ENTRY", "warning", sentinel.node, {
     message: `${sentinel.node} remembers ${formatList(stale)}, which vedette.yaml does not have`,
-    action: "vedette reset",
+    action: "vedette sentinel reset",
   });
 }

@@ -29,7 +29,7 @@ function checkTimingSupported(desired: Topology["sentinel"], { node, periods, do
   if (periods !== null || downAfterMs === null || desired.downAfterMs >= desired.startDownAfterMs)
     return null;
   const message = `${node} has no SENTINEL DEBUG, so its ping period stays 1s and its down-after ${prettyMs(downAfterMs)}, expected ${prettyMs(desired.downAfterMs)}`;
-  const action = "use Redis 7.0 or newer, or `failover: standard`";
+  const action = "use Redis 7.0 or newer, or `failover.detection: standard`";
   return createFinding("SENTINEL_TIMING", "warning", node, { message, action });
 }
 
@@ -108,7 +108,7 @@ export function checkSentinelClocks({ reachableSentinels, snapshot }: ClusterVie
     const jumpMs = getClockSetBackMs(sentinel);
     const amountText = jumpMs === 0 ? "" : ` by ${prettyMs(jumpMs, { unitCount: 2 })}`;
     const willBeRestarted = snapshot.supervisor.running && snapshot.pause === null;
-    return createFinding("SENTINEL_CLOCK", "error", sentinel.node, {
+    return createFinding("SENTINEL_CLOCK_SET_BACK", "error", sentinel.node, {
       message: `the clock of ${sentinel.node} was set back${amountText}: for as long it asks nobody, and would not replace a master that hangs`,
       action: willBeRestarted
         ? `vedette status --watch: the supervisor restarts it`

@@ -52,11 +52,11 @@ it("reports an unfinished password rotation only while no rotation is running", 
     {
       severity: "info",
       message: "the old and the new password of application are both valid since 2026-01-31T00:00:00.000Z",
-      action: "give your clients the new one, then vedette rotate finish",
+      action: "give your clients the new one, then vedette rotate --commit",
     },
   ]);
   expect(listRotationFindings({ rotation: { users: ["backup"], since: null } })).toMatchObject([
-    { action: "vedette rotate finish" },
+    { action: "vedette rotate --commit" },
   ]);
   const operation = {
     name: "rotate password",

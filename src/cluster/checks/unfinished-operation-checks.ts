@@ -34,7 +34,7 @@ export function checkUnfinishedRotation({ snapshot: { rotation, operation } }: C
   return createFinding("ROTATION_UNFINISHED", "info", null, {
     message: `the old and the new password of ${formatList(rotation.users) || "some users"} are both valid${since}`,
     action: rotation.users.includes("application")
-      ? "give your clients the new one, then vedette rotate finish"
-      : "vedette rotate finish",
+      ? "give your clients the new one, then vedette rotate --commit"
+      : "vedette rotate --commit",
   });
 }

@@ -152,8 +152,8 @@ export const checkExposedProxyRequiresAuth: ValidationRule = ({ proxy, security 
  * master until the next check.
  */
 export const checkProxyCheckInterval: ValidationRule = ({ proxy }, { problems }) => {
-  if (proxy === null || (proxy.checkMs >= 50 && proxy.checkMs <= 10_000)) return;
-  problems.error("proxy.check", "must be from 50ms to 10s", { found: formatDuration(proxy.checkMs) });
+  if (proxy === null || (proxy.checkIntervalMs >= 50 && proxy.checkIntervalMs <= 10_000)) return;
+  problems.error("proxy.checkInterval", "must be from 50ms to 10s", { found: formatDuration(proxy.checkIntervalMs) });
 };
 
 /**

@@ -52,10 +52,10 @@ export function checkRenamedCommandsMatch(topology: Topology, { problems }: Rule
  * files along with the state or data directories.
  */
 export function checkDirectoryOverlap(topology: Topology, { problems, getSourceKey }: RuleContext): void {
-  const { stateDir, backupDir, baseDir } = topology;
-  if (isWithin(backupDir, stateDir)) {
+  const { stateDir, backup, baseDir } = topology;
+  if (isWithin(backup.dir, stateDir)) {
     const hint = "clean deletes that directory; keep backups outside of it";
-    problems.error("backupDir", "lies inside the cluster's state directory", { found: backupDir, hint });
+    problems.error("backup.dir", "lies inside the cluster's state directory", { found: backup.dir, hint });
   }
   const nodeByDataDir = new Map<string, string>();
   for (const node of topology.redis.nodes) {
@@ -114,10 +114,10 @@ const MIN_ARCHIVE_INTERVAL_MS = 1_000;
  * an RDB preamble on every node, and an archive interval of at least one second.
  */
 export function checkPointInTimePrerequisites(topology: Topology, { problems }: RuleContext): void {
-  const { pointInTime, archiveEveryMs } = topology.backup;
+  const { pointInTime, archiveIntervalMs } = topology.backup;
   if (!pointInTime) return;
-  if (archiveEveryMs < MIN_ARCHIVE_INTERVAL_MS)
-    problems.error("backup.archiveEvery", "is less than a second", {
+  if (archiveIntervalMs < MIN_ARCHIVE_INTERVAL_MS)
+    problems.error("backup.archiveInterval", "is less than a second", {
       hint: "each time is a process, and a file in the archive; 1m is a good one",
     });
   const { nodes } = topology.redis;

@@ -1,4 +1,4 @@
-import { getDefaultMemoryLimit } from "../settings/docker-settings.ts";
+import { getDefaultMemoryLimit } from "../settings/container-settings.ts";
 import { listAllNodes, usesBridgeNetwork, getMaxMemory, type Topology } from "../topology.ts";
 import { formatSize } from "../../base/units.ts";
 import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from "./validation-rule.ts";
@@ -10,8 +10,8 @@ import { getNodeSettingKey, listConfiguredDirectives, type RuleContext } from ".
  * first, because the kernel kills it at the container's limit.
  */
 export function checkContainerMemoryLimit(topology: Topology, { problems }: RuleContext): void {
-  const { memoryBytes } = topology.docker;
-  if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("docker.memory")) return;
+  const { memoryBytes } = topology.resources;
+  if (topology.runtime !== "docker" || memoryBytes === null || problems.hasError("resources.memory")) return;
   const constrained = topology.redis.nodes.find((node) => {
     const maxMemory = getMaxMemory(node);
     return maxMemory === 0 || memoryBytes < maxMemory * MIN_MEMORY_LIMIT_RATIO;
@@ -20,7 +20,7 @@ export function checkContainerMemoryLimit(topology: Topology, { problems }: Rule
   const maxMemory = getMaxMemory(constrained);
   const description = maxMemory === 0 ? "no maxmemory" : `maxmemory ${formatSize(maxMemory)}`;
   const recommended = getDefaultMemoryLimit(maxMemory);
-  problems.error("docker.memory", `leaves too little room for ${constrained.id}, which has ${description}`, {
+  problems.error("resources.memory", `leaves too little room for ${constrained.id}, which has ${description}`, {
     found: formatSize(memoryBytes),
     hint:
       recommended === null
@@ -94,7 +94,7 @@ export function checkContainerFilePaths(topology: Topology, { oncePerKey }: Rule
   for (const { name, args, key } of listConfiguredDirectives(topology)) {
     if (!FILE_DIRECTIVES.has(name === "sentinel" ? (args[0] ?? "") : name)) continue;
     oncePerKey.info(key, "names a file that the container must have, not this machine", {
-      hint: "give an image that has it in docker.images.redis",
+      hint: "give an image that has it in images.redis",
     });
   }
 }

@@ -19,9 +19,9 @@ export function checkKubernetesClusterName({ runtime, name }: Topology, { proble
  */
 const HOST_ONLY_KEYS: Record<string, string> = {
   stateDir: "Vedette's own files are on a disk of its own there",
-  backupDir: "backups are on Vedette's own disk there",
+  "backup.dir": "backups are on Vedette's own disk there",
   "backup.identityFile": "name it when it is needed: vedette restore --identity FILE",
-  programs: "the image has them: docker.images.redis",
+  binaries: "the image has them: images.redis",
   bind: "each node has an address of its own there",
   announce: "each node has an address of its own there",
   "redis.dataDir": "each node has a disk of its own there",
@@ -74,7 +74,7 @@ export function checkKubernetesFeatureSupport(
 }
 
 /**
- * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`guard` in `assets/pod.sh`).
+ * How long a master on Kubernetes takes to detect that it is partitioned, in ms (`check_isolation` in `assets/pod.sh`).
  */
 const PARTITION_DETECTION_MS = 5_000;
 

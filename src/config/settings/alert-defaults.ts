@@ -37,7 +37,7 @@ export const ALERT_DEFAULTS = {
   /** Threshold: replication lag in bytes. */
   RedisReplicationLag: defineAlert("warning", MIN, 10_000_000),
   /** Threshold: seconds since the replica's last acknowledgment. */
-  RedisReplicaSilent: defineAlert("warning", MIN, 10),
+  RedisReplicaUnresponsive: defineAlert("warning", MIN, 10),
   /** Threshold: full resyncs per replica within 15 minutes. */
   RedisFullResyncs: defineAlert("warning", 0, 2),
   /** Threshold: link interruptions per replica within 15 minutes. */
@@ -56,7 +56,7 @@ export const ALERT_DEFAULTS = {
   RedisFailoverStorm: defineAlert("critical", 0, 3),
   RedisNodeRestarted: defineAlert("info", 0),
   VedetteWritesDropped: defineAlert("warning", 0),
-  VedetteKeysFell: defineAlert("warning", 0),
+  VedetteKeyCountDrop: defineAlert("warning", 0),
   VedetteBackupFailed: defineAlert("warning", MIN),
   /**
    * Threshold: seconds since the last successful backup. Applies only if no backup schedule is configured.

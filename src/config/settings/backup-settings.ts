@@ -3,6 +3,7 @@ import * as z from "zod";
 import {
   nullableKey,
   enumKey,
+  directoryKey,
   durationKey,
   fileKey,
   booleanKey,
@@ -60,7 +61,7 @@ const s3Section = defineSection(
   {
     url: requiredKey(
       () => stringSchema("s3://bucket or s3://bucket/folder", (url) => parseS3Url(url) !== null),
-      "s3://bucket or s3://bucket/folder, in place of backupDir",
+      "s3://bucket or s3://bucket/folder, in place of backup.dir",
     ),
     endpoint: nullableKey(
       () => stringSchema("a link that begins with http", /^https?:\/\/\S+$/),
@@ -95,7 +96,8 @@ const s3Key: ConfigKey<S3Settings | null> = {
 export type BackupSettings = ResolvedValues<typeof BACKUP_KEYS>;
 
 const BACKUP_KEYS = {
-  /** An S3 bucket to use instead of `backupDir`. */
+  dir: directoryKey("backups", "Where backups go"),
+  /** An S3 bucket to use instead of `backup.dir`. */
   s3: s3Key,
   compression: enumKey(BACKUP_COMPRESSIONS, "gzip"),
   recipients: plainKey<string[]>(
@@ -123,8 +125,8 @@ const BACKUP_KEYS = {
   ),
   jitterMs: durationKey("jitter", "1m", "Up to so much later than the schedule says"),
   pointInTime: booleanKey(false, "Archive append-only files as they grow, for vedette restore --to-time"),
-  archiveEveryMs: durationKey("archiveEvery", "1m", "How often: no more than that is lost with all machines"),
-  archiveKeepMs: durationKey("archiveKeep", "7d", "How far back the archive reaches"),
+  archiveIntervalMs: durationKey("archiveInterval", "1m", "How often: no more than that is lost with all machines"),
+  archiveRetentionMs: durationKey("archiveRetention", "7d", "How far back the archive reaches"),
 };
 
 /** The `backup` section of `vedette.yaml`, which configures how backups are created and retained. */

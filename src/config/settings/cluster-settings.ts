@@ -1,7 +1,8 @@
 import * as z from "zod";
 import { BACKUP_SECTION } from "./backup-settings.ts";
 import { CONSOLE_KEY } from "./console-settings.ts";
-import { DOCKER_KEY } from "./docker-settings.ts";
+import { IMAGES_SECTION, RESOURCES_SECTION } from "./container-settings.ts";
+import { DOCKER_SECTION } from "./docker-settings.ts";
 import { DURABILITY_LEVELS } from "./durability.ts";
 import { FAILOVER_PROFILES } from "./failover-profiles.ts";
 import {
@@ -54,27 +55,43 @@ const KEYS = {
     "local",
     "Where nodes run: as processes of this machine (local), in its containers (docker), or on many machines (kubernetes)",
   ),
-  programs: fileKey(
+  binaries: fileKey(
     "Directory of the redis-server and redis-cli that nodes run; else they are looked for on PATH",
     "on PATH",
   ),
-  /** The `docker` and `kubernetes` sections have no effect with runtimes that do not use them. */
-  docker: DOCKER_KEY,
+  /** These four sections have no effect with runtimes that do not use them. */
+  images: IMAGES_SECTION,
+  resources: RESOURCES_SECTION,
+  docker: DOCKER_SECTION,
   kubernetes: KUBERNETES_KEY,
   production: plainKey(booleanSchema, false, "Drills then ask for the cluster's name"),
-  failover: enumKey(FAILOVER_PROFILES, "standard", "How soon Sentinel finds a silent master"),
-  fastFailover: onOffKey("on", "Ask Sentinel for a failover as soon as the master's process has ended"),
-  spreadDecision: onOffKey("on", "Tell the other Sentinels of it at once"),
+  failover: defineSection(
+    {
+      /** The profile that supplies the `sentinel` settings that the file does not set. */
+      detection: enumKey(FAILOVER_PROFILES, "standard", "How soon Sentinel finds a silent master"),
+      /**
+       * Whether to request a Sentinel failover as soon as the runtime reports that the master's process has
+       * exited.
+       */
+      onCrash: onOffKey("on", "Ask Sentinel for a failover as soon as the master's process has ended"),
+      /**
+       * Whether to propagate a Sentinel's failover decision to the other Sentinels instead of waiting for its
+       * next poll.
+       */
+      propagate: onOffKey("on", "Tell the other Sentinels of it at once"),
+    },
+    "Failure detection and failover",
+    mustError("be a mapping such as { detection: fast, onCrash: on, propagate: on }"),
+  ),
   durability: enumKey(DURABILITY_LEVELS, "async", "The failures that an acknowledged write survives"),
   stateDir: directoryKey(".vedette", "Vedette's own files"),
-  backupDir: directoryKey("backups", "Where backups go"),
   backup: BACKUP_SECTION,
   profile: nullableKey(profilesSchema, "Tuning for a kind of use"),
   size: nullableKey(() => enumSchema(NODE_SIZES), "Memory of each node"),
   bind: addressListKey("127.0.0.1", "Addresses every node listens on"),
   announce: nullableKey(hostSchema, "The address peers, Sentinels and clients use"),
   security: SECURITY_KEY,
-  supervise: defineSection({
+  supervisor: defineSection({
     restarts: integerKey(
       0,
       1000,

@@ -20,10 +20,13 @@ export interface ConfigSection<Value> extends ConfigKey<Value> {
 /**
  * Defines a configuration section from a table of keys, which are displayed in table order. The top-level
  * section has an empty path.
+ *
+ * @param mappingError the error for a value that is not a mapping
  */
 export function defineSection<Of extends KeyTable>(
   keys: Of,
   description?: string,
+  mappingError = MAPPING_ERROR,
 ): ConfigSection<ResolvedValues<Of>> {
   const entries = Object.entries(keys).map(([field, key]) => ({ field, key, name: key.name ?? field }));
   const joinKeyPath = (path: string, name: string) => (path === "" ? name : `${path}.${name}`);
@@ -31,7 +34,7 @@ export function defineSection<Of extends KeyTable>(
     const shapes = entries
       .filter(({ name }) => isIncluded(name))
       .map(({ name, key }) => [name, key.createSchema()]);
-    return z.strictObject(Object.fromEntries(shapes), MAPPING_ERROR);
+    return z.strictObject(Object.fromEntries(shapes), mappingError);
   };
   return {
     createMappingSchema,

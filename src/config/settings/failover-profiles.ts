@@ -11,7 +11,7 @@ export type FailoverProfile = (typeof FAILOVER_PROFILES)[number];
 export type SentinelPeriods = SentinelSettings["periods"];
 
 /**
- * Returns the settings that `failover: fast` uses instead of the defaults, by configuration key. Durations
+ * Returns the settings that `failover.detection: fast` uses instead of the defaults, by configuration key. Durations
  * are in ms.
  *
  * The profile detects hangs and dead hosts in about 1.4 s. With a failover timeout of 4 s, a failed attempt

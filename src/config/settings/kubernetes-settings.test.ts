@@ -62,7 +62,7 @@ it("warns if a failover can complete before a partitioned master stops accepting
     parseTopology(`${KUBERNETES}${text}\n`, "/srv/vedette.yaml", "vedette.yaml").advice.map(
       ({ message }) => message,
     );
-  expect(listAdvice("failover: fast").join()).toMatch(/cut off goes on for up to 5s/);
+  expect(listAdvice("failover: { detection: fast }").join()).toMatch(/cut off goes on for up to 5s/);
   expect(listAdvice("").join()).not.toMatch(/cut off/);
 });
 

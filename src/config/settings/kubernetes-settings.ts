@@ -118,7 +118,7 @@ const KEYS = {
   pods: nullableKey(podSchedulingSchema, "Added to the spec of all pods, as Kubernetes has it", formatJson),
 };
 
-/** The settings for running a cluster on Kubernetes. Images and limits come from the `docker` section. */
+/** The settings for running a cluster on Kubernetes. The top-level `images` and `resources` also apply. */
 export type KubernetesSettings = ResolvedValues<typeof KEYS>;
 
 export const KUBERNETES_KEY: ConfigKey<KubernetesSettings> = defineSection(

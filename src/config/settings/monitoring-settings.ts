@@ -136,7 +136,7 @@ function portSectionKey(name: string, fallback: number, description: string): Co
   };
 }
 
-function paceSchema() {
+function timeScaleSchema() {
   const message = mustError("be a number from 0.01 to 10");
   return z.number(message).min(0.01, message).max(10, message);
 }
@@ -154,8 +154,8 @@ const KEYS = {
     >,
     "Settings of single alerts",
   ),
-  pace: keyWithDefault(
-    paceSchema,
+  timeScale: keyWithDefault(
+    timeScaleSchema,
     1,
     "Multiplies every span of time in the rules and between scrapes, to try alerts out",
   ),

@@ -31,17 +31,17 @@ describe("proxy settings", () => {
       writePort: 6400,
       readPort: 6401,
       statsPort: null,
-      checkMs: 500,
+      checkIntervalMs: 500,
     });
     expect(load("proxy: {}").proxy).toEqual(proxy);
     const text =
-      "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, statsPort: 7002, check: 1s }";
+      "proxy: { bind: '127.0.0.1 ::1', writePort: 7000, readPort: off, statsPort: 7002, checkInterval: 1s }";
     expect(load(text).proxy).toEqual({
       bind: ["127.0.0.1", "::1"],
       writePort: 7000,
       readPort: null,
       statsPort: 7002,
-      checkMs: 1000,
+      checkIntervalMs: 1000,
     });
     expect(listProxyPorts(load(text)).map(({ port }) => port)).toEqual([7000, 7002]);
     expect(listEffectiveSettings(resolveYaml(text))).toContainEqual(
@@ -70,7 +70,7 @@ describe("proxy settings", () => {
     ["proxy: { statsPort: 9092 }", "have the same port"],
     ["proxy: { readPort: 26379 }\nmonitoring: off", "have the same port"],
     ["proxy: { bind: 0.0.0.0 }", "proxy.bind: lets other machines in without a password"],
-    ["proxy: { check: 1ms }", "must be from 50ms to 10s"],
+    ["proxy: { checkInterval: 1ms }", "must be from 50ms to 10s"],
     ["proxy: { readPort: on }", "must be a port or off"],
     ["proxy: { port: 1 }", "proxy.port"],
     ["proxy: yes", "must be on, off or a mapping"],

@@ -16,7 +16,7 @@ const KEYS = {
   readPort: portOrOffKey(6401, "Leads to replicas that follow their master"),
   /** The port of HAProxy's statistics page; null if it is off. */
   statsPort: portOrOffKey("off", "HAProxy's own page, on 127.0.0.1"),
-  checkMs: durationKey("check", "500ms", "Between two checks of a node or a Sentinel"),
+  checkIntervalMs: durationKey("checkInterval", "500ms", "Between two checks of a node or a Sentinel"),
 };
 
 export type ProxySettings = ResolvedValues<typeof KEYS>;

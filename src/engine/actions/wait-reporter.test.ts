@@ -20,7 +20,7 @@ function getReportedLines(observations: readonly { missing: string[]; done?: num
 
 const createSyncProgress = (done: number): NodeTask => ({
   node: "a",
-  progress: { work: "copy", done, total: 1000, unit: "bytes" },
+  progress: { work: "sync", done, total: 1000, unit: "bytes" },
 });
 
 it("reports nothing for a short wait, and otherwise reports each change once", () => {

@@ -19,20 +19,20 @@ import type { Colors } from "../../terminal/colors.ts";
 type AdoptAction = AdoptRequest["do"];
 
 /**
- * Implements `vedette adopt`: replicates from an external master, rolls the adoption back (`--back`), or
- * completes it (`--finish`).
+ * Implements `vedette adopt`: replicates from an external master, rolls the adoption back (`--rollback`), or
+ * completes it (`--commit`).
  */
 export async function runAdoptCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [server = null] = args;
   const actions: AdoptAction[] = [
     ...(server === null ? [] : ["copy" as const]),
-    ...(options.back === true ? ["back" as const] : []),
-    ...(options.finish === true ? ["finish" as const] : []),
+    ...(options.rollback === true ? ["rollback" as const] : []),
+    ...(options.commit === true ? ["commit" as const] : []),
   ];
   const [action, extraAction] = actions;
   if (action === undefined || extraAction !== undefined)
-    throw new UsageError("adopt takes a server (HOST:PORT), or --back, or --finish");
+    throw new UsageError("adopt takes a server (HOST:PORT), or --rollback, or --commit");
   // Read the password from the environment, as redis-cli does, because every user on the host can read a
   // process's arguments.
   const password = process.env["REDISCLI_AUTH"] || null;
@@ -86,7 +86,7 @@ function renderAdoptResult(
   { server, master, keys, seconds, problems }: AdoptResult,
   action: AdoptAction,
 ): string {
-  if (action === "finish") return `${server} is forgotten`;
+  if (action === "commit") return `${server} is forgotten`;
   if (master !== server && problems.length > 0) return `${server} is detached from the cluster`;
   if (master !== server) return `${server} is as it was, and ${master ?? "nobody"} is master here`;
   return [
@@ -94,6 +94,6 @@ function renderAdoptResult(
     "",
     "  vedette connect-info    what clients are to be told: the Sentinels lead them there, and follow the master when it moves",
     "  vedette switchover      makes a node of the cluster master; writes wait for less than a second",
-    "  vedette adopt --back    leaves that server as it was",
+    "  vedette adopt --rollback    leaves that server as it was",
   ].join("\n");
 }

@@ -28,10 +28,10 @@ import { runSteps } from "../../engine/step-runner.ts";
 import { createImpactPrompt, type Proposal, type Operation } from "../../engine/operation.ts";
 import { appendAdoptionReport, type AdoptionReport } from "./adoption-report.ts";
 import {
-  finishAdoption,
+  commitAdoption,
   rollBackAdoption,
   proposeAdoptionRollback,
-  proposeAdoptionFinish,
+  proposeAdoptionCommit,
   getRepointMasterSteps,
   type AdoptionOutcome,
 } from "./adoption-rollback.ts";
@@ -81,10 +81,10 @@ import { sumKeyCounts } from "../backup/backup-manifest.ts";
 
 export interface AdoptRequest {
   /**
-   * `copy`: the nodes replicate from `server`, and the Sentinels report it as master. `back`: undoes the last
-   * stage. `finish`: removes the old server permanently.
+   * `copy`: the nodes replicate from `server`, and the Sentinels report it as master. `rollback`: undoes the last
+   * stage. `commit`: removes the old server permanently.
    */
-  do: "copy" | "back" | "finish";
+  do: "copy" | "rollback" | "commit";
   /** The server to adopt, as `HOST:PORT`. Null unless the action is `copy`. */
   server: string | null;
   login: ExternalCredentials;
@@ -116,7 +116,7 @@ export interface AdoptResult extends AdoptionReport {
 export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
   propose: (ctx, request) => {
     if (request.do === "copy") return proposeCopy(ctx, request);
-    return request.do === "back" ? proposeAdoptionRollback(ctx) : proposeAdoptionFinish(ctx);
+    return request.do === "rollback" ? proposeAdoptionRollback(ctx) : proposeAdoptionCommit(ctx);
   },
   run: async (ctx, request, { server, isDetach, preflight = null }) => {
     const startedAt = ctx.clock.monotonic();
@@ -125,11 +125,11 @@ export const adoptOperation: Operation<AdoptRequest, AdoptPlan, AdoptResult> = {
         ? startAdoption(ctx, request, lease)
         : rollBackAdoption(ctx, lease, request.login, isDetach);
     const running =
-      request.do === "finish" ? finishAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
+      request.do === "commit" ? commitAdoption(ctx, request.login) : withLease(ctx, "adopt", "change", work);
     const outcome = await running.catch(async (error: unknown) => {
       // A server that failed to join has received passwords, too.
       const report = await completeRevocation(request.reopen).catch((cause: unknown) => ({
-        problems: [`${describeError(cause)}; run vedette rotate finish`],
+        problems: [`${describeError(cause)}; run vedette rotate --commit`],
         warnings: [],
       }));
       throw appendAdoptionReport(error, report);
@@ -194,8 +194,8 @@ async function assertAdoptable(
       getMasterName(snapshot) === old
         ? ["is the master, and all nodes copy it", "vedette switchover makes a node of the cluster master"]
         : recorded.isSynced
-          ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --finish"]
-          : ["is being adopted", "vedette adopt --back is the way back"];
+          ? ["has been adopted, and may be the way back", "once it is stopped: vedette adopt --commit"]
+          : ["is being adopted", "vedette adopt --rollback is the way back"];
     throw createRefusalError(`${activity}: ${old} ${state}`, next);
   }
   // An interrupted adoption leaves the cluster degraded and with keys, so it cannot pass the usual
@@ -208,7 +208,7 @@ async function assertAdoptable(
   if (listLegacyUsers(await ctx.runtime.store.read(LEGACY_ACCESS_RECORD), "redis").length > 0)
     throw createRefusalError(
       `${activity}: a migration of authentication is in progress`,
-      "vedette up --finish, then retry",
+      "vedette up --commit, then retry",
     );
   const namedPeers = {
     sentinels: [...request.peers.sentinels, ...(recorded?.sentinels ?? [])],
@@ -374,7 +374,7 @@ async function startAdoption(ctx: Context, request: AdoptRequest, lease: Lease):
     if (error instanceof InitialSyncError) throw await rollBackFailedSync(ctx, lease, request.login, error);
     throw new VedetteError(describeError(error), {
       cause: error,
-      next: "type it again, and it goes on; vedette adopt --back leaves that server as it was",
+      next: "type it again, and it goes on; vedette adopt --rollback leaves that server as it was",
     });
   }
   return { keys: await countAdoptionKeys(ctx, externalMaster), problems: [], warnings: [] };
@@ -410,7 +410,7 @@ async function rollBackFailedSync(
   } catch (error) {
     return new VedetteError(`${cause.message}; the rollback failed`, {
       cause: error,
-      next: "the nodes may still request full resyncs: run vedette adopt --back, or vedette down",
+      next: "the nodes may still request full resyncs: run vedette adopt --rollback, or vedette down",
     });
   }
 }

@@ -4,7 +4,7 @@ import { createMemoryStore } from "../../../test/support/memory-store.ts";
 import { NO_CREDENTIALS } from "../../redis/access.ts";
 import { EXTERNAL_MASTER_RECORD, type ExternalMaster } from "../../state/state-records.ts";
 import type { Context } from "../../engine/context.ts";
-import { finishAdoption } from "./adoption-rollback.ts";
+import { commitAdoption } from "./adoption-rollback.ts";
 
 it("keeps the old server's record if the Sentinel reset is refused, so that the command can be repeated", async () => {
   const externalMaster: ExternalMaster = {
@@ -25,6 +25,6 @@ it("keeps the old server's record if the Sentinel reset is refused, so that the 
     topology: buildDefaultCluster().topology,
     runtime: { store, acquireLease: lease },
   } as unknown as Context;
-  await expect(finishAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is at work");
+  await expect(commitAdoption(ctx, NO_CREDENTIALS)).rejects.toThrow("another command is at work");
   expect(await store.read(EXTERNAL_MASTER_RECORD)).toEqual(externalMaster);
 });

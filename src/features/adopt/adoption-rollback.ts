@@ -95,13 +95,18 @@ export async function rollBackAdoption(
   if (detaches !== (confirmedDetach ?? detaches))
     throw createRefusalError(
       `going back to ${formatHostPort(externalMaster)}: it has become ${detaches ? "the master" : "a replica"} meanwhile`,
-      "vedette adopt --back again tells what a step back is now",
+      "vedette adopt --rollback again tells what a step back is now",
     );
   const login = await resolveLogin(ctx, providedLogin);
   if (!detaches) {
     await ctx.runtime.store.write(EXTERNAL_MASTER_RECORD, { ...externalMaster, isRollingBack: false });
     const problems = await promoteOldServer(ctx, snapshot, externalMaster);
-    await runSteps(ctx, "adopt --back", lease, await getRepointMasterSteps(ctx, snapshot, externalMaster));
+    await runSteps(
+      ctx,
+      "adopt --rollback",
+      lease,
+      await getRepointMasterSteps(ctx, snapshot, externalMaster),
+    );
     // Wait for the Sentinels first: one that still reports a cluster node as master would attach the replicas
     // to it again.
     problems.push(
@@ -111,7 +116,7 @@ export async function rollBackAdoption(
     return { keys: await countAdoptionKeys(ctx, externalMaster), problems, warnings: [] };
   }
   const steps = await getRepointMasterSteps(ctx, snapshot, selectMasterAfterDetach(ctx, snapshot));
-  const detachedIndex = steps.findIndex((step) => step.do === "appoint");
+  const detachedIndex = steps.findIndex((step) => step.do === "set-initial-master");
   const problems = await waitForOldMaster(ctx, externalMaster, login);
   // this is the first change, because it may be refused
   problems.push(...(await restoreOldSentinelAuth(ctx, externalMaster, login)));
@@ -119,7 +124,7 @@ export async function rollBackAdoption(
   // Restore the replicas before the nodes detach. Otherwise a replica of a node would stay with the cluster,
   // as would the Sentinels that monitor it.
   problems.push(...(await restoreOldReplicas(externalMaster, login, true)));
-  await runSteps(ctx, "adopt --back", lease, steps.slice(0, detachedIndex));
+  await runSteps(ctx, "adopt --rollback", lease, steps.slice(0, detachedIndex));
   const redis = await connectUnlessDetached(ctx, externalMaster);
   if (redis !== null)
     await restoreExternalMasterSettings(ctx, redis, externalMaster).finally(() => redis.close());
@@ -127,7 +132,7 @@ export async function rollBackAdoption(
   // Separate the old Sentinels before the cluster's Sentinels announce their own master. Those still
   // subscribed to the cluster's nodes would adopt it.
   problems.push(...(await resetOldSentinels(ctx, externalMaster, login)));
-  await runSteps(ctx, "adopt --back", lease, steps.slice(detachedIndex));
+  await runSteps(ctx, "adopt --rollback", lease, steps.slice(detachedIndex));
   const warnings = await beginRevocation(ctx);
   if (externalMaster.sentinels.length > 0 && ctx.secrets.passwords !== null)
     warnings.push(
@@ -190,7 +195,7 @@ async function determineRollbackStage(
   if (leaves && externalMaster.isSynced && masterNode !== null && externalMaster.isRollingBack !== true)
     throw createRefusalError(
       `${activity}: ${masterNode} has taken over, and that server is a master of its own since, so that each may have writes that the other lacks`,
-      "stop that server, then vedette adopt --finish; vedette restore loads its dump.rdb into another cluster",
+      "stop that server, then vedette adopt --commit; vedette restore loads its dump.rdb into another cluster",
     );
   if (leaves) {
     await assertManagedCluster(ctx, activity);
@@ -216,7 +221,7 @@ async function assertNoRejectedWrites(ctx: Context, externalMaster: ExternalMast
 function createDivergedError(externalMaster: ExternalMaster, reason: string): VedetteError {
   return createRefusalError(
     `rolling back to ${formatHostPort(externalMaster)}: ${reason}`,
-    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --finish; to return to the old server, load a backup there: see "Roll back an adoption" in docs/operations.md',
+    'the cluster has all writes. To keep it, stop the old server and run vedette adopt --commit; to return to the old server, load a backup there: see "Roll back an adoption" in docs/operations.md',
   );
 }
 
@@ -319,9 +324,9 @@ async function hasReachedOffset(redis: RedisConnection, offset: number): Promise
 }
 
 /**
- * Plans `adopt --finish`. Throws if the old server is still running or a password rotation is in progress.
+ * Plans `adopt --commit`. Throws if the old server is still running or a password rotation is in progress.
  */
-export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<AdoptPlan>> {
+export async function proposeAdoptionCommit(ctx: Context): Promise<Proposal<AdoptPlan>> {
   const externalMaster = await requireExternalMaster(ctx);
   await assertOldServerStopped(ctx, externalMaster);
   await assertNoRotation(ctx, `forgetting ${formatHostPort(externalMaster)}`);
@@ -333,7 +338,7 @@ export async function proposeAdoptionFinish(ctx: Context): Promise<Proposal<Adop
  * Finishes an adoption: resets the Sentinels one at a time so that they forget the old server, starts
  * revoking the shared passwords, and deletes the server's record.
  */
-export async function finishAdoption(
+export async function commitAdoption(
   ctx: Context,
   providedLogin: ExternalCredentials,
 ): Promise<AdoptionOutcome> {
@@ -346,7 +351,7 @@ export async function finishAdoption(
   // stopped old Sentinels may prevent a failover majority.
   // Reset all of them: a forged peer that still answers is not stale, and would receive the rotated password.
   await resetSentinels(ctx, { all: true, spacingMs: 0 });
-  const warnings = await withLease(ctx, "adopt --finish", "change", () => beginRevocation(ctx));
+  const warnings = await withLease(ctx, "adopt --commit", "change", () => beginRevocation(ctx));
   await deleteExternalMasterRecords(ctx);
   return { keys: null, problems: [], warnings };
 }

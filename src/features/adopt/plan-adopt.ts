@@ -43,12 +43,18 @@ export function planMasterReassignment(topology: Topology, to: Address | NodeId,
   return [
     // Stop the Sentinels first: while they monitor the old master, they would point the nodes back to it.
     ...sentinels.map((node): Step => ({ do: "stop", node, mode: "graceful", timeoutMs: STOP_TIMEOUT_MS })),
-    ...(managedMaster === null ? [] : [{ do: "follow", node: managedMaster.id, master: null } as const]),
-    ...replicas.map(({ id }): Step => ({ do: "follow", node: id, master: address })),
-    ...sentinels.map((node): Step => ({ do: "appoint", node, initialMaster: { master: address, epoch } })),
+    ...(managedMaster === null
+      ? []
+      : [{ do: "set-replicaof", node: managedMaster.id, master: null } as const]),
+    ...replicas.map(({ id }): Step => ({ do: "set-replicaof", node: id, master: address })),
+    ...sentinels.map((node): Step => ({
+      do: "set-initial-master",
+      node,
+      initialMaster: { master: address, epoch },
+    })),
     ...sentinels.map((node): Step => ({ do: "start", node, force: false })),
-    { do: "await", condition: "sentinels-answer", stallTimeoutMs: STOP_TIMEOUT_MS },
-    { do: "hurry-sentinels" },
+    { do: "await", condition: "sentinels-reachable", stallTimeoutMs: STOP_TIMEOUT_MS },
+    { do: "shorten-info-period" },
     { do: "await", condition: "settled", stallTimeoutMs: SYNC_STALL_TIMEOUT_MS },
     { do: "set-periods" },
   ];

@@ -13,7 +13,7 @@ import { runSteps } from "../../engine/step-runner.ts";
 import {
   beginInternalRotation,
   completeInternalRotation,
-  finishRotationOperation,
+  commitRotationOperation,
   type RotationOptions,
   type RotationState,
 } from "../security/password-rotation.ts";
@@ -46,7 +46,7 @@ export async function assertNoRotation({ runtime }: Context, action: string): Pr
   if ((await runtime.store.read(ROTATION_RECORD)) !== null)
     throw createRefusalError(
       `${action}: a password rotation is in progress`,
-      "vedette rotate finish, then retry",
+      "vedette rotate --commit, then retry",
     );
 }
 
@@ -119,16 +119,16 @@ export async function completeRevocation(reopen: () => Context): Promise<Adoptio
 }
 
 /**
- * Implements `vedette rotate finish`: resumes a rotation. If the rotation ends an adoption, also revokes the
+ * Implements `vedette rotate --commit`: resumes a rotation. If the rotation ends an adoption, also revokes the
  * external master's remaining access.
  */
-export const finishRotationOrRevocationOperation: Operation<
+export const commitRotationOrRevocationOperation: Operation<
   RotationOptions,
   RotationRecord,
   { state: RotationState } & AdoptionReport
 > = {
   propose: async (ctx, request, isShown) => {
-    const { plan } = await finishRotationOperation.propose(ctx, request, isShown);
+    const { plan } = await commitRotationOperation.propose(ctx, request, isShown);
     const isRevocation = plan.endsAdoption === true && (await isRevocationDue(ctx));
     return {
       plan,
@@ -139,7 +139,7 @@ export const finishRotationOrRevocationOperation: Operation<
     if (record.endsAdoption === true && (await isRevocationDue(ctx)))
       return { state: "finished", ...(await completeRevocation(request.reloadContext)) };
     return {
-      ...(await finishRotationOperation.run(ctx, request, record, signal)),
+      ...(await commitRotationOperation.run(ctx, request, record, signal)),
       problems: [],
       warnings: [],
     };
@@ -238,6 +238,6 @@ async function findForeignAddresses(ctx: Context): Promise<string[]> {
     .filter(({ host, port }) => port > 0 && findNodeByAddress(ctx.topology, host, port) === null);
   return [...new Set(foreign.map(formatHostPort))].map(
     (address) =>
-      `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette reset --all and vedette rotate password`,
+      `the Sentinels still log in to ${address}, which is not part of the cluster: stop it, then run vedette sentinel reset --all and vedette rotate password`,
   );
 }

@@ -26,8 +26,8 @@ export class ArchiveTask {
 
   onObservation({ observedAt, archive }: Snapshot): void {
     if (this.archiveJob.isRunning) return;
-    const { pointInTime, archiveEveryMs } = this.topology.backup;
-    if (pointInTime ? observedAt - this.lastStartedAt < archiveEveryMs : !archive) return;
+    const { pointInTime, archiveIntervalMs } = this.topology.backup;
+    if (pointInTime ? observedAt - this.lastStartedAt < archiveIntervalMs : !archive) return;
     this.lastStartedAt = observedAt;
     void this.archiveJob.run(() => (pointInTime ? this.archive() : this.disableArchive()));
   }

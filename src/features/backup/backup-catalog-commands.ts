@@ -1,5 +1,5 @@
 import { readChainCatalog, summarizeChain as keptOfChain } from "./archive/chain-store.ts";
-import { adoptBackupsOperation } from "./catalog/adopt-backups.ts";
+import { importBackupsOperation } from "./catalog/import-backups.ts";
 import {
   readBackupCatalog,
   summarizeBackup,
@@ -147,15 +147,15 @@ export async function runBackupReleaseCommand(invocation: Invocation): Promise<n
   });
 }
 
-/** Implements `vedette backup adopt`: makes the backups of a lost cluster belong to this cluster. */
-export async function runBackupAdoptCommand(invocation: Invocation): Promise<number> {
+/** Implements `vedette backup import`: makes the backups of a lost cluster belong to this cluster. */
+export async function runBackupImportCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
   const [name = ""] = args;
   const { ctx, store, owner } = await openBackupContext(io, options);
   const request = { store: await tryIncludeHidden(store, "", ctx.report), owner, name };
-  return runOperationInCli(invocation, ctx, adoptBackupsOperation, request, {
+  return runOperationInCli(invocation, ctx, importBackupsOperation, request, {
     plan: ({ group }) => renderForeignBackupsTable([group], ctx.clock.now()),
     result: ({ group }) =>
-      `${ctx.topology.name} has adopted what ${group.name} has left: vedette backup list`,
+      `${ctx.topology.name} has imported what ${group.name} has left: vedette backup list`,
   });
 }

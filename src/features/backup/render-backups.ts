@@ -191,7 +191,7 @@ export function renderForeignBackupsSection(
     "",
     "",
     renderForeignBackupsTable(foreignBackups, now),
-    "Nothing of that is deleted from here. `vedette restore ID` takes one; `vedette backup adopt NAME` makes all of NAME this cluster's own.",
+    "Nothing of that is deleted from here. `vedette restore ID` takes one; `vedette backup import NAME` makes all of NAME this cluster's own.",
   ].join("\n");
 }
 

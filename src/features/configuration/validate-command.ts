@@ -103,7 +103,7 @@ async function dryRunConfig({ topology, origins }: ResolvedTopology): Promise<Co
     if (error instanceof UntrustedBinariesError)
       return [
         ...problems,
-        { ...locateKey("programs"), level: "error", message: error.message, hint: error.next },
+        { ...locateKey("binaries"), level: "error", message: error.message, hint: error.next },
       ];
     const message = `no server has tried this configuration: ${describeError(error)}`;
     return [...problems, { ...locateKey(null), level: "info", message, hint: error.next }];

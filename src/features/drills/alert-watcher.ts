@@ -99,7 +99,7 @@ export class AlertWatcher {
     if (this.firedAt !== null)
       return { name, state: "fired", afterMs: Math.round(this.firedAt - firstFaultAt) };
     const reason = this.unavailableReason ?? this.findInconclusiveReason(lastedMs, needsMs);
-    return reason === null ? { name, state: "silent", needsMs } : { name, state: "unknown", reason };
+    return reason === null ? { name, state: "not-fired", needsMs } : { name, state: "unknown", reason };
   }
 
   private findInconclusiveReason(lastedMs: number, needsMs: number): string | null {
@@ -161,7 +161,7 @@ function findUncheckableReason(alert: AlertName, monitoring: MonitoringSettings 
 function getAlertDelayMs(alert: AlertName, monitoring: MonitoringSettings | null): number {
   const settings = monitoring?.alerts[alert];
   if (monitoring === null || settings == null) return 0;
-  const thresholdMs = alert === "RedisReplicaSilent" ? (settings.threshold ?? 0) * 1000 : 0;
+  const thresholdMs = alert === "RedisReplicaUnresponsive" ? (settings.threshold ?? 0) * 1000 : 0;
   return getAlertForMs(monitoring, settings.forMs) + thresholdMs;
 }
 

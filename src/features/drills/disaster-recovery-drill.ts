@@ -81,7 +81,7 @@ export class DisasterRecoveryDrill {
   }
 
   private createStore(): DirectoryStore {
-    return new DirectoryStore(this.ctx.topology.backupDir);
+    return new DirectoryStore(this.ctx.topology.backup.dir);
   }
 
   /**

@@ -56,7 +56,7 @@ const withWrites = (change: Partial<DrillEvidence["writes"]>) => ({
 });
 const withAlert = (
   state:
-    | { state: "silent"; needsMs: number }
+    | { state: "not-fired"; needsMs: number }
     | { state: "fired"; afterMs: number }
     | { state: "unknown"; reason: string },
 ) => ({
@@ -77,7 +77,7 @@ describe("drill checks", () => {
   it.each<[what: string, id: ScenarioId, change: Partial<DrillEvidence>, failed: string[]]>([
     ["a clean failover", "kill", {}, []],
     ["a missing promotion", "kill", { promoted: [] }, ["promotions"]],
-    ["an alert that does not fire", "kill", withAlert({ state: "silent", needsMs: 30_000 }), ["alert"]],
+    ["an alert that does not fire", "kill", withAlert({ state: "not-fired", needsMs: 30_000 }), ["alert"]],
     ["an alert that fires", "kill", withAlert({ state: "fired", afterMs: 31_000 }), []],
     ["an alert that could not be checked", "kill", withAlert({ state: "unknown", reason: "why" }), []],
     ["a double failover", "kill", { promoted: ["b", "c"] }, ["promotions"]],
@@ -132,7 +132,7 @@ describe("drill checks", () => {
     ["continued writes on a resumed master", "hang", withSplitBrain(10.1), ["secondMaster"]],
     ["a replica that lacks a write", "kill", withReplicaMissing(1), ["replicas"]],
     ["an unreachable replica", "kill", withReplicaMissing(null), ["replicas"]],
-    ["a node that has not recovered", "kill", { missing: ["a is down"] }, ["whole"]],
+    ["a node that has not recovered", "kill", { missing: ["a is down"] }, ["healthy"]],
   ])("reports the expected failed checks for %s (%s)", (_, id, change, failed) => {
     expect(listFailedChecks(id, change)).toEqual(failed);
   });

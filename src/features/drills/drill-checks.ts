@@ -141,7 +141,7 @@ function checkReplicasMatch({ nodes, after, writes }: DrillEvidence): DrillCheck
 
 function checkClusterHealthy({ missing }: DrillEvidence): DrillCheck {
   return {
-    id: "whole",
+    id: "healthy",
     description: "the cluster is whole again",
     expected: "yes",
     measured: missing.length === 0 ? "yes" : missing.join("; "),

@@ -94,7 +94,7 @@ export interface NodeAudit extends Pick<RedisStatus, "node" | "role" | "link"> {
 export type DrillAlertStatus = { name: AlertName } & (
   | { state: "fired"; afterMs: number }
   /** The alert did not fire, although its condition held for longer than `needsMs`. */
-  | { state: "silent"; needsMs: number }
+  | { state: "not-fired"; needsMs: number }
   | { state: "unknown"; reason: string }
 );
 
@@ -107,7 +107,7 @@ export interface DrillCheck {
     | "lostWrites"
     | "secondMaster"
     | "replicas"
-    | "whole"
+    | "healthy"
     | "alert"
     | "dropped";
   description: string;

@@ -49,7 +49,7 @@ export type DrillStep =
   /** Starts a node that an earlier step has stopped, using safe start. */
   | { do: "start"; target: DrillTarget }
   /** Blocks the replicas and Sentinels from the master. Connected clients keep working. */
-  | { do: "cut-off" }
+  | { do: "isolate-master" }
   /** Disconnects the master from the nodes' network, so that it is unreachable. */
   | { do: "unplug" }
   /** Fills the file system that holds the master's data. */
@@ -69,7 +69,7 @@ export type DrillStep =
    */
   | { do: "await-other-master" }
   /** Observes for the given duration, to detect anything that must not happen. */
-  | { do: "let-pass"; span: DrillDuration };
+  | { do: "observe"; span: DrillDuration };
 
 /** A scenario's requirement on its environment. If it is not met, the scenario is skipped with the reason. */
 export type ScenarioRequirement = keyof typeof REQUIREMENT_CHECKS;
@@ -186,7 +186,7 @@ const REQUIREMENT_CHECKS = {
     environment.hasSmallDisk
       ? null
       : "only in a --sandbox, as root on Linux: it needs a small file system of its own to fill",
-  "throw-away": (_, environment) =>
+  disposable: (_, environment) =>
     environment.isDisposable ? null : "only in a --sandbox: it deletes the data of every node",
 } satisfies Record<string, (topology: Topology, environment: DrillEnvironment) => string | null>;
 

@@ -26,7 +26,7 @@ describe("drill scenarios", () => {
   it("gives each scenario a unique ID and a first step that is not a wait", () => {
     expect(new Set(DRILL_SCENARIOS.map(({ id }) => id)).size).toBe(DRILL_SCENARIOS.length);
     for (const { steps } of DRILL_SCENARIOS)
-      expect(["await-other-master", "let-pass"]).not.toContain(steps[0]?.do);
+      expect(["await-other-master", "observe"]).not.toContain(steps[0]?.do);
   });
 
   it("expects a promotion exactly in the scenarios that wait for one", () => {
@@ -40,10 +40,10 @@ describe("drill scenarios", () => {
   });
 
   it("freezes the master for less than down-after in hang-short", () => {
-    const short = findDrillScenario("hang-short")?.steps.find((step) => step.do === "let-pass");
+    const short = findDrillScenario("hang-short")?.steps.find((step) => step.do === "observe");
     for (const downAfter of [1_000, 1_500, 5_000, 30_000]) {
       const ms = resolveDrillDurationMs(
-        short?.do === "let-pass" ? short.span : { downAfters: 9, ms: 0 },
+        short?.do === "observe" ? short.span : { downAfters: 9, ms: 0 },
         downAfter,
       );
       expect(ms).toBeGreaterThan(downAfter / 2);

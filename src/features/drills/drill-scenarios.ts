@@ -44,7 +44,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     requirements: ["replica"],
     steps: [
       { do: "kill", target: "replica" },
-      { do: "let-pass", span: { downAfters: 1, ms: 500 } },
+      { do: "observe", span: { downAfters: 1, ms: 500 } },
     ],
     expects: NO_FAILOVER,
     alert: "RedisNodeRestarted",
@@ -58,11 +58,11 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     requirements: ["replica"],
     steps: [
       { do: "hang", target: "replica" },
-      { do: "let-pass", span: { downAfters: 1, ms: 1_500 } },
+      { do: "observe", span: { downAfters: 1, ms: 1_500 } },
       { do: "continue", target: "replica" },
     ],
     expects: NO_FAILOVER,
-    alert: "RedisReplicaSilent",
+    alert: "RedisReplicaUnresponsive",
     caveat: null,
   },
   {
@@ -73,9 +73,9 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     requirements: [],
     steps: [
       { do: "hang", target: "master" },
-      { do: "let-pass", span: { downAfters: 0.75, ms: -100 } },
+      { do: "observe", span: { downAfters: 0.75, ms: -100 } },
       { do: "continue", target: "master" },
-      { do: "let-pass", span: { downAfters: 1, ms: 500 } },
+      { do: "observe", span: { downAfters: 1, ms: 500 } },
     ],
     expects: NO_FAILOVER,
     alert: null,
@@ -131,7 +131,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
       { do: "kill", target: "master" },
       { do: "await-other-master" },
       { do: "start", target: "master" },
-      { do: "let-pass", span: { downAfters: 1, ms: 2_000 } },
+      { do: "observe", span: { downAfters: 1, ms: 2_000 } },
     ],
     expects: ONE_FAILOVER,
     alert: "RedisFailoverHappened",
@@ -143,7 +143,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     description:
       "The hardest case: the Sentinels promote a replica while the old master goes on taking writes that nobody will have.",
     requirements: ["candidate"],
-    steps: [{ do: "cut-off" }, { do: "await-other-master" }],
+    steps: [{ do: "isolate-master" }, { do: "await-other-master" }],
     expects: {
       ...ONE_FAILOVER,
       lostWrites: createReportOnlyMode(
@@ -173,7 +173,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     requirements: ["candidate", "spare-sentinel"],
     steps: [
       { do: "kill", target: "sentinel" },
-      { do: "let-pass", span: { downAfters: 1, ms: 0 } },
+      { do: "observe", span: { downAfters: 1, ms: 0 } },
       { do: "kill", target: "master" },
       { do: "await-other-master" },
     ],
@@ -190,7 +190,7 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     steps: [
       { do: "kill", target: "quorum" },
       { do: "kill", target: "master" },
-      { do: "let-pass", span: { downAfters: 2, ms: 2_000 } },
+      { do: "observe", span: { downAfters: 2, ms: 2_000 } },
     ],
     // The old master may become master again, with only the data on its disk.
     expects: {
@@ -245,10 +245,10 @@ export const DRILL_SCENARIOS: readonly DrillScenario[] = [
     title: "Everything is lost, and comes back from a backup",
     description:
       "A backup that was never restored is a hope. Every data directory is deleted, and the clock runs until clients write again.",
-    requirements: ["throw-away"],
+    requirements: ["disposable"],
     steps: [
       { do: "back-up" },
-      { do: "let-pass", span: { downAfters: 0, ms: 500 } },
+      { do: "observe", span: { downAfters: 0, ms: 500 } },
       { do: "destroy" },
       { do: "restore" },
     ],

@@ -108,7 +108,7 @@ export class DrillStepRunner {
 
   /** Runs one step. Returns false if the condition that it waits for times out. */
   private async runStep(step: DrillStep): Promise<boolean> {
-    if (step.do === "let-pass") {
+    if (step.do === "observe") {
       await this.ctx.clock.sleep(
         resolveDrillDurationMs(step.span, this.ctx.topology.sentinel.downAfterMs),
         this.signal,

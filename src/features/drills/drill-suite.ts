@@ -104,7 +104,7 @@ function buildConfirmation(
   return production
     ? {
         text: `${name} is marked as production, and ${subject} makes it fail; --sandbox practises on a throw-away copy.`,
-        answer: "name-by-hand",
+        answer: "name-interactive",
       }
     : { text: `Run ${subject} on ${name}? Its clients will notice.`, answer: "yes" };
 }

@@ -16,7 +16,7 @@ import { restartAfterExit, demoteIfReplaced, resumeFrozenMaster } from "./revert
  */
 const CRASH_EXIT_TIMEOUT_MS = 20_000;
 
-type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "let-pass" | "back-up" }>;
+type FaultStep = Exclude<DrillStep, { do: "await-other-master" | "observe" | "back-up" }>;
 
 /** Injects the faults of one drill run, tracks them, and reverts them. */
 export class FaultInjector {
@@ -98,7 +98,7 @@ export class FaultInjector {
       case "start":
         for (const node of this.getTargetNodes(step.target)) await this.start(node, false);
         return;
-      case "cut-off":
+      case "isolate-master":
         this.recordEvent("fault", this.master.id, "cut off from replicas and Sentinels");
         return this.partition.inject();
       case "unplug":

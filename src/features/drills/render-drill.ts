@@ -114,13 +114,13 @@ function formatSuiteResult({ scenarios, ok, cluster, slo }: DrillSuite, colors: 
 
 const ROLE_DESCRIPTIONS: Record<ObservedRole, string> = {
   master: "is master and takes writes",
-  refusing: "is master and refuses writes",
+  "rejecting-writes": "is master and refuses writes",
   replica: "is a replica in sync",
-  unlinked: "is a replica without its master",
+  "link-down": "is a replica without its master",
   watching: "watches",
   loading: "reads its data",
   locked: "lets nobody in",
-  silent: "does not answer",
+  unreachable: "does not answer",
   down: "is down",
 };
 

@@ -72,9 +72,9 @@ export class RoleTimeline {
       return "watching";
     }
     const role = await redis.call("ROLE");
-    if (!Array.isArray(role)) return "silent";
+    if (!Array.isArray(role)) return "unreachable";
     if (role[0] === "master") return this.testWrite(redis);
-    return role[3] === "connected" ? "replica" : "unlinked";
+    return role[3] === "connected" ? "replica" : "link-down";
   }
 
   private async testWrite(redis: RedisConnection): Promise<ObservedRole> {
@@ -82,7 +82,7 @@ export class RoleTimeline {
       this.accepted.push(await writeWithServerTime(this.ctx.clock, redis, this.key, this.node.id));
       return "master";
     } catch (error) {
-      if (error instanceof RedisError && error.reply !== null) return "refusing";
+      if (error instanceof RedisError && error.reply !== null) return "rejecting-writes";
       throw error;
     }
   }
@@ -95,7 +95,7 @@ export class RoleTimeline {
 
 function getStateFromError(error: unknown): ObservedRole {
   if (!(error instanceof RedisError)) return "down";
-  if (error.kind === "timeout") return "silent";
+  if (error.kind === "timeout") return "unreachable";
   if (error.kind === "auth") return "locked";
   return error.kind === "loading" ? "loading" : "down";
 }

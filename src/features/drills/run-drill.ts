@@ -84,7 +84,7 @@ export async function runDrill(
     ctx,
     `drill ${scenario.id}`,
     // The supervisor must not interfere with a switchover, just as outside a drill.
-    scenario.id === "switchover" ? "move-master" : "practise",
+    scenario.id === "switchover" ? "move-master" : "drill",
     async (lease) => {
       await endExpiredPause(ctx, `vedette drill ${scenario.id}`);
       const timeoutMs = 2 * ctx.topology.sentinel.periods.info + HEALTH_TIMEOUT_MS;

@@ -68,7 +68,7 @@ export interface FailoverTestPlan {
   master: NodeId;
   /** Maps each Sentinel's run ID, which identifies it in votes, to its node ID. */
   voters: Record<string, NodeId>;
-  /** True if the supervisor is expected to request the failover immediately (`failover.fast`). */
+  /** True if the supervisor is expected to request the failover immediately (`failover.onCrash`). */
   fast: boolean;
 }
 
@@ -84,7 +84,7 @@ export function createFailoverTestOperation(
     propose: async (ctx, { fault }) => {
       const { name, production, failover } = ctx.topology;
       const { master, voters } = await prepareFailoverTest(ctx);
-      const fast = fault !== "hang" && failover.fast && (await ctx.runtime.getSupervisorStatus()).running;
+      const fast = fault !== "hang" && failover.onCrash && (await ctx.runtime.getSupervisorStatus()).running;
       return {
         plan: { master, voters: Object.fromEntries(voters), fast },
         question: production
@@ -119,7 +119,7 @@ export async function testFailover(
   return withLease(
     ctx,
     "test-failover",
-    "practise",
+    "drill",
     async (lease) => {
       await endExpiredPause(ctx, "vedette test-failover");
       const before = withoutOwnOperation(await observeCluster(ctx));

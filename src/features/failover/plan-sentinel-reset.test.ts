@@ -46,7 +46,7 @@ describe("Sentinel reset plan", () => {
     expect(steps).toMatchObject([
       { do: "reset-sentinel", node: "s1" },
       { do: "await", condition: "rediscovered" },
-      { do: "rest", ms: 30_000 },
+      { do: "sleep", ms: 30_000 },
       { do: "reset-sentinel", node: "s2" },
       { do: "await", condition: "settled" },
     ]);

@@ -49,7 +49,7 @@ export function findStaleSentinelEntries(topology: Topology, snapshot: Snapshot)
  */
 export function planSentinelReset(nodes: readonly NodeId[], spacingMs: number): Step[] {
   return nodes.flatMap((node, i): Step[] => [
-    ...(i > 0 && spacingMs > 0 ? [{ do: "rest", ms: spacingMs } as const] : []),
+    ...(i > 0 && spacingMs > 0 ? [{ do: "sleep", ms: spacingMs } as const] : []),
     { do: "reset-sentinel", node },
     {
       do: "await",

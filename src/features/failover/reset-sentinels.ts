@@ -26,7 +26,7 @@ export interface ResetRequest {
 }
 
 /**
- * Returns each Sentinel's stale entries and the steps that `vedette reset` would run. Throws if a reset is
+ * Returns each Sentinel's stale entries and the steps that `vedette sentinel reset` would run. Throws if a reset is
  * currently not allowed.
  */
 export async function previewSentinelReset(
@@ -51,7 +51,7 @@ export interface ResetPlan {
   steps: Step[];
 }
 
-export const resetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> = {
+export const sentinelResetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, "steps">> = {
   propose: async (ctx, request) => {
     const { stale, steps } = await previewSentinelReset(ctx, request);
     const nodes = steps.flatMap((step) => (step.do === "reset-sentinel" ? [step.node] : []));
@@ -73,9 +73,9 @@ export const resetOperation: Operation<ResetRequest, ResetPlan, Omit<ResetPlan, 
  * @returns the entries that remain because those servers still respond and were rediscovered
  */
 export async function resetSentinels(ctx: Context, request: ResetRequest): Promise<StaleSentinelEntries[]> {
-  return withLease(ctx, "reset", "change", async (lease) => {
+  return withLease(ctx, "sentinel reset", "change", async (lease) => {
     const { steps } = await previewSentinelReset(ctx, request);
-    if (steps.length > 0) await runSteps(ctx, "reset", lease, steps);
+    if (steps.length > 0) await runSteps(ctx, "sentinel reset", lease, steps);
     return findStaleSentinelEntries(ctx.topology, await observeCluster(ctx)).filter(
       ({ entries }) => entries.length > 0,
     );

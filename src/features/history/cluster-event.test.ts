@@ -3,7 +3,11 @@ import { buildDefaultCluster } from "../../../test/support/cluster-builder.ts";
 import { EventReorderBuffer, parseSentinelLogEvents, type ClusterEvent } from "./cluster-event.ts";
 import { parseLogLine } from "../../runtimes/logs/log-lines.ts";
 
-const createEvent = (time: number): ClusterEvent => ({ time, kind: "back", sentinel: "redis-sentinel-1" });
+const createEvent = (time: number): ClusterEvent => ({
+  time,
+  kind: "reconnected",
+  sentinel: "redis-sentinel-1",
+});
 
 describe("event reorder buffer", () => {
   it("releases events in time order after the delay has passed", () => {

@@ -6,7 +6,7 @@ import { toHistoryEventJson } from "./history-entries.ts";
 import { parseSentinelLogEvent } from "./failover-logs.ts";
 import { isEventForCluster } from "./sentinel-subscription.ts";
 
-/** An event that `vedette events` reports. `time` is a Unix timestamp in ms. */
+/** An event that `vedette history --events` reports. `time` is a Unix timestamp in ms. */
 export type ClusterEvent = { time: number } & (
   | { kind: "sentinel"; sentinel: NodeId; event: SentinelEvent }
   | { kind: "history"; event: HistoryEvent }
@@ -15,7 +15,7 @@ export type ClusterEvent = { time: number } & (
    * are read from its log.
    */
   | { kind: "lost"; sentinel: NodeId; reason: string }
-  | { kind: "back"; sentinel: NodeId }
+  | { kind: "reconnected"; sentinel: NodeId }
 );
 
 /** Wraps a history entry as a cluster event. */
@@ -48,8 +48,8 @@ export function formatEventJson(event: ClusterEvent): string {
     }
     case "lost":
       return JSON.stringify({ time, source: event.sentinel, kind: "lost", reason: event.reason });
-    case "back":
-      return JSON.stringify({ time, source: event.sentinel, kind: "back" });
+    case "reconnected":
+      return JSON.stringify({ time, source: event.sentinel, kind: "reconnected" });
   }
 }
 

@@ -137,7 +137,7 @@ export class GaplessSubscription {
     const subscribedAt = this.ctx.clock.now();
     const since = this.unsubscribedAt ?? subscribedAt;
     this.unsubscribedAt = null;
-    if (this.isLost) this.onEvent({ time: subscribedAt, kind: "back", sentinel: this.node.id });
+    if (this.isLost) this.onEvent({ time: subscribedAt, kind: "reconnected", sentinel: this.node.id });
     this.isLost = false;
     const { overlapKeys } = this;
     for (const missed of await this.readMissedEvents(since, subscribedAt))

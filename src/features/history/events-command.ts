@@ -9,7 +9,7 @@ import { parseHistoryRange } from "./history-range.ts";
 import { createStopSignal } from "../../terminal/io.ts";
 
 /**
- * Implements `vedette events`: prints past Sentinel and node events in time order, and new ones with
+ * Implements `vedette history --events`: prints past Sentinel and node events in time order, and new ones with
  * `--follow`.
  */
 export async function runEventsCommand({ io, options }: Invocation): Promise<number> {

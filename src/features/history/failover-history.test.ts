@@ -307,7 +307,7 @@ describe("failover recorded by several sources", () => {
       kind: "switchover",
       initiator: "vedette switchover",
       cause: "maintenance",
-      timeOrigin: "asked",
+      timeOrigin: "requested",
       time: toTimestamp("12:33:33.700"),
       writeGapMs: 120,
     });
@@ -325,7 +325,7 @@ describe("failover initiator", () => {
     expect(expectSingle(reconstruct([], { sentinels, nodes: [] }))).toMatchObject({
       initiator: "unknown",
       cause: "SENTINEL FAILOVER was sent",
-      timeOrigin: "asked",
+      timeOrigin: "requested",
     });
   });
 

@@ -146,7 +146,7 @@ function describeCauseAndInitiator({ cause, initiator, attempts, leader }: Failo
 const ORIGIN_LABELS = {
   fault: (from: string) => `${from} fails`,
   detected: (from: string) => `a Sentinel holds ${from} for down`,
-  asked: () => "a Sentinel is asked for a failover",
+  requested: () => "a Sentinel is asked for a failover",
   noticed: () => "a new master is noticed",
 };
 
@@ -165,9 +165,8 @@ export function buildFailoverTimeline(failover: FailoverRecord): { ms: number; t
     reconfigured: "all other replicas follow it",
     rejoined: `${from} is back as a replica`,
   };
-  const originMilestone = timeOrigin === "asked" ? "requested" : timeOrigin;
   const milestones = (Object.keys(labels) as (keyof FailoverTimes)[])
-    .filter((name) => name !== originMilestone)
+    .filter((name) => name !== timeOrigin)
     // For a requested failover, detection and request are the same moment, so show only the request.
     .filter((name) => name !== "detected" || durationsMs.detected !== durationsMs.requested)
     .flatMap((name) => {

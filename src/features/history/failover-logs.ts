@@ -182,10 +182,10 @@ type NodeLogEventDetails =
   /**
    * The node started a new replication history. The history with ID `replId` is valid up to `offset` (bytes).
    */
-  | { kind: "forks"; replId: string; offset: number }
+  | { kind: "new-replid"; replId: string; offset: number }
   | { kind: "lost" }
   /** The node has all data up to `offset` (bytes) and requests a partial resync from there. */
-  | { kind: "asks"; replId: string; offset: number }
+  | { kind: "psync"; replId: string; offset: number }
   | { kind: "linked"; to: NodeId | null };
 
 /**
@@ -221,8 +221,8 @@ function parseNodeLogMessage(message: string, master: NodeId | null): NodeLogEve
   if (/^Connection with (?:master|primary) lost/.test(message)) return { kind: "lost" };
   if (SYNC_FINISHED_PATTERN.test(message)) return { kind: "linked", to: master };
   const [, forkId, forkOffset] = NEW_REPL_ID_PATTERN.exec(message) ?? [];
-  if (forkId !== undefined) return { kind: "forks", replId: forkId, offset: Number(forkOffset) - 1 };
+  if (forkId !== undefined) return { kind: "new-replid", replId: forkId, offset: Number(forkOffset) - 1 };
   const [, psyncId, psyncOffset] = PSYNC_REQUEST_PATTERN.exec(message) ?? [];
   // The logged offset is that of the first byte that the replica is missing.
-  return psyncId === undefined ? null : { kind: "asks", replId: psyncId, offset: Number(psyncOffset) - 1 };
+  return psyncId === undefined ? null : { kind: "psync", replId: psyncId, offset: Number(psyncOffset) - 1 };
 }

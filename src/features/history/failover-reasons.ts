@@ -101,17 +101,17 @@ function inferCandidatesFromLogs(
   const { from, to } = group;
   if (to === null || promotedAt === null) return null;
   const forkEvent = nodeEvents.findLast(
-    ({ node, kind, time }) => node === to && kind === "forks" && time <= promotedAt,
+    ({ node, kind, time }) => node === to && kind === "new-replid" && time <= promotedAt,
   );
-  if (forkEvent?.kind !== "forks") return null;
+  if (forkEvent?.kind !== "new-replid") return null;
   const { replId, offset } = forkEvent;
   const others = topology.redis.nodes
     .filter(({ id }) => id !== from && id !== to)
     .flatMap(({ id }) => {
       const psyncEvent = nodeEvents.find(
-        (event) => event.node === id && event.kind === "asks" && event.time >= promotedAt,
+        (event) => event.node === id && event.kind === "psync" && event.time >= promotedAt,
       );
-      return psyncEvent?.kind === "asks" && psyncEvent.replId === replId
+      return psyncEvent?.kind === "psync" && psyncEvent.replId === replId
         ? [createOffsetOnlyCandidate(id, psyncEvent.offset)]
         : [];
     });

@@ -36,10 +36,10 @@ export interface FailoverTimes {
 
 /**
  * The event from which the durations of a failover are measured. This is the `fault` if its time is known,
- * otherwise the detection (`detected`) or the request (`asked`). As a last resort, it is the moment the new
+ * otherwise the detection (`detected`) or the request (`requested`). As a last resort, it is the moment the new
  * master was `noticed`.
  */
-export type FailoverTimeOrigin = "fault" | "detected" | "asked" | "noticed";
+export type FailoverTimeOrigin = "fault" | "detected" | "requested" | "noticed";
 
 /**
  * Tolerance for comparing timestamps from different logs. Log times are truncated to ms, and Sentinels do not
@@ -77,7 +77,7 @@ export function findFailoverStart(
   const faultAt = evidence.kind === "switchover" ? null : findFaultTime(evidence, times);
   if (faultAt !== null) return { time: faultAt, countedFrom: "fault" };
   if (times.requested !== null && times.requested === times.detected)
-    return { time: times.requested, countedFrom: "asked" };
+    return { time: times.requested, countedFrom: "requested" };
   if (times.detected !== null) return { time: times.detected, countedFrom: "detected" };
   return { time: times.promoted ?? times.switched ?? evidence.group.announcedAt, countedFrom: "noticed" };
 }

@@ -1,3 +1,4 @@
+import { UsageError } from "../../base/errors.ts";
 import { formatList } from "../../cluster/cluster-view.ts";
 import { readFailovers, findUnparsableSentinelLogs } from "./read-failovers.ts";
 import { isMasterChange } from "./failover-correlation.ts";
@@ -10,10 +11,20 @@ import {
   filterNotableEvents,
   extractFailovers,
 } from "./history-entries.ts";
+import { runEventsCommand } from "./events-command.ts";
 import { parseHistoryRange } from "./history-range.ts";
 
-/** Implements `vedette history`: prints past failovers, restarts and operations. */
-export async function runHistoryCommand({ io, options }: Invocation): Promise<number> {
+/**
+ * Implements `vedette history`: prints past failovers, restarts and operations, or the individual events with
+ * `--events` or `--follow`.
+ */
+export async function runHistoryCommand(invocation: Invocation): Promise<number> {
+  const { io, options } = invocation;
+  if (options.events === true || options.follow === true) {
+    if (options.failovers === true)
+      throw new UsageError("--failovers cannot be combined with --events or --follow");
+    return runEventsCommand(invocation);
+  }
   const range = parseHistoryRange(options, Date.now());
   const ctx = openLenientContext(io, options);
   const events = await ctx.runtime.store.readHistory();

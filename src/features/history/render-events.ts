@@ -58,7 +58,7 @@ function describeHistoryEvent({ kind, node, from, to, epoch, cause }: HistoryEve
       return `${node ?? "?"} has ended${causeSuffix}`;
     case "node-up":
       return `${node ?? "?"} started${cause === undefined ? "" : ` (${cause})`}`;
-    case "gave-up":
+    case "crash-loop":
       return `${node ?? "?"} does not stay up, and is tried less and less often${causeSuffix}`;
     case "failover":
     case "switchover": {

@@ -24,7 +24,7 @@ const EVENTS: HistoryEvent[] = [
   { time: START_TIME + 61_000, kind: "node-up", node: "redis-master", cause: "pid 4711", by: "supervisor" },
   {
     time: START_TIME + 90_000,
-    kind: "gave-up",
+    kind: "crash-loop",
     node: "redis-slave-3",
     cause: "it ended 6 times within 60 s",
     by: "supervisor",
@@ -125,7 +125,7 @@ it("omits first starts and exporter restarts, but keeps exporters that keep cras
     createEvent("node-up", "redis-master"),
     createEvent("node-down", "redis-master"),
     createEvent("node-up", "redis-master"),
-    createEvent("gave-up", "redis-exporter-master"),
+    createEvent("crash-loop", "redis-exporter-master"),
   ] as const;
   const exporterEvents = [
     createEvent("node-down", "redis-exporter-master"),
@@ -178,7 +178,7 @@ const STREAM: ClusterEvent[] = [
     sentinel: "redis-sentinel-3",
     reason: "the connection was closed",
   },
-  { time: START_TIME + 96_000, kind: "back", sentinel: "redis-sentinel-3" },
+  { time: START_TIME + 96_000, kind: "reconnected", sentinel: "redis-sentinel-3" },
   {
     time: START_TIME + 97_000,
     kind: "history",

@@ -10,7 +10,7 @@ export function renderHistoryTable(entries: readonly HistoryEntry[], colors: Col
   const columns = ["WHEN", "WHAT", "WHERE", "EPOCH", "WHY"];
   const rows = entries.map((entry) => {
     const { kind, nodes, epoch, details: reason } = formatHistoryRow(entry);
-    const label = "failover" in entry ? colors.bold(kind) : kind === "gave-up" ? colors.red(kind) : kind;
+    const label = "failover" in entry ? colors.bold(kind) : kind === "crash-loop" ? colors.red(kind) : kind;
     return [formatPreciseTimestamp(entry.time), label, nodes, epoch, escapeControlChars(reason)];
   });
   return `${renderTable(columns, rows).join("\n")}\n`;

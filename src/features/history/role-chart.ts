@@ -25,13 +25,13 @@ type BarState = ObservedRole | "gap" | "event";
 
 const STATE_LABELS: Record<BarState, string> = {
   master: "master",
-  refusing: "master, refuses writes",
+  "rejecting-writes": "master, refuses writes",
   replica: "replica",
-  unlinked: "replica without its master",
+  "link-down": "replica without its master",
   watching: "Sentinel watching",
   loading: "reading its data",
   locked: "locked",
-  silent: "no answer",
+  unreachable: "no answer",
   down: "down",
   gap: "no writes",
   event: "something was done",

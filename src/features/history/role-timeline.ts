@@ -131,18 +131,18 @@ function mergeAdjacentPeriods(periods: readonly StatePeriod[]): StatePeriod[] {
  * The observed state of a node during a drill.
  *
  * - `master`: accepted a write
- * - `refusing`: reports the master role but rejects writes
- * - `unlinked`: a replica whose link to its master is down
+ * - `rejecting-writes`: reports the master role but rejects writes
+ * - `link-down`: a replica whose link to its master is down
  * - `locked`: rejects the cluster's password
- * - `silent`: the process runs but does not reply
+ * - `unreachable`: the process runs but does not reply
  */
 export type ObservedRole =
   | "master"
-  | "refusing"
+  | "rejecting-writes"
   | "replica"
-  | "unlinked"
+  | "link-down"
   | "watching"
   | "loading"
   | "locked"
-  | "silent"
+  | "unreachable"
   | "down";

@@ -16,7 +16,7 @@ const createEvent = (
 });
 const writesStoppedAt = (time: number) =>
   createEvent(time, "writes-stopped", { cause: "its memory is full" });
-const writesResumedAt = (time: number) => createEvent(time, "writes-again");
+const writesResumedAt = (time: number) => createEvent(time, "writes-resumed");
 const toRanges = (gaps: readonly { fromMs: number; toMs: number }[]) =>
   gaps.map(({ fromMs, toMs }) => [fromMs, toMs]);
 

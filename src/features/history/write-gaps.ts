@@ -39,7 +39,7 @@ export function findObservedOutages(history: readonly HistoryEvent[], now: numbe
   // Use file order, not time order, so that a clock that was set back cannot leave an outage open.
   for (const event of history) {
     if (event.kind === "writes-stopped") openOutage = event;
-    else if (event.kind === "writes-again" || isCommandCompletion(event, "down")) closeOutage(event.time);
+    else if (event.kind === "writes-resumed" || isCommandCompletion(event, "down")) closeOutage(event.time);
   }
   if (now !== null) closeOutage(now);
   return gaps;

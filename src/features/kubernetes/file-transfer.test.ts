@@ -16,12 +16,12 @@ function rewriteForPod(line: string, options: CliOptions, ...args: string[]): st
 }
 
 it("maps local input and output files to pod paths with the same names", () => {
-  expect(rewriteForPod(`restore --identity ${key} ${dump} --look -- GET a`, { identity: key }, dump)).toBe(
-    `restore --identity ${key} /state/visitors/v/0/dump.rdb.age --look --identity /tmp/visitors/v/1/key -- GET a`,
+  expect(rewriteForPod(`restore --identity ${key} ${dump} --inspect -- GET a`, { identity: key }, dump)).toBe(
+    `restore --identity ${key} /state/uploads/v/0/dump.rdb.age --inspect --identity /tmp/uploads/v/1/key -- GET a`,
   );
-  expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --output /state/visitors/v/0/");
+  expect(rewriteForPod("support-bundle", {})).toBe("support-bundle --output /state/uploads/v/0/");
   expect(rewriteForPod("drill kill", { report: join(dir, "a.html"), json: key })).toBe(
-    "drill kill --report /state/visitors/v/0/a.html --json /state/visitors/v/1/key",
+    "drill kill --report /state/uploads/v/0/a.html --json /state/uploads/v/1/key",
   );
 });
 

@@ -29,10 +29,10 @@ interface FileArgument {
   /** The path as given on the command line. */
   path: string;
   /**
-   * How the command uses the file. `dump` and `secret` are inputs. `written` is an output that may replace an
-   * existing file, and `made` is one that must not.
+   * How the command uses the file. `dump` and `secret` are inputs. `output` is an output that may replace an
+   * existing file, and `new-output` is one that must not.
    */
-  use: "dump" | "secret" | "written" | "made";
+  use: "dump" | "secret" | "output" | "new-output";
 }
 
 /**
@@ -120,11 +120,11 @@ function listFileArguments(argv: readonly string[], { args, options }: ParsedArg
     [null, command === "restore" && args.find(isRestorePath), "dump"],
     ["--identity", identity, "secret"],
     ["--from", command === "rotate" && from, "secret"],
-    ["--output", command === "support-bundle" && (output ?? "./"), "made"],
-    ["--output", command === "report" && output, "written"],
-    ["--export", options.export, "made"],
-    ["--report", report, "written"],
-    ["--json", json !== "-" && json, "written"],
+    ["--output", command === "support-bundle" && (output ?? "./"), "new-output"],
+    ["--output", command === "report" && output, "output"],
+    ["--export", options.export, "new-output"],
+    ["--report", report, "output"],
+    ["--json", json !== "-" && json, "output"],
   ];
   return candidates
     .flatMap(([flag, path, use]) => (typeof path === "string" ? [{ flag, path, use }] : []))
@@ -147,8 +147,8 @@ function planFileTransfer(file: FileArgument, dirThere: string): FileTransfer {
     });
   }
   const isDir = path.endsWith("/") || (exists && statSync(path).isDirectory());
-  const choosesName = use === "made" && flag === "--output" && isDir;
-  if (!choosesName && (isDir || (use === "made" && exists)))
+  const choosesName = use === "new-output" && flag === "--output" && isDir;
+  if (!choosesName && (isDir || (use === "new-output" && exists)))
     throw new UsageError(`writing ${path}: it is there already`, { next: "choose another name" });
   try {
     accessSync(choosesName || exists ? absolutePath : transfer.localDir, constants.W_OK);
@@ -239,12 +239,12 @@ class PodFileCopier {
   ): Promise<void> {
     const { io, topology } = this.invocation;
     const [localPath, podPath] = [join(localDir, name), `${podDir}/${name}`];
-    const file = createWriteStream(localPath, use === "made" ? { flags: "wx", mode: 0o600 } : {});
+    const file = createWriteStream(localPath, use === "new-output" ? { flags: "wx", mode: 0o600 } : {});
     try {
       await this.kubectl.runToStream(`fetching ${localPath}`, this.buildExecArgs('cat "$1"', podPath), file);
       assertFullyTransferred(`fetching ${localPath}`, file.bytesWritten, bytes);
     } catch (cause) {
-      if (use === "made" && file.bytesWritten > 0) await rm(localPath, { force: true });
+      if (use === "new-output" && file.bytesWritten > 0) await rm(localPath, { force: true });
       const copyCommand = [
         "kubectl",
         ...this.kubectl.globalArgs,

@@ -52,7 +52,7 @@ export async function startOnKubernetes(
   report("waits until all nodes take part");
   await succeedsInSupervisorPod(topology, "health", "--serving", "--wait", STARTUP_TIMEOUT);
   // makes the Sentinels forget nodes that were removed from the topology
-  await succeedsInSupervisorPod(topology, "reset", "--yes");
+  await succeedsInSupervisorPod(topology, "sentinel", "reset", "--yes");
   return succeedsInSupervisorPod(topology, "health", "--wait", SETTLE_TIMEOUT);
 }
 
@@ -82,8 +82,8 @@ async function prepareImageUpgrade(
   images: DeployedImages | null,
   isRollback: boolean,
 ): Promise<void> {
-  if (images !== null) checkImageChange(topology, images, topology.docker.images.redis);
-  if (images?.isRolledOut !== true || images.current === topology.docker.images.redis) return;
+  if (images !== null) checkImageChange(topology, images, topology.images.redis);
+  if (images?.isRolledOut !== true || images.current === topology.images.redis) return;
   const [{ id }] = topology.redis.nodes;
   const action = `making ${id} master before the upgrade`;
   const role = await runInSupervisorPod(topology, action, "connect", id, "--", "ROLE");
@@ -192,7 +192,7 @@ export const upgradePodsOperation: Operation<
     if (current !== images.to && !isRolledOut && !costs.includes(PODS_NOT_READY_RISK))
       throw createRefusal(`by now ${PODS_NOT_READY_RISK}`);
     const { topology, write } = prepareServerChange(ctx.topology, images.to);
-    if (images.to !== ctx.topology.docker.images.redis) write();
+    if (images.to !== ctx.topology.images.redis) write();
     return { images, preflight, healthy: await startOnKubernetes({ ...ctx, topology }, rollback) };
   },
 };
@@ -209,7 +209,7 @@ function resolveTargetImage(
   { previous }: DeployedImages,
 ): string {
   if (to !== null) return resolveUpgradeImage(topology, to);
-  if (!rollback) return topology.docker.images.redis;
+  if (!rollback) return topology.images.redis;
   if (previous !== null) return previous;
   throw new VedetteError(`going back with ${topology.name}: no upgrade is written down`, {
     next: "name the old image: vedette upgrade --to IMAGE",

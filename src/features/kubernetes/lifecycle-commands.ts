@@ -43,7 +43,7 @@ export async function runKubernetesUpCommand(invocation: RemoteInvocation): Prom
 export function runKubernetesUpgradeCommand(invocation: RemoteInvocation): Promise<number> {
   const { options } = invocation;
   assertSingleUpgradeTarget(options);
-  const request = { to: options.to ?? null, rollback: options.back === true };
+  const request = { to: options.to ?? null, rollback: options.rollback === true };
   const command = runOperationInCli(
     invocation,
     createRemoteContext(invocation),

@@ -21,8 +21,8 @@ export async function runDownCommand(invocation: Invocation): Promise<number> {
 export async function runCleanCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const ctx = openLenientContext(io, options);
-  const { name, backupDir } = ctx.topology;
-  const backupNotice = existsSync(backupDir) ? `Backups in ${backupDir} are kept.\n` : "";
+  const { name, backup } = ctx.topology;
+  const backupNotice = existsSync(backup.dir) ? `Backups in ${backup.dir} are kept.\n` : "";
   const request = { wasStarted: ctx.runtime.wasStarted() };
   return runOperationInCli(invocation, ctx, cleanOperation, request, {
     plan: ({ steps }, colors) =>

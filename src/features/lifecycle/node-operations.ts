@@ -40,7 +40,7 @@ export async function startNode(ctx: Context, id: NodeId, force: boolean): Promi
     const [records, forced] = [await ctx.runtime.readRecords(), force ? id : null];
     const initialMaster = chooseInitialMaster(ctx.topology, records, forced);
     await runSteps(ctx, `start ${id}`, lease, [
-      { do: "claim-state" },
+      { do: "bind-state-dir" },
       ...planPreserveOtherNodes({ force: forced, records, now: ctx.clock.now() }),
       ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster, force),
     ]);
@@ -133,7 +133,7 @@ export async function restartNode(ctx: Context, id: NodeId, mayBeMaster = true):
         },
       );
     await runSteps(ctx, `restart ${id}`, lease, [
-      ...(await planNodeStop(ctx, snapshot, id, false, "down-for-now")),
+      ...(await planNodeStop(ctx, snapshot, id, false, "temporarily-down")),
       ...planNodeStart(node, isInitialMasterRefusal(initialMaster) ? null : initialMaster),
     ]);
   });
@@ -176,7 +176,7 @@ async function planNodeStop(
   if (!force && isLast && ctx.runtime.isLocal)
     assertDataFilesExist(ctx.topology, snapshot, await ctx.runtime.readRecords());
   return [
-    { do: "want", nodes: [id], up: desiredState },
+    { do: "set-desired-state", nodes: [id], up: desiredState },
     ...(force ? [] : planBeforeStop(snapshot, id)),
     createStopStep(id, force ? "kill" : "graceful"),
   ];

@@ -16,7 +16,10 @@ describe("shutdown plan", () => {
   it("stops the supervisor first, then the Sentinels, the master and the replicas", () => {
     const { topology, snapshot } = buildDefaultCluster();
     const steps = planDown(topology, snapshot, [], false);
-    expect(steps.slice(0, 2)).toMatchObject([{ do: "want", up: false }, { do: "stop-supervisor" }]);
+    expect(steps.slice(0, 2)).toMatchObject([
+      { do: "set-desired-state", up: false },
+      { do: "stop-supervisor" },
+    ]);
     expect(steps[0]).toMatchObject({ nodes: expect.arrayContaining(["redis-sentinel-3", "redis-slave-3"]) });
     expect(listStopSteps(steps)).toEqual([
       "stop redis-sentinel-1",
@@ -35,7 +38,7 @@ describe("shutdown plan", () => {
     const hung = { ...snapshot, nodes: [{ ...first, state: "unreachable" } as RedisStatus, ...others] };
     const listPersistSteps = (force: boolean) =>
       planDown(topology, hung, [], force).flatMap((step, i, all) =>
-        step.do === "keep-data" ? [[step.node, all[i + 1]]] : [],
+        step.do === "persist-data" ? [[step.node, all[i + 1]]] : [],
       );
     expect(listPersistSteps(false)).toEqual(
       others.map(({ node }) => [node, expect.objectContaining({ do: "stop", node })]),

@@ -32,7 +32,7 @@ export function planDown(
   const sentinels = topology.sentinel.nodes.filter((node) => running.has(node.id));
   const allMembers = [...topology.sentinel.nodes, ...topology.redis.nodes, ...listAuxServices(topology)];
   return [
-    { do: "want", nodes: allMembers.map(({ id }) => id), up: false },
+    { do: "set-desired-state", nodes: allMembers.map(({ id }) => id), up: false },
     { do: "stop-supervisor", timeoutMs: 10_000 },
     // Stop the auxiliary services first, so that monitoring raises no alerts.
     ...snapshot.auxServices.filter(({ pid }) => pid !== null).map(({ node }) => stop(node)),
@@ -49,7 +49,7 @@ export function planDown(
  */
 export function planBeforeStop({ nodes }: Snapshot, id: NodeId): Step[] {
   const isUp = nodes.some(({ node, state }) => node === id && state === "up");
-  return isUp ? [{ do: "keep-data", node: id }] : [];
+  return isUp ? [{ do: "persist-data", node: id }] : [];
 }
 
 /** Describes which data remains on disk after the stop steps, as a clause for a message. */

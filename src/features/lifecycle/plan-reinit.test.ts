@@ -9,7 +9,7 @@ const listStepKinds = (keepOldData: boolean) =>
 describe("replica reinit", () => {
   it("keeps the old data until the resync has finished, unless asked to delete it first", () => {
     expect(listStepKinds(true)).toEqual([
-      "want",
+      "set-desired-state",
       "stop",
       "set-aside",
       "start",
@@ -17,7 +17,7 @@ describe("replica reinit", () => {
       "delete-aside",
     ]);
     expect(listStepKinds(false)).toEqual([
-      "want",
+      "set-desired-state",
       "stop",
       "set-aside",
       "delete-aside",

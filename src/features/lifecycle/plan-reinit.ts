@@ -21,7 +21,7 @@ const SYNC_STALL_TIMEOUT_MS = 120_000;
 export function planReinit({ node, keepOldData }: ReinitRequest, stamp: number, appendOnly: boolean): Step[] {
   return [
     // If this process is killed midway, the supervisor starts the node and it syncs anyway.
-    { do: "want", nodes: [node], up: true },
+    { do: "set-desired-state", nodes: [node], up: true },
     // Kill a node with AOF: the file is already complete. A graceful shutdown would save an RDB that is never
     // loaded, and the node would not exit at all if that save fails.
     createStopStep(node, appendOnly ? "kill" : "graceful"),

@@ -4,10 +4,10 @@ import { listReplicaDowntimeRisks } from "./plan-reinit.ts";
 
 export interface RestartPlan {
   /**
-   * `one-by-one` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
+   * `rolling` is a rolling restart that keeps serving clients. `all-at-once` stops everything and then
    * starts it. `start` applies when nothing is running.
    */
-  strategy: "one-by-one" | "all-at-once" | "start";
+  strategy: "rolling" | "all-at-once" | "start";
   /** The order in which the nodes are restarted. */
   order: NodeId[];
   /** The master, if it is switched over before its restart; otherwise null. */
@@ -28,7 +28,7 @@ export function planRollingRestart(
   const master = snapshot.master?.node ?? null;
   const costs = new Set(order.flatMap((id) => listReplicaDowntimeRisks(topology, snapshot, id)));
   return {
-    strategy: "one-by-one",
+    strategy: "rolling",
     order,
     switchoverFrom: master !== null && nodeIds.includes(master) ? master : null,
     costs: [...costs],

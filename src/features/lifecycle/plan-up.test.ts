@@ -74,19 +74,19 @@ describe("first start", () => {
     const nodes = ["redis-master", "redis-slave-1", "redis-slave-2", "redis-slave-3"];
     const sentinels = ["redis-sentinel-1", "redis-sentinel-2", "redis-sentinel-3"];
     expect(steps.map(summarizeStep)).toEqual([
-      "claim-state",
+      "bind-state-dir",
       ...[...sentinels, ...nodes].map((id) => `prepare ${id}`),
-      "want",
+      "set-desired-state",
       ...sentinels.map((id) => `start ${id}`),
       "start-supervisor",
-      "await sentinels-answer",
-      "hurry-sentinels",
+      "await sentinels-reachable",
+      "shorten-info-period",
       ...nodes.map((id) => `start ${id}`),
       "await settled",
       "set-periods",
       "set-down-after",
     ]);
-    expect(steps.find((step) => step.do === "want")).toMatchObject({
+    expect(steps.find((step) => step.do === "set-desired-state")).toMatchObject({
       nodes: [...sentinels, ...nodes],
       up: true,
     });
@@ -201,7 +201,7 @@ describe("up when the master is ambiguous", () => {
     const starts = steps.filter((step) => step.do === "start").map(summarizeStep);
     expect(starts.filter((each) => each.includes("force"))).toEqual(["start redis-slave-1 by force"]);
     expect(starts[3]).toBe("start redis-slave-1 by force");
-    expect(steps.map(summarizeStep)).not.toContain("promote-only redis-slave-1");
+    expect(steps.map(summarizeStep)).not.toContain("force-promotion redis-slave-1");
     expect(steps.find((step) => step.do === "prepare")).toMatchObject({
       initialMaster: { master: { port: 6380 } },
     });
@@ -213,19 +213,19 @@ describe("up when the master is ambiguous", () => {
       each.node === "redis-slave-1" ? { ...each, epoch: null } : each,
     );
     const resets = (force: string | null) =>
-      plan(topology, { records: damaged, force }).filter((step) => step.do === "forget");
-    expect(resets("redis-master")).toEqual([{ do: "forget", node: "redis-slave-1" }]);
+      plan(topology, { records: damaged, force }).filter((step) => step.do === "reset-role");
+    expect(resets("redis-master")).toEqual([{ do: "reset-role", node: "redis-slave-1" }]);
     expect(resets(null)).toEqual([]);
   });
 
   it("preserves the data of the other nodes only when a master is forced", () => {
     const listPreserveSteps = (force: string | null) =>
       plan(topology, { records: createRecords(topology, true), force }).filter(
-        (step) => step.do === "keep-aside",
+        (step) => step.do === "link-aside",
       );
     const others = topology.redis.nodes.map(({ id }) => id).filter((id) => id !== "redis-slave-1");
     expect(listPreserveSteps("redis-slave-1")).toEqual(
-      others.map((node) => ({ do: "keep-aside", node, stamp: 77 })),
+      others.map((node) => ({ do: "link-aside", node, stamp: 77 })),
     );
     expect(listPreserveSteps(null)).toEqual([]);
   });
@@ -235,8 +235,10 @@ describe("up when the master is ambiguous", () => {
       summarizeStep,
     );
     expect(steps.filter((each) => each.includes("by force"))).toEqual([]);
-    expect(steps.indexOf("promote-only redis-slave-1")).toBeGreaterThan(steps.indexOf("start redis-slave-3"));
-    expect(steps.indexOf("promote-only redis-slave-1")).toBeLessThan(steps.indexOf("await settled"));
+    expect(steps.indexOf("force-promotion redis-slave-1")).toBeGreaterThan(
+      steps.indexOf("start redis-slave-3"),
+    );
+    expect(steps.indexOf("force-promotion redis-slave-1")).toBeLessThan(steps.indexOf("await settled"));
   });
 
   it("starts a forced node again if it is already waiting, so that the force takes effect", () => {
@@ -268,19 +270,19 @@ describe("auxiliary services", () => {
       auxServiceChanges: [{ id: "redis-exporter-master", action: "restart" }],
     });
     const summaries = steps.map((step) => ("node" in step ? `${step.do} ${step.node}` : step.do));
-    const serviceSteps = summaries.filter((each) => /companion|exporter|prometheus|grafana/.test(each));
+    const serviceSteps = summaries.filter((each) => /aux-service|exporter|prometheus|grafana/.test(each));
     expect(serviceSteps).toEqual([
-      "prepare-companions",
+      "prepare-aux-services",
       "stop redis-exporter-master",
-      "start-companion redis-exporter-master",
-      "start-companion redis-prometheus",
-      "await-companions",
+      "start-aux-service redis-exporter-master",
+      "start-aux-service redis-prometheus",
+      "await-aux-services",
     ]);
-    expect(steps.at(-1)?.do).toBe("await-companions");
-    expect(steps.find((step) => step.do === "want")).toMatchObject({
+    expect(steps.at(-1)?.do).toBe("await-aux-services");
+    expect(steps.find((step) => step.do === "set-desired-state")).toMatchObject({
       nodes: expect.arrayContaining(["redis-prometheus", "redis-exporter-master"]),
     });
-    expect(JSON.stringify(steps.find((step) => step.do === "want"))).not.toContain("grafana");
+    expect(JSON.stringify(steps.find((step) => step.do === "set-desired-state"))).not.toContain("grafana");
   });
 
   it("reloads a service instead of restarting it if that is sufficient", () => {
@@ -288,7 +290,7 @@ describe("auxiliary services", () => {
       auxServices,
       auxServiceChanges: [{ id: "redis-exporter-master", action: "reload" }],
     });
-    expect(steps).toContainEqual({ do: "reload-companion", node: "redis-exporter-master" });
+    expect(steps).toContainEqual({ do: "reload-aux-service", node: "redis-exporter-master" });
     expect(steps.some((step) => step.do === "stop")).toBe(false);
   });
 });

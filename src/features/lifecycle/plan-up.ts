@@ -67,33 +67,33 @@ export function planUp(topology: Topology, inputs: UpPlanInputs): Step[] {
   const nodeToPromote =
     inputs.force !== null && !isForcedMasterUncontested(topology, inputs) ? inputs.force : null;
   return [
-    { do: "claim-state" },
+    { do: "bind-state-dir" },
     // Record this first, so that no node starts with legacy users and the supervisor can finish if this
     // command is killed.
     ...(inputs.closesLegacyAccess === true ? [{ do: "mark-legacy-access-closing" } as const] : []),
     ...planPreserveOtherNodes(inputs),
     ...[...sentinels, ...redis].map((node): Step => ({ do: "prepare", node: node.id, initialMaster })),
-    ...findNodesToReset(inputs).map((node): Step => ({ do: "forget", node })),
-    { do: "want", nodes: [...nodeIds, ...availableServices], up: true },
+    ...findNodesToReset(inputs).map((node): Step => ({ do: "reset-role", node })),
+    { do: "set-desired-state", nodes: [...nodeIds, ...availableServices], up: true },
     ...createStartSteps(sentinels, null),
     ...(inputs.supervisor ? [{ do: "start-supervisor" } as const] : []),
-    { do: "await", condition: "sentinels-answer", stallTimeoutMs: 15_000 },
-    { do: "hurry-sentinels" },
+    { do: "await", condition: "sentinels-reachable", stallTimeoutMs: 15_000 },
+    { do: "shorten-info-period" },
     ...createStartSteps(redis, nodeToPromote === null ? inputs.force : null),
     ...inputs.droppedNodes.map((node) => createStopStep(node)),
     ...(changed.length > 0 ? [{ do: "reconfigure", nodes: changed } as const] : []),
-    ...(nodeToPromote === null ? [] : [{ do: "promote-only", node: nodeToPromote } as const]),
+    ...(nodeToPromote === null ? [] : [{ do: "force-promotion", node: nodeToPromote } as const]),
     // Start monitoring before waiting for the cluster: it is most useful if the cluster never becomes
     // healthy.
     ...planAuxServices(inputs),
     { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
     { do: "set-periods" },
     { do: "set-down-after" },
-    ...(inputs.closesLegacyAccess === true ? [{ do: "end-old-way" } as const] : []),
+    ...(inputs.closesLegacyAccess === true ? [{ do: "close-legacy-access" } as const] : []),
     // Sentinel never forgets a node on its own, so a removed node would count as a candidate or voter
     // forever.
     ...(inputs.droppedNodes.length > 0 && !inputs.paused ? planSentinelReset(sentinelIds, 0) : []),
-    ...(availableServices.length > 0 ? [{ do: "await-companions", timeoutMs: 10_000 } as const] : []),
+    ...(availableServices.length > 0 ? [{ do: "await-aux-services", timeoutMs: 10_000 } as const] : []),
   ];
 }
 
@@ -108,7 +108,7 @@ export function planNodeStart(
 ): Step[] {
   return [
     { do: "prepare", node: id, initialMaster },
-    { do: "want", nodes: [id], up: true },
+    { do: "set-desired-state", nodes: [id], up: true },
     { do: "start", node: id, force },
     { do: "await-started", node: id },
     ...(kind === "sentinel" ? [{ do: "set-periods" } as const] : []),
@@ -127,7 +127,7 @@ export function planPreserveOtherNodes({
   if (force === null) return [];
   return records.redis
     .filter(({ node, hasData }) => node !== force && hasData)
-    .map(({ node }) => ({ do: "keep-aside", node, stamp: now }));
+    .map(({ node }) => ({ do: "link-aside", node, stamp: now }));
 }
 
 /** Plans applying configuration changes to running auxiliary services and starting the stopped ones. */
@@ -135,12 +135,12 @@ function planAuxServices({ auxServices, auxServiceChanges }: UpPlanInputs): Step
   if (auxServices.length === 0) return [];
   const stopped = auxServices.filter((each) => each.state === "stopped" && each.unavailableReason === null);
   return [
-    { do: "prepare-companions" },
+    { do: "prepare-aux-services" },
     ...auxServiceChanges.flatMap(planAuxServiceUpdate),
     // The supervisor starts a blocked service once its port is free.
     ...stopped
       .filter(({ portConflict }) => portConflict === null)
-      .map(({ node }): Step => ({ do: "start-companion", node })),
+      .map(({ node }): Step => ({ do: "start-aux-service", node })),
   ];
 }
 

@@ -63,12 +63,12 @@ function needsFullSummary({ redis }: Topology, steps: readonly Step[]): boolean 
   const started = new Set(steps.flatMap((step) => (step.do === "start" ? [step.node] : [])));
   return (
     redis.nodes.every(({ id }) => started.has(id)) ||
-    steps.some((step) => step.do === "start-companion" || step.do === "go-over")
+    steps.some((step) => step.do === "start-aux-service" || step.do === "migrate-access")
   );
 }
 
 function isChangeStep({ do: kind }: Step): boolean {
-  return ["start", "stop", "reconfigure", "reload-companion"].includes(kind);
+  return ["start", "stop", "reconfigure", "reload-aux-service"].includes(kind);
 }
 
 /** Describes the credentials and TLS files that clients need in order to connect. */

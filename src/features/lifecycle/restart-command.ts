@@ -53,7 +53,7 @@ export function renderRestartPlan({ strategy, order, switchoverFrom }: RestartPl
 }
 
 function describeInterruptHandling({ strategy }: RestartPlan): string {
-  return strategy === "one-by-one"
+  return strategy === "rolling"
     ? "waits for the node under way, and restarts no other"
     : "goes on to the end, for half a cluster serves nobody";
 }

@@ -168,7 +168,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
   const snapshot = await observeCluster(await loadEffectiveContext(ctx));
   const evictionWarning = await getEvictionWarning(ctx);
   const plan: RestartPlan = {
-    strategy: "one-by-one",
+    strategy: "rolling",
     order: [id],
     switchoverFrom: null,
     costs: evictionWarning === null ? [] : [evictionWarning],
@@ -197,7 +197,7 @@ async function proposeNodeRestart(ctx: Context, id: NodeId): Promise<Proposal<Re
 async function restartAll(ctx: Context, { strategy }: RestartPlan, signal: AbortSignal): Promise<NodeId[]> {
   const all = listAllNodes(ctx.topology).map(({ id }) => id);
   const advice = "vedette status; once the cluster is whole, type it again";
-  if (strategy === "one-by-one")
+  if (strategy === "rolling")
     return performRollingRestart(ctx, `restarting ${ctx.topology.name}`, all, signal, {
       switchoverTiming: "last",
       advice,

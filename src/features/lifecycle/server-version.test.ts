@@ -14,7 +14,7 @@ it.each([
   ],
   ["redis:7.4.2", "valkey/valkey:8.0.2", "valkey/valkey:8.0.2"],
 ])("with the image %s configured, resolves --to %s to %s", (current, to, expected) => {
-  const text = `docker: { images: { redis: "${current}" } }\n`;
+  const text = `images: { redis: "${current}" }\n`;
   expect(resolveUpgradeImage(parseTopology(text, "/srv/vedette.yaml", "vedette.yaml").topology, to)).toBe(
     expected,
   );
@@ -30,10 +30,10 @@ it("changes the configuration file only when write is called, and preserves its 
     parseTopology(text, file, "vedette.yaml").topology,
     "/opt/redis/bin",
   );
-  expect([topology.programs, readFileSync(file, "utf8")]).toEqual(["/opt/redis/bin", text]);
+  expect([topology.binaries, readFileSync(file, "utf8")]).toEqual(["/opt/redis/bin", text]);
   write();
   expect([readFileSync(file, "utf8"), statSync(file).mode]).toEqual([
-    `${text}programs: /opt/redis/bin\n`,
+    `${text}binaries: /opt/redis/bin\n`,
     mode,
   ]);
 });

@@ -13,10 +13,8 @@ export const VERSION_TAG_PATTERN = /^\d+(?:\.\d+){0,2}(?:-[\w.-]+)?$/;
  * Returns the container image for an upgrade target. A bare version replaces the tag of the configured image,
  * and any other value is used as the image name.
  */
-export function resolveUpgradeImage({ docker }: Topology, target: string): string {
-  return VERSION_TAG_PATTERN.test(target)
-    ? `${docker.images.redis.replace(/:[^/:]+$/, "")}:${target}`
-    : target;
+export function resolveUpgradeImage({ images }: Topology, target: string): string {
+  return VERSION_TAG_PATTERN.test(target) ? `${images.redis.replace(/:[^/:]+$/, "")}:${target}` : target;
 }
 
 /**
@@ -29,7 +27,7 @@ export function prepareServerChange(
 ): { topology: Topology; write: () => void } {
   const { file: configuredFile, baseDir, runtime } = topology;
   const file = configuredFile ?? join(baseDir, "vedette.yaml");
-  const key = runtime !== "local" ? (["docker", "images", "redis"] as const) : (["programs"] as const);
+  const key = runtime !== "local" ? (["images", "redis"] as const) : (["binaries"] as const);
   const text = withConfigKey(readTextIfExists(file) ?? "", key, value);
   const write = () => {
     try {

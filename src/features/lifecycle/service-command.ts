@@ -81,8 +81,8 @@ function listRequiredBinaries(topology: Topology, clusterOwner: number | undefin
   if (topology.runtime === "docker") return [requireBinary("docker", process.env)];
   // The owner's binaries are not trusted for root, which only needs their paths. The unit checks them when it runs as the owner.
   const { server, cli } = requireRedisBinaries(
-    clusterOwner !== undefined && topology.programs !== null
-      ? { PATH: [topology.programs, process.env["PATH"]].join(delimiter) }
+    clusterOwner !== undefined && topology.binaries !== null
+      ? { PATH: [topology.binaries, process.env["PATH"]].join(delimiter) }
       : getEnvWithBinariesPath(topology),
   );
   return [server, cli];

@@ -35,7 +35,7 @@ it("names the server that wrote unloadable data and suggests reinstalling it", (
   expect(getRefusal({ rdbHeader: "REDIS0012" })).toContain("install the newer one again");
   const inDocker = { ...topology, runtime: "docker" as const };
   expect(getRefusal({ rdbHeader: "REDIS0012", serverVersion: "7.4.1" }, INSTALLED, inDocker)).toContain(
-    "set docker.images.redis to",
+    "set images.redis to",
   );
 });
 

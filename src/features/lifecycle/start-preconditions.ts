@@ -92,7 +92,7 @@ export function assertDataFormatSupported(
     .find((each) => each !== null);
   const reinstallHint =
     runtime === "docker"
-      ? `set docker.images.redis to ${requiredServer ?? "the newer one"} again`
+      ? `set images.redis to ${requiredServer ?? "the newer one"} again`
       : `install ${requiredServer ?? "the newer one"} again`;
   throw new VedetteError(
     `starting cluster ${name}: its data has a format that the server (${installedVersion}) cannot load; nothing was touched\n${lines.join("\n")}`,

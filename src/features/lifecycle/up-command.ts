@@ -17,13 +17,13 @@ import { isStartedByMake } from "../../terminal/io.ts";
 export async function runUpCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const warn = (line: string) => io.log(line);
-  const { finish = false, standIn: isRecovery = false } = options;
+  const { commit = false, recover: isRecovery = false } = options;
   const ctx =
     options.dryRun || isRecovery
       ? openContext(io, options, warn)
       : await openContextForStart(io, options, warn);
   const force = typeof options.forceMaster === "string" ? options.forceMaster : null;
-  const request = { force, supervisor: options.supervisor !== false, finish, isRecovery };
+  const request = { force, supervisor: options.supervisor !== false, commit, isRecovery };
   if (!options.dryRun && request.supervisor && usesExpiringS3Credentials(ctx.topology, process.env))
     io.log(
       "the credentials with AWS_SESSION_TOKEN end within hours, and then each scheduled backup fails: give `vedette up` lasting ones, such as those of a user for backups alone, or the machine's role",

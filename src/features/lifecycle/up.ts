@@ -75,7 +75,7 @@ export async function getStartupSteps(ctx: Context, options: UpOptions): Promise
   // check first, because another cluster's records say nothing about this cluster's master
   await assertNoResourceConflicts(ctx, stopped);
   await assertDataReadable(ctx, { records, processes }, stopped);
-  const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.finish === true);
+  const endsLegacyAccess = await shouldEndLegacyAccess(ctx, options.commit === true);
   if (!endsLegacyAccess) await assertLegacyAccessUnchanged(ctx);
   return planUp(topology, {
     processes,
@@ -138,8 +138,8 @@ export async function bringClusterUp(ctx: Context, options: UpOptions): Promise<
       if (step.do === "stop-supervisor" && !options.isRecovery)
         recovery = ctx.runtime.accessMigration?.startRecoveryProcess(options);
       if (step.do === "await") recovery?.dismiss();
-      if (step.do === "start-supervisor" || step.do === "start-again") forwarders?.close();
-      if (step.do !== "start-again") return;
+      if (step.do === "start-supervisor" || step.do === "start-nodes") forwarders?.close();
+      if (step.do !== "start-nodes") return;
       forwarders = new PortForwarders(ctx);
       await forwarders.reconcile((await ctx.runtime.store.read(LEGACY_ACCESS_RECORD))?.forwarders ?? []);
     });
@@ -177,7 +177,7 @@ async function runUpSteps(
   needsMigration: boolean,
   beforeStep: (step: Step) => Promise<void>,
 ): Promise<Step[]> {
-  return withLease(ctx, "up", needsMigration ? "new-way" : "change", async (lease) => {
+  return withLease(ctx, "up", needsMigration ? "access-migration" : "change", async (lease) => {
     if (options.isRecovery === true && !(await ctx.runtime.inspect()).some(({ shouldRun }) => shouldRun))
       return [];
     await assertNoInterruptedRestore(ctx);

@@ -43,8 +43,8 @@ const MAX_SHOWN_ARG_BYTES = 200;
  */
 export async function runLostWritesCommand(invocation: Invocation): Promise<number> {
   const { io, args, options } = invocation;
-  if ([options.apply, options.forget, options.export].filter(Boolean).length > 1)
-    throw new UsageError("--apply, --forget and --export are one at a time");
+  if ([options.apply, options.delete, options.export].filter(Boolean).length > 1)
+    throw new UsageError("--apply, --delete and --export are one at a time");
   const ctx = options.apply ? openContext(io, options) : openLenientContext(io, options);
   const [id] = args;
   const isComplete = await tryCollectLostWrites(io, ctx);
@@ -56,7 +56,7 @@ export async function runLostWritesCommand(invocation: Invocation): Promise<numb
   for (const { message, action } of unreadable.map(createUnreadableRecordFinding))
     io.log(`${message}; ${action}`);
   const code = await runSelectedAction(invocation, ctx, entries, unreadable);
-  const isList = !options.apply && !options.forget && options.export === undefined;
+  const isList = !options.apply && !options.delete && options.export === undefined;
   return unreadable.length > 0 || (isList && !isComplete) ? 1 : code;
 }
 
@@ -74,10 +74,10 @@ async function runSelectedAction(
       result: ({ results }) =>
         countReplayedWrites(results) === 0 ? "nothing was put back" : renderReapplyReport(results, true),
     });
-  if (options.forget)
+  if (options.delete)
     return runOperationInCli(invocation, ctx, deleteLostWritesOperation, request, {
-      result: ({ forgotten, count }) =>
-        forgotten.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
+      result: ({ deleted, count }) =>
+        deleted.length === 0 ? "nothing was deleted" : `${count} kept writes are deleted`,
     });
   if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
   const commandTable = entries.length === 0 ? null : await fetchCommandTable(ctx).catch(() => null);
@@ -106,7 +106,7 @@ async function handleUnreadableEntry(
   const entries = [{ id: unreadable.id, commands: 0 }];
   if (options.export !== undefined) return exportLostWrites(io, ctx, entries, resolve(options.export));
   const { message, action } = createUnreadableRecordFinding(unreadable);
-  if (!options.forget) throw new VedetteError(message, { next: action });
+  if (!options.delete) throw new VedetteError(message, { next: action });
   return runOperationInCli(
     invocation,
     ctx,

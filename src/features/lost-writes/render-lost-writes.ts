@@ -44,7 +44,7 @@ export function renderLostWrites(
     ].join("\n");
   });
   const next =
-    "vedette lost-writes --apply puts back what nobody has written to since; --forget deletes them";
+    "vedette lost-writes --apply puts back what nobody has written to since; --delete deletes them";
   return `${blocks.join("\n\n")}\n\n${next}`;
 }
 

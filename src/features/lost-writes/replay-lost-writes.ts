@@ -112,7 +112,7 @@ async function processInOrder(
 export const deleteLostWritesOperation: Operation<
   { entries: readonly Pick<lostWritesSchema, "id" | "commands">[] },
   { count: number },
-  { forgotten: string[]; count: number }
+  { deleted: string[]; count: number }
 > = {
   propose: async (_, { entries }) => {
     const count = entries.reduce((sum, { commands }) => sum + (commands ?? 0), 0);
@@ -122,7 +122,7 @@ export const deleteLostWritesOperation: Operation<
   },
   run: async ({ runtime }, { entries }, { count }) => {
     for (const entry of entries) await deleteLostWritesEntry(runtime.store, entry);
-    return { forgotten: entries.map(({ id }) => id), count };
+    return { deleted: entries.map(({ id }) => id), count };
   },
 };
 

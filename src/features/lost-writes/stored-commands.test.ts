@@ -49,6 +49,6 @@ it("throws if the writes were deleted after they were listed", async () => {
   const commands = readStoredCommands(createMemoryStore(), { id: "20260101-000000-a", commands: 1 }, 10);
   await expect(commands.next()).rejects.toMatchObject({
     message: expect.stringContaining("not kept any more"),
-    next: expect.stringContaining("vedette lost-writes 20260101-000000-a --forget"),
+    next: expect.stringContaining("vedette lost-writes 20260101-000000-a --delete"),
   });
 });

@@ -31,7 +31,7 @@ export async function assertLostWritesStored(
 ): Promise<void> {
   if (await getLostCommandsBlob(store, { id }).exists()) return;
   throw new VedetteError(`reading the lost writes ${id}: they are not kept any more`, {
-    next: `if vedette status still tells of them: vedette lost-writes ${id} --forget`,
+    next: `if vedette status still tells of them: vedette lost-writes ${id} --delete`,
   });
 }
 
@@ -64,7 +64,7 @@ export async function* readStoredCommands(
       throw new VedetteError(
         `reading the lost writes ${entry.id}: the file is damaged after byte ${scan.completeBytes}`,
         {
-          next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --forget deletes them all`,
+          next: `vedette lost-writes ${entry.id} --export FILE saves the writes before the damage; --delete deletes them all`,
         },
       );
   }

@@ -51,7 +51,7 @@ export class AlertDeliveryTask {
   }
 
   onObservation({ auxServices, observedAt }: Snapshot): void {
-    const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.pace ?? 1));
+    const intervalMs = Math.max(1_000, CHECK_INTERVAL_MS * (this.topology.monitoring?.timeScale ?? 1));
     if (this.receivers.length === 0 || observedAt - this.lastCheckedAt < intervalMs) return;
     const running = auxServices.find(({ kind, pid }) => kind === "alertmanager" && pid !== null);
     if (running === undefined) return; // a separate finding reports this

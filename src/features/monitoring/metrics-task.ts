@@ -9,7 +9,7 @@ import type { ClusterStore } from "../../state/cluster-store.ts";
 import { findHostAddressInSubnet } from "../../runtimes/host-addresses.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { describePortHolder } from "../../runtimes/host/port-probes.ts";
-import { ADOPTED_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
+import { IMPORTED_ORIGINS_RECORD, TEST_ALERT_RECORD } from "../../state/state-records.ts";
 import { getBackupOrigin } from "../../state/state-marker.ts";
 import { MetricsServer, type MetricsServerOptions } from "./metrics-server.ts";
 import { findLastMasterChange, SupervisorMetrics } from "./supervisor-metrics.ts";
@@ -106,8 +106,8 @@ export async function startMetricsTask(
 }
 
 async function listBackupOrigins(topology: Topology, store: ClusterStore): Promise<(string | null)[]> {
-  const adopted = (await store.read(ADOPTED_ORIGINS_RECORD)) ?? [];
-  return [getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, ...adopted.map(({ id }) => id)];
+  const imported = (await store.read(IMPORTED_ORIGINS_RECORD)) ?? [];
+  return [getBackupOrigin(topology, getStatePaths(topology))?.id ?? null, ...imported.map(({ id }) => id)];
 }
 
 const ALL_INTERFACES = "0.0.0.0";

@@ -1,5 +1,5 @@
 import prettyMs from "pretty-ms";
-import type { MonitorEvent } from "./slow-watch.ts";
+import type { SlowlogEvent } from "./slow-watch.ts";
 import {
   escapeControlChars,
   formatPreciseTimestamp,
@@ -10,13 +10,13 @@ import type { Colors } from "../../terminal/colors.ts";
 const MAX_COMMAND_LENGTH = 160;
 
 /**
- * Returns a function that formats an event of `vedette monitor`, such as a slow command or a latency spike,
+ * Returns a function that formats an event of `vedette slowlog`, such as a slow command or a latency spike,
  * as one line.
  */
 export function createSlowEventFormatter(
   names: readonly string[],
   colors: Colors,
-): (event: MonitorEvent, now: number) => string {
+): (event: SlowlogEvent, now: number) => string {
   const formatNode = createNodeNameFormatter(names, colors);
   return (event, now) => {
     const formatLine = (time: number, label: string, text: string) =>
@@ -49,7 +49,7 @@ export function createSlowEventFormatter(
         );
       case "lost":
         return formatLine(now, colors.red("lost   "), event.reason);
-      case "back":
+      case "reconnected":
         return formatLine(
           now,
           colors.green("back   "),

@@ -12,10 +12,10 @@ import {
 import type { NodeId, RedisNode } from "../../config/topology.ts";
 import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../engine/context.ts";
 
-/** An event that `vedette monitor` reports in real time. */
-export type MonitorEvent = { node: NodeId } & MonitorEventDetails;
+/** An event that `vedette slowlog` reports in real time. */
+export type SlowlogEvent = { node: NodeId } & SlowlogEventDetails;
 
-type MonitorEventDetails =
+type SlowlogEventDetails =
   | { kind: "slow"; entry: SlowlogEntry }
   /** Entries were missed because the slow log overflowed between two polls. */
   | { kind: "missed"; count: number }
@@ -26,7 +26,7 @@ type MonitorEventDetails =
    */
   | { kind: "thresholds"; slowlogMicros: number | null; latencyMs: number | null }
   | { kind: "lost"; reason: string }
-  | { kind: "back"; restarted: boolean };
+  | { kind: "reconnected"; restarted: boolean };
 
 const POLL_INTERVAL_MS = 1_000;
 const EXTRA_SLOWLOG_ENTRIES = 64;
@@ -35,7 +35,7 @@ const EXTRA_SLOWLOG_ENTRIES = 64;
  * The client name of the monitor's own connection. With a low threshold its commands appear in the slow log
  * too, and are filtered out by this name.
  */
-const MONITOR_CLIENT_NAME = "vedette-monitor";
+const SLOWLOG_CLIENT_NAME = "vedette-slowlog";
 
 /** The polling position for one server. It survives a reconnect unless the server has restarted. */
 interface WatchState {
@@ -53,15 +53,15 @@ export async function watchSlowCommands(
   ctx: Context,
   node: RedisNode,
   signal: AbortSignal,
-  onEvent: (event: MonitorEvent) => void,
+  onEvent: (event: SlowlogEvent) => void,
 ): Promise<void> {
   let state: WatchState | null = null;
   let isLost = false;
-  const emit = (details: MonitorEventDetails) => onEvent({ node: node.id, ...details });
+  const emit = (details: SlowlogEventDetails) => onEvent({ node: node.id, ...details });
   const watch = async (redis: RedisConnection) => {
     const previous = state;
     state = await initWatchState(redis, previous);
-    if (isLost) emit({ kind: "back", restarted: previous !== null && previous.runId !== state.runId });
+    if (isLost) emit({ kind: "reconnected", restarted: previous !== null && previous.runId !== state.runId });
     if (previous === null) emit(await readThresholds(redis));
     isLost = false;
     while (!signal.aborted) {
@@ -89,7 +89,7 @@ export async function watchSlowCommands(
  * resumes where it stopped. After a server restart, all entries are new.
  */
 async function initWatchState(redis: RedisConnection, previous: WatchState | null): Promise<WatchState> {
-  await redis.call("CLIENT", "SETNAME", MONITOR_CLIENT_NAME);
+  await redis.call("CLIENT", "SETNAME", SLOWLOG_CLIENT_NAME);
   const { runId } = getServerInfo(await queryInfo(redis, "server"));
   if (previous !== null && previous.runId === runId) return previous;
   if (previous !== null) return { runId, lastId: -1, latencies: new Map() };
@@ -98,7 +98,7 @@ async function initWatchState(redis: RedisConnection, previous: WatchState | nul
   return { runId, lastId: newest?.id ?? -1, latencies: new Map(latest.map((each) => [each.event, each])) };
 }
 
-async function readThresholds(redis: RedisConnection): Promise<MonitorEventDetails> {
+async function readThresholds(redis: RedisConnection): Promise<SlowlogEventDetails> {
   const readSetting = async (name: string) => {
     const reply = await redis.call("CONFIG", "GET", name);
     return Array.isArray(reply) && reply.length === 2 ? Number(reply[1]) : null;
@@ -110,7 +110,7 @@ async function readThresholds(redis: RedisConnection): Promise<MonitorEventDetai
   };
 }
 
-async function pollSlowlog(redis: RedisConnection, state: WatchState): Promise<MonitorEventDetails[]> {
+async function pollSlowlog(redis: RedisConnection, state: WatchState): Promise<SlowlogEventDetails[]> {
   const [newest] = parseSlowlog(await redis.call("SLOWLOG", "GET", 1));
   if (newest === undefined || newest.id <= state.lastId) return [];
   // Request extra entries: new ones may arrive between the two commands, and they come first in the reply.
@@ -118,10 +118,10 @@ async function pollSlowlog(redis: RedisConnection, state: WatchState): Promise<M
   const entries = parseSlowlog(reply).filter(({ id }) => id > state.lastId);
   const missed = (entries.at(-1)?.id ?? newest.id) - state.lastId - 1;
   state.lastId = entries[0]?.id ?? newest.id;
-  const clientEntries = entries.filter(({ clientName }) => clientName !== MONITOR_CLIENT_NAME).toReversed();
+  const clientEntries = entries.filter(({ clientName }) => clientName !== SLOWLOG_CLIENT_NAME).toReversed();
   return [
-    ...(missed > 0 ? [{ kind: "missed", count: missed } satisfies MonitorEventDetails] : []),
-    ...clientEntries.map((entry): MonitorEventDetails => ({ kind: "slow", entry })),
+    ...(missed > 0 ? [{ kind: "missed", count: missed } satisfies SlowlogEventDetails] : []),
+    ...clientEntries.map((entry): SlowlogEventDetails => ({ kind: "slow", entry })),
   ];
 }
 
@@ -146,10 +146,10 @@ async function pollLatency(redis: RedisConnection, state: WatchState): Promise<L
 }
 
 /**
- * Formats an event of `vedette monitor` as one line of JSON.
+ * Formats an event of `vedette slowlog` as one line of JSON.
  * @param now the timestamp for events that have none (Unix ms)
  */
-export function formatMonitorEventJson(event: MonitorEvent, now: number): string {
+export function formatSlowlogEventJson(event: SlowlogEvent, now: number): string {
   const formatLine = (time: number, fields: object) => formatJsonLine(time, event.node, event.kind, fields);
   switch (event.kind) {
     case "slow": {
@@ -162,7 +162,7 @@ export function formatMonitorEventJson(event: MonitorEvent, now: number): string
       return formatLine(now, { count: event.count });
     case "lost":
       return formatLine(now, { reason: event.reason });
-    case "back":
+    case "reconnected":
       return formatLine(now, { restarted: event.restarted });
     case "thresholds":
       return formatLine(now, {
@@ -172,7 +172,7 @@ export function formatMonitorEventJson(event: MonitorEvent, now: number): string
   }
 }
 
-/** Formats a command as one line of `vedette monitor --raw --json`. */
+/** Formats a command as one line of `vedette slowlog --raw --json`. */
 export function formatMonitoredCommandJson(
   node: string,
   { time, database, client, command }: MonitoredCommand,

@@ -64,12 +64,12 @@ describe("supervisor metrics", () => {
         .down("b", { shouldRun: false })
         .sentinel("s", { shouldRun: desired });
       metrics.recordSnapshot(snapshot, []);
-      return (await metrics.registry.metrics()).match(/^vedette_node_wanted\{.*$/gm);
+      return (await metrics.registry.metrics()).match(/^vedette_node_desired_up\{.*$/gm);
     };
     expect(await getDesiredSeries(true)).toEqual([
-      'vedette_node_wanted{node="a",kind="redis"} 1',
-      'vedette_node_wanted{node="b",kind="redis"} 0',
-      'vedette_node_wanted{node="s",kind="sentinel"} 1',
+      'vedette_node_desired_up{node="a",kind="redis"} 1',
+      'vedette_node_desired_up{node="b",kind="redis"} 0',
+      'vedette_node_desired_up{node="s",kind="sentinel"} 1',
     ]);
     expect(await getDesiredSeries(false)).toBeNull();
   });
@@ -81,8 +81,8 @@ describe("supervisor metrics", () => {
       masterChange("failover", 2, { from: "redis-slave-1", to: "redis-master" }),
     ]);
     const text = await metrics.registry.metrics();
-    expect(text.match(/^vedette_last_move_timestamp_seconds\{.*$/gm)).toEqual([
-      'vedette_last_move_timestamp_seconds{from="redis-slave-1",to="redis-master",kind="failover"} 1700000000',
+    expect(text.match(/^vedette_last_master_change_timestamp_seconds\{.*$/gm)).toEqual([
+      'vedette_last_master_change_timestamp_seconds{from="redis-slave-1",to="redis-master",kind="failover"} 1700000000',
     ]);
   });
 

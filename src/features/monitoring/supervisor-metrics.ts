@@ -36,7 +36,7 @@ export class SupervisorMetrics {
     "node",
   ]);
   private readonly nodeDesired = this.gauge(
-    "node_wanted",
+    "node_desired_up",
     "1 for a node that is meant to be up, 0 for one that was stopped on request",
     ["node", "kind"],
   );
@@ -60,15 +60,12 @@ export class SupervisorMetrics {
     ["id"],
   );
   private readonly memoryAvailable = this.gauge(
-    "machine_memory_available_bytes",
+    "host_memory_available_bytes",
     "Memory that processes of the supervisor's machine can still take",
   );
-  private readonly memoryTotal = this.gauge(
-    "machine_memory_total_bytes",
-    "Memory of the supervisor's machine",
-  );
+  private readonly memoryTotal = this.gauge("host_memory_total_bytes", "Memory of the supervisor's machine");
   private readonly lastObservationTime = this.gauge(
-    "last_look_timestamp_seconds",
+    "last_observation_timestamp_seconds",
     "When the whole cluster was last looked at",
   );
   private readonly roleChanges = this.counter(
@@ -100,7 +97,7 @@ export class SupervisorMetrics {
     registers: [this.registry],
   });
   private readonly lastMasterChangeTime = this.gauge(
-    "last_move_timestamp_seconds",
+    "last_master_change_timestamp_seconds",
     "When the master last moved",
     ["from", "to", "kind"],
   );

@@ -21,7 +21,7 @@ function getCommandsRun(
   const { observedAt } = snapshot;
   const facts = { file: "", name: "", hosts: [], notBefore: 0, issuer: "" };
   const readCertificates = () => [
-    { owner: "authority", notAfter: observedAt, ...facts },
+    { owner: "ca", notAfter: observedAt, ...facts },
     { owner: "client", notAfter: observedAt + fileDays * DAY_MS, ...facts },
   ];
   const commands: string[] = [];

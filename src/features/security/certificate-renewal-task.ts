@@ -67,9 +67,7 @@ export class CertificateRenewalTask {
     if (observedAt - this.filesReadAt < CHECK_INTERVAL_MS) return this.filesExpireAt;
     this.filesReadAt = observedAt;
     try {
-      const certificates = (this.runtime.readCertificates() ?? []).filter(
-        ({ owner }) => owner !== "authority",
-      );
+      const certificates = (this.runtime.readCertificates() ?? []).filter(({ owner }) => owner !== "ca");
       this.filesExpireAt = Math.min(...certificates.map(({ notAfter }) => notAfter));
     } catch (error) {
       this.failureLog.reportOnce(describeError(error));

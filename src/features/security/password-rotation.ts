@@ -34,7 +34,7 @@ export interface RotationOptions {
   afterRetire?: (lease: Lease) => Promise<void>;
 }
 
-export type RotationState = "finished" | "waits-for-clients";
+export type RotationState = "finished" | "waiting-for-clients";
 
 /**
  * The internal users. Only Vedette uses their passwords, so they can be rotated without involving the
@@ -66,7 +66,7 @@ export const rotatePasswordOperation: Operation<
  * Resumes a password rotation from its recorded phase, after it was interrupted or paused to wait for
  * clients.
  */
-export const finishRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
+export const commitRotationOperation: Operation<RotationOptions, RotationRecord, { state: RotationState }> = {
   propose: async ({ runtime, topology }) => {
     const record = await runtime.store.read(ROTATION_RECORD);
     if (record !== null) return { plan: record, question: null };
@@ -116,7 +116,7 @@ async function planRotationStart(ctx: Context, users: readonly AclUser[]): Promi
   // During an unfinished rotation, some nodes may accept only the new passwords.
   if (record !== null)
     throw new VedetteError(`${action}: a rotation of passwords (${record.users.join(", ")}) is under way`, {
-      next: "vedette rotate finish brings it to its end",
+      next: "vedette rotate --commit brings it to its end",
     });
   await requireAllNodesReachable(ctx, action);
   return [
@@ -181,11 +181,11 @@ async function continueRotation(
       (cause: unknown) => {
         throw new VedetteError(`${action}: it was cut short, and both are valid`, {
           cause,
-          next: "vedette rotate finish goes on with it, once vedette status shows every node up",
+          next: "vedette rotate --commit goes on with it, once vedette status shows every node up",
         });
       },
     );
-    if (waitForClients) return "waits-for-clients";
+    if (waitForClients) return "waiting-for-clients";
     await retireOldPasswords(record, options, lease);
     return "finished";
   });
@@ -294,7 +294,7 @@ async function requireNoOldConnections(ctx: Context, { users, since }: RotationR
   throw new VedetteError(
     `taking the old password away: ${oldConnections.length} ${oldConnections.length === 1 ? "connection is" : "connections are"} older than the new one\n${oldConnections.map(formatConnection).join("\n")}`,
     {
-      next: "give these clients the new password and have them connect anew, then vedette rotate finish; with --force it goes at once, and whoever comes with it is turned away",
+      next: "give these clients the new password and have them connect anew, then vedette rotate --commit; with --force it goes at once, and whoever comes with it is turned away",
     },
   );
 }
@@ -333,7 +333,7 @@ async function restoreOldPasswordIfUsed(
   await runRotationSteps(ctx, lease, listAllNodes(ctx.topology).map(createAcceptStep));
   throw new VedetteError(
     `taking the old password away: ${rejected.join(", ")} still came with it; it is valid again`,
-    { next: "give those clients the new one, then vedette rotate finish" },
+    { next: "give those clients the new one, then vedette rotate --commit" },
   );
 }
 

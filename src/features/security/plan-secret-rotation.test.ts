@@ -19,10 +19,10 @@ const CONSUMERS = {
 
 it("delays restarting secret consumers until their connections are clearly younger than the change", () => {
   const steps = planUseNewPasswords(topology, ["application"], CONSUMERS);
-  const waitIndex = steps.findIndex((step) => step.do === "rest");
+  const waitIndex = steps.findIndex((step) => step.do === "sleep");
   // Redis reports a connection's age to within one second, and the check for remaining old clients allows for
   // that.
-  expect(steps[waitIndex]).toEqual({ do: "rest", ms: 2_000 });
+  expect(steps[waitIndex]).toEqual({ do: "sleep", ms: 2_000 });
   const lastChangeIndex = steps.findLastIndex(
     (step) => step.do === "use-passwords" || step.do === "accept-passwords",
   );
@@ -48,9 +48,9 @@ it("reloads the proxy instead of restarting it, so that its clients stay connect
   ];
   const auxServices = listSecretConsumers(statuses, (kind) => (kind === "proxy" ? "reload" : "restart"));
   expect(planSecretConsumerRestart({ auxServices, supervisor: false })).toMatchObject([
-    { do: "prepare-companions" },
-    { do: "reload-companion", node: "redis-proxy" },
+    { do: "prepare-aux-services" },
+    { do: "reload-aux-service", node: "redis-proxy" },
     { do: "stop", node: "redis-exporter-master" },
-    { do: "start-companion", node: "redis-exporter-master" },
+    { do: "start-aux-service", node: "redis-exporter-master" },
   ]);
 });

@@ -48,7 +48,7 @@ export function planUseNewPasswords(
     ...topology.redis.nodes.map(({ id }): Step => ({ do: "prepare", node: id, initialMaster: null })),
     // Wait so that new connections are clearly younger than the change. Redis computes a connection's age
     // from whole seconds (catClientInfoString), so it can be off by one second either way.
-    { do: "rest", ms: 2_000 },
+    { do: "sleep", ms: 2_000 },
     ...planSecretConsumerRestart(consumers),
   ];
 }
@@ -67,7 +67,7 @@ export function planRetireOldPasswords(topology: Topology, users: readonly AclUs
  */
 function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): Step[] {
   const needsRestart = security.auth === "password" && sentinel.nodes.some(({ id }) => id === node);
-  return needsRestart ? [] : [{ do: "settle-configuration", node }];
+  return needsRestart ? [] : [{ do: "mark-config-applied", node }];
 }
 
 /**
@@ -79,7 +79,7 @@ function planMarkConfigApplied({ security, sentinel }: Topology, node: NodeId): 
  */
 export function planRotationCleanup(topology: Topology, hasSupervisor: boolean): Step[] {
   const { redis, sentinel, security } = topology;
-  const createSettleStep = (id: NodeId): Step => ({ do: "settle-configuration", node: id });
+  const createSettleStep = (id: NodeId): Step => ({ do: "mark-config-applied", node: id });
   const nodeSteps =
     security.auth === "acl"
       ? listNodeIds(topology).flatMap((id): Step[] => [
@@ -114,7 +114,7 @@ export function planCertificateRenewal(
   const sentinels = snapshot.sentinels.filter(({ up }) => up).map(({ node }) => node);
   return [
     { do: "renew-certificates" },
-    ...[...running].map((node): Step => ({ do: "read-certificate", node })),
+    ...[...running].map((node): Step => ({ do: "reload-certificate", node })),
     ...sentinels.flatMap((node) => planSentinelRestart(node, topology)),
     ...planSecretConsumerRestart(consumers),
   ];
@@ -139,7 +139,7 @@ export function listSecretConsumers(
  */
 export function planSecretConsumerRestart({ auxServices, supervisor }: SecretConsumers): Step[] {
   return [
-    ...(auxServices.length > 0 ? [{ do: "prepare-companions" } as const] : []),
+    ...(auxServices.length > 0 ? [{ do: "prepare-aux-services" } as const] : []),
     ...auxServices.flatMap(planAuxServiceUpdate),
     ...(supervisor
       ? ([{ do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS }, { do: "start-supervisor" }] as const)
@@ -157,7 +157,11 @@ function planSentinelRestart(node: NodeId, { sentinel }: Topology): Step[] {
     createStopStep(node),
     { do: "prepare", node, initialMaster: null },
     { do: "start", node, force: false },
-    { do: "await", condition: hasPeers ? "settled" : "sentinels-answer", stallTimeoutMs: SETTLE_TIMEOUT_MS },
+    {
+      do: "await",
+      condition: hasPeers ? "settled" : "sentinels-reachable",
+      stallTimeoutMs: SETTLE_TIMEOUT_MS,
+    },
     { do: "set-periods" },
   ];
 }

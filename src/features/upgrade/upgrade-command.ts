@@ -21,7 +21,7 @@ import { formatPreflight, parseAcceptedRisks, reportPreflightRefusal } from "./p
 
 /**
  * Implements `vedette upgrade`: restarts the nodes one at a time on another Redis version. With `--to` or
- * `--back`, also updates the configuration file.
+ * `--rollback`, also updates the configuration file.
  */
 export async function runUpgradeCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
@@ -32,7 +32,7 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
     result: renderUpgradeResult,
     createSignal: () => createInterruptSignal(io, `upgrading ${ctx.topology.name}`, interruptMessage),
   };
-  const request = { isRollback: options.back === true, accept: parseAcceptedRisks(options) };
+  const request = { isRollback: options.rollback === true, accept: parseAcceptedRisks(options) };
   if (options.to === undefined && !request.isRollback)
     return reportPreflightRefusal(
       invocation,
@@ -59,9 +59,10 @@ export async function runUpgradeCommand(invocation: Invocation): Promise<number>
   return reportPreflightRefusal(invocation, topology.name, command);
 }
 
-/** Throws a `UsageError` if both `--to` and `--back` are given. */
-export function assertSingleUpgradeTarget({ to, back }: CliOptions): void {
-  if (to !== undefined && back === true) throw new UsageError("upgrade takes --to or --back, and not both");
+/** Throws a `UsageError` if both `--to` and `--rollback` are given. */
+export function assertSingleUpgradeTarget({ to, rollback }: CliOptions): void {
+  if (to !== undefined && rollback === true)
+    throw new UsageError("upgrade takes --to or --rollback, and not both");
 }
 
 /**
@@ -92,7 +93,7 @@ function resolveBinaryDirectory(to: string): string {
   const stat = statSync(path, { throwIfNoEntry: false });
   const directory = stat?.isDirectory() === false ? dirname(path) : path;
   if (findOnPath("redis-server", { PATH: directory }) !== null) {
-    // A directory that is also on PATH is not written to `programs`, so that key's check would miss it.
+    // A directory that is also on PATH is not written to `binaries`, so that key's check would miss it.
     assertTrustedBinaries(directory);
     return directory;
   }

@@ -83,7 +83,7 @@ export const upgradeOperation: Operation<UpgradeRequest, UpgradePlan, UpgradeRes
       await reinitReplica(ctx, { node, keepOldData: true });
     }
     const switchoverTiming = master !== undefined && isOlderRelease(to, master) ? "first" : "last";
-    const advice = "vedette status; then type it again to go on, or vedette upgrade --back";
+    const advice = "vedette status; then type it again to go on, or vedette upgrade --rollback";
     const restartRemaining = () =>
       performRollingRestart(ctx, describeActivity(ctx.topology), pending, signal, {
         switchoverTiming,
@@ -143,7 +143,7 @@ async function proposeUpgrade(ctx: Context, { accept = [] }: UpgradeRequest): Pr
   if (externalMaster !== null)
     throw createRefusalError(
       `${describeActivity(topology)}: ${externalMaster.host}:${externalMaster.port} is being adopted, and might not read what ${to.version} writes`,
-      "vedette adopt --finish once it is needed no more, or vedette adopt --back",
+      "vedette adopt --commit once it is needed no more, or vedette adopt --rollback",
     );
   // Without a serving master, `assertReadyForRollingRestart` either reports the reason or finds a master that
   // did not reply at first.

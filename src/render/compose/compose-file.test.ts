@@ -106,7 +106,11 @@ const CONFIG_VARIANTS: [what: string, text: string, secret: string | null][] = [
   ["the defaults", "", null],
   ["a password", "security: { passwordFile: ./secret }", "./secret"],
   ["host networking", "docker: { network: host }", null],
-  ["Valkey with limits", "docker: { engine: valkey, memory: 2gb, cpus: 1.5 }\nsize: dev", null],
+  [
+    "Valkey with limits",
+    "docker: { engine: valkey }\nresources: { memory: 2gb, cpus: 1.5 }\nsize: dev",
+    null,
+  ],
   [
     "a custom name, five replicas and a wildcard bind",
     "name: Shop_2\nredis: { replicas: 5 }\nbind: ['*']\nannounce: 10.0.0.5\nsecurity: { passwordFile: s }",
@@ -171,7 +175,7 @@ describe("node services", () => {
 
   it.each([
     ["size: dev", "640mb"],
-    ["docker: { memory: 1gb }\nredis: { config: { maxmemory: 512mb } }", "1gb"],
+    ["resources: { memory: 1gb }\nredis: { config: { maxmemory: 512mb } }", "1gb"],
     ["redis: { config: { maxmemory: 0 } }", undefined],
   ])("sets a memory limit above maxmemory for %j", (text, limit) => {
     const file = renderAndParse(text);

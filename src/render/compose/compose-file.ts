@@ -157,10 +157,10 @@ export function renderComposeOverride(
           HOLD_FILE: `${CONTAINER_RUN_DIR}/hold`,
           FORCE_FILE: `${CONTAINER_RUN_DIR}/force`,
           CLEAN_STOP_FILE: `${CONTAINER_RUN_DIR}/clean-stop`,
-          COPIES_ON: "yes",
+          TRUST_CONFIGURED_MASTER: "yes",
         }),
-        ...(node.kind === "sentinel" && { REST_FILE: `${CONTAINER_RUN_DIR}/rest` }),
-        PLACES_FILE: CONTAINER_PEERS_FILE,
+        ...(node.kind === "sentinel" && { SUSPEND_FILE: `${CONTAINER_RUN_DIR}/suspended` }),
+        PEERS_FILE: CONTAINER_PEERS_FILE,
       },
       healthcheck: { test: buildFileBasedHealthTest(topology, node) },
       volumes: [

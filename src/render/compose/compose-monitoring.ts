@@ -174,7 +174,7 @@ export function createAuxServiceDefaults(
   user: string,
 ): ComposeMapping {
   return {
-    image: topology.docker.images[kind],
+    image: topology.images[kind],
     container_name: getContainerName(topology.name, id),
     user,
     restart: "unless-stopped",

@@ -1,9 +1,5 @@
-import {
-  getContainerName,
-  getDefaultMemoryLimit,
-  getVolumeName,
-  type DockerSettings,
-} from "../../config/settings/docker-settings.ts";
+import { getContainerName, getVolumeName } from "../../config/settings/docker-settings.ts";
+import { getDefaultMemoryLimit, type ResourceSettings } from "../../config/settings/container-settings.ts";
 import {
   CONTAINER_CONFIG_DIR,
   CONTAINER_NODE_DIR,
@@ -77,7 +73,7 @@ const RDB_STOP_GRACE_PERIOD = "20m";
 /** Returns the Compose settings that all Redis and Sentinel containers share. */
 export function createNodeServiceDefaults(topology: Topology): ComposeMapping {
   return {
-    image: topology.docker.images.redis,
+    image: topology.images.redis,
     entrypoint: ["sh", `${CONTAINER_CONFIG_DIR}/node-start.sh`, CONTAINER_NODE_DIR],
     user: SERVER_USER,
     init: true,
@@ -149,7 +145,7 @@ export function createNodeComposeService(
       ...listTlsMounts(topology, node.id, dir),
     ],
     healthcheck: createHealthcheck(topology, node),
-    ...(node.kind === "redis" && createResourceLimits(topology.docker, node)),
+    ...(node.kind === "redis" && createResourceLimits(topology.resources, node)),
     ...(node.kind === "redis" && !node.appendOnly && { stop_grace_period: RDB_STOP_GRACE_PERIOD }),
     labels: createNodeLabels(topology, node),
   };
@@ -338,7 +334,7 @@ function buildServerStartedGuard(topology: Topology): string {
  * Returns a Redis container's CPU and memory limits. The default memory limit exceeds `maxmemory` to allow
  * for saves and buffers, because the kernel kills the process at that limit.
  */
-function createResourceLimits({ memoryBytes, cpus }: DockerSettings, node: RedisNode): ComposeMapping {
+function createResourceLimits({ memoryBytes, cpus }: ResourceSettings, node: RedisNode): ComposeMapping {
   const memory = memoryBytes ?? getDefaultMemoryLimit(getMaxMemory(node));
   return {
     ...(memory !== null && { mem_limit: formatSize(memory) }),

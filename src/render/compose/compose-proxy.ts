@@ -28,7 +28,7 @@ export function getContainerProxyLayout(topology: Topology): ProxyLayout {
     bind: usesBridgeNetwork(topology) ? ["0.0.0.0"] : null,
     tls:
       getProxyTls(topology) === null ? null : { ca: CONTAINER_TLS_FILES.ca, cert: CONTAINER_TLS_FILES.cert },
-    admissionSocket: "/tmp/gate.sock",
+    admissionSocket: "/tmp/admission.sock",
     stateFile: `${CONTAINER_CONFIG_DIR}/${PROXY_STATE_FILE}`,
   };
 }

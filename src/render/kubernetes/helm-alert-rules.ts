@@ -31,7 +31,7 @@ export function buildChartAlertRules(monitoring: MonitoringSettings): HelmBlock[
     const variants = alert === "VedetteBackupOld" ? [true, false] : [true];
     return variants.map((retainsKeys) => {
       const conditions = [
-        `not (has "${alert}" $v.silent)`,
+        `not (has "${alert}" $v.disabledAlerts)`,
         ...(REPLICATION_ALERTS.has(alert) ? ["gt (int $v.redis.count) 1"] : []),
         ...(variants.length === 1 ? [] : [retainsKeys ? "$v.keepsKeys" : "not $v.keepsKeys"]),
       ];

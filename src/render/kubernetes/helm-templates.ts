@@ -27,7 +27,7 @@ const MERGE_KEY = "...";
 
 /** Returns a topology whose configurable values are Helm expressions that read from `$v`. */
 function toTemplateTopology(topology: Topology): Topology {
-  const { redis, sentinel, docker, kubernetes, security } = topology;
+  const { redis, sentinel, images, kubernetes, security } = topology;
   const secret = { name: "{{ $v.tlsSecret }}", from: "user" } as const;
   return {
     ...topology,
@@ -42,10 +42,7 @@ function toTemplateTopology(topology: Topology): Topology {
         { ...sentinel.nodes[0], id: "sentinel-{{ $sentinel }}", port: toJsonExpression("$v.sentinel.port") },
       ],
     },
-    docker: {
-      ...docker,
-      images: { ...docker.images, redis: "{{ $v.image }}", exporter: "{{ $v.exporterImage }}" },
-    },
+    images: { ...images, redis: "{{ $v.image }}", exporter: "{{ $v.exporterImage }}" },
     kubernetes: {
       ...kubernetes,
       image: "{{ $v.nodeImage }}",
@@ -70,12 +67,12 @@ const BLOCK_RULES: [RegExp, string][] = [
   [/\$v\.storageClass/, "if $v.storageClass"],
   [/\$v\.environmentSecret/, "if $v.environmentSecret"],
   [/^named tls$|^-tls-/, "if $v.tlsSecret"],
-  [/^named (?:exporter|figures)$|-dashboard-/, "if $v.metrics"],
+  [/^named (?:exporter|metrics)$|-dashboard-/, "if $v.metrics"],
   [/^(?:PodMonitor|PrometheusRule) /, "if $v.operator"],
   [/\$redis\b/, "range $redis := until (int $v.redis.count)"],
   [/\$sentinel\b/, "range $sentinel := until (int $v.sentinel.count)"],
   [/-vedette-\d+$/, "if not $v.vedetteImage"],
-  [/-entrance$/, "if $v.networkPolicy"],
+  [/-ingress$/, "if $v.networkPolicy"],
 ];
 
 /**
@@ -129,7 +126,7 @@ function toTemplateObject(object: KubernetesObject, { monitoring }: Topology): o
   if (/\$(?:redis|sentinel)\b/.test(object.metadata.name ?? "")) return withKeepPolicy(object);
   const { data } = object as ConfigMap;
   if (data?.[TOPOLOGY_FILE] !== undefined) {
-    const bootstrapMarker = new HelmBlock('with include "vedette.newborn" $ | trim', "{{ . }}\n");
+    const bootstrapMarker = new HelmBlock('with include "vedette.bootstrap" $ | trim', "{{ . }}\n");
     return { ...withKeepPolicy(object), data: { ...data, [BOOTSTRAP_FILE]: bootstrapMarker } };
   }
   if (!/-dashboard-/.test(object.metadata.name ?? "") || data === undefined) return object;

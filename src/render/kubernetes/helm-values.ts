@@ -12,11 +12,11 @@ import { listPasswordSecretKeys } from "./object-helpers.ts";
  * @param resolveTopology resolves a configuration with the given keys to a topology
  */
 export function renderChartDefaults(resolveTopology: (keys: Record<string, unknown>) => Topology): string {
-  const { redis, sentinel, docker, kubernetes, security } = resolveTopology({});
-  const { exporter } = docker.images;
-  const valkey = resolveTopology({ docker: { engine: "valkey" } }).docker.images.redis;
+  const { redis, sentinel, images, kubernetes, security } = resolveTopology({});
+  const { exporter } = images;
+  const valkey = resolveTopology({ docker: { engine: "valkey" } }).images.redis;
   const defaults = {
-    images: { redis: docker.images.redis, valkey, exporter },
+    images: { redis: images.redis, valkey, exporter },
     nodeImage: kubernetes.image,
     storage: kubernetes.storage,
     supervisorStorage: kubernetes.supervisorStorage,
@@ -129,7 +129,7 @@ export function buildChartValuesSchema(): JsonSchema {
  * apply in a pod.
  */
 const EXCLUDED_CONFIG_KEYS =
-  "name naming runtime programs docker size stateDir bind announce proxy console".split(" ");
+  "name naming runtime binaries images resources docker size stateDir bind announce proxy console".split(" ");
 
 function createObjectSchema(properties: Record<string, JsonSchema>): JsonSchema {
   return { type: "object", properties, additionalProperties: false };

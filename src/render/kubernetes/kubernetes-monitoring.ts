@@ -27,7 +27,7 @@ const SECRET_DIR = EXPORTER_SECRET.file.slice(0, EXPORTER_SECRET.file.lastIndexO
  * is the only monitoring component that needs access to the node and a password.
  */
 export function createExporterSidecars(topology: Topology, kind: ClusterNode["kind"]): Container[] {
-  const { monitoring, security, docker } = topology;
+  const { monitoring, security, images } = topology;
   if (monitoring === null) return [];
   const [node] = topology[kind].nodes;
   const endpoint = {
@@ -40,7 +40,7 @@ export function createExporterSidecars(topology: Topology, kind: ClusterNode["ki
   return [
     {
       name: EXPORTER_SIDECAR_NAME,
-      image: docker.images.exporter,
+      image: images.exporter,
       command: ["sh", "-c", buildStartCommand(topology, node.port), EXPORTER_SIDECAR_NAME],
       args: buildExporterArgs(aclTopology, monitoring, node, endpoint),
       livenessProbe: {
@@ -63,7 +63,7 @@ export function createExporterSidecars(topology: Topology, kind: ClusterNode["ki
  * A marker file with the exporter's start time. The exporter reads its password only at startup, so the
  * liveness probe restarts it after `vedette rotate password`.
  */
-const START_MARKER_FILE = "/tmp/exporter-begun";
+const START_MARKER_FILE = "/tmp/exporter-started";
 const PASSWORD_UNCHANGED_TEST = `[ ! ${EXPORTER_SECRET.file} -nt ${START_MARKER_FILE} ]`;
 
 function buildStartCommand({ security }: Topology, port: number): string {

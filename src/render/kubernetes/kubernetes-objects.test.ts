@@ -47,7 +47,7 @@ test.each([
   "logs: { keep: 1 }",
   "lostWrites: { maxSize: 1mb }",
   "slo: { writeGap: 1s }",
-  "supervise: { restarts: 1 }",
+  "supervisor: { restarts: 1 }",
 ])("keeps the pod fingerprint when %s is set, which the Helm chart relies on", (text) => {
   expect(getConfigFingerprint(`${text}\n`)).toBe(getConfigFingerprint());
 });

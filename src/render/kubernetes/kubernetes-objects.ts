@@ -67,7 +67,7 @@ export function buildKubernetesObjects(
     ...listBundleConfigMapNames(topology, count).map((name, part) =>
       buildConfigMap(
         { ...buildObjectMetadata(topology, "vedette"), name },
-        { binaryData: { [`program-${part}`]: parts[part] ?? "" } },
+        { binaryData: { [`bundle-${part}`]: parts[part] ?? "" } },
       ),
     ),
     ...renderNodeServices(topology),
@@ -122,7 +122,7 @@ function createIngressPolicy(topology: Topology): NetworkPolicy {
   return {
     apiVersion: "networking.k8s.io/v1",
     kind: "NetworkPolicy",
-    metadata: buildObjectMetadata(topology, "entrance"),
+    metadata: buildObjectMetadata(topology, "ingress"),
     spec: {
       podSelector: { matchLabels: getSelectorLabels(topology) },
       policyTypes: ["Ingress"],

@@ -1,6 +1,6 @@
 import type { StatefulSet } from "kubernetes-types/apps/v1.d.ts";
 import type { Container, Service } from "kubernetes-types/core/v1.d.ts";
-import { getDefaultMemoryLimit } from "../../config/settings/docker-settings.ts";
+import { getDefaultMemoryLimit } from "../../config/settings/container-settings.ts";
 import { toContainerView } from "../../config/container-view.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
 import { listAllNodes, getMaxMemory, type ClusterNode, type Topology } from "../../config/topology.ts";
@@ -83,7 +83,7 @@ function renderServerContainer(topology: Topology, kind: ClusterNode["kind"]): C
   const [{ port }] = topology[kind].nodes;
   return {
     name: kind,
-    image: topology.docker.images.redis,
+    image: topology.images.redis,
     ...buildPodScriptCommand("serve"),
     ports: [{ name: kind, containerPort: port, protocol: "TCP" }],
     // A node that waits for the Sentinels may start late, or only after an operator intervenes. Kubernetes
@@ -103,7 +103,7 @@ function renderServerContainer(topology: Topology, kind: ClusterNode["kind"]): C
       failureThreshold: 5,
     },
     lifecycle:
-      kind === "redis" ? { preStop: { exec: buildPodScriptCommand("hand-over") } } : DELAYED_STOP_LIFECYCLE,
+      kind === "redis" ? { preStop: { exec: buildPodScriptCommand("switchover") } } : DELAYED_STOP_LIFECYCLE,
     resources: getNodeResources(topology, kind),
   };
 }
@@ -114,18 +114,18 @@ function buildPodScriptCommand(subcommand: string) {
 
 /** Returns the resource requests and limits for the container of a data node or Sentinel. */
 export function getNodeResources(
-  { docker, kubernetes, redis }: Topology,
+  { resources, kubernetes, redis }: Topology,
   kind: ClusterNode["kind"],
 ): NonNullable<Container["resources"]> {
   if (kind === "sentinel") return { requests: { cpu: "50m", memory: "32Mi" }, limits: { memory: "128Mi" } };
   if (kubernetes.resources !== null) return kubernetes.resources as NonNullable<Container["resources"]>;
   const maxMemory = getMaxMemory(redis.nodes[0]);
-  const memory = docker.memoryBytes ?? getDefaultMemoryLimit(maxMemory);
+  const memory = resources.memoryBytes ?? getDefaultMemoryLimit(maxMemory);
   return {
     requests: { cpu: "100m", memory: String(maxMemory || 128 * 1024 * 1024) },
     limits: {
       ...(memory !== null && { memory: String(memory) }),
-      ...(docker.cpus !== null && { cpu: String(docker.cpus) }),
+      ...(resources.cpus !== null && { cpu: String(resources.cpus) }),
     },
   };
 }

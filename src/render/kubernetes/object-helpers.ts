@@ -151,7 +151,7 @@ export function listPasswordSecretKeys({ security }: Pick<Topology, "security">)
 }
 
 /** The name of the port on which the supervisor serves metrics. */
-export const METRICS_PORT_NAME = "figures";
+export const METRICS_PORT_NAME = "metrics";
 
 /**
  * Builds the metrics port of the supervisor's container, which exports metrics for the whole cluster. Returns

@@ -31,12 +31,12 @@ export const POD_LIVENESS_FILE = "/tmp/supervisor.alive";
  * reports go on the supervisor's persistent volume. Passwords and keys go on a volume that is deleted with
  * the pod.
  */
-export const POD_UPLOADS_DIR = `${POD_STATE_DIR}/visitors`;
-export const POD_SECRET_UPLOADS_DIR = "/tmp/visitors";
+export const POD_UPLOADS_DIR = `${POD_STATE_DIR}/uploads`;
+export const POD_SECRET_UPLOADS_DIR = "/tmp/uploads";
 
 export const TOPOLOGY_FILE = "vedette.yaml";
 /**
  * The file next to `vedette.yaml` that holds the end of the bootstrap period, in Unix seconds. Until then the
- * cluster is assumed never to have held data (see `newborn` in assets/node-start.sh).
+ * cluster is assumed never to have held data (see `is_bootstrapping` in assets/node-start.sh).
  */
-export const BOOTSTRAP_FILE = "newborn";
+export const BOOTSTRAP_FILE = "bootstrap";

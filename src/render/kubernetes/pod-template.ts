@@ -122,7 +122,7 @@ function buildPodSpec(
 }
 
 /** Unpacks the bundle from its ConfigMap parts, or copies it from the image if there are no parts. */
-const UNPACK_SCRIPT = `if [ -e ${POD_BUNDLE_PARTS_DIR}/program-0 ]; then cat ${POD_BUNDLE_PARTS_DIR}/program-* | tar -xz -C ${POD_INIT_BUNDLE_DIR}; else cp -R ${POD_BUNDLE_DIR}/. ${POD_INIT_BUNDLE_DIR}; fi`;
+const UNPACK_SCRIPT = `if [ -e ${POD_BUNDLE_PARTS_DIR}/bundle-0 ]; then cat ${POD_BUNDLE_PARTS_DIR}/bundle-* | tar -xz -C ${POD_INIT_BUNDLE_DIR}; else cp -R ${POD_BUNDLE_DIR}/. ${POD_INIT_BUNDLE_DIR}; fi`;
 
 function buildInitContainer(topology: Topology, persistentMounts: VolumeMount[]): Container {
   const { image, vedetteImage } = topology.kubernetes;

@@ -36,7 +36,7 @@ const NAMESPACE_ENV_VAR: EnvVar = {
  * The name suffix of the ConfigMap with the cluster's state records. The supervisor creates it, like its
  * Lease, because a GitOps tool must not own either.
  */
-export const STATE_CONFIG_MAP_SUFFIX = "notes";
+export const STATE_CONFIG_MAP_SUFFIX = "state";
 
 /** Passes the pod UID, which distinguishes the supervisor's pod from its predecessor with the same name. */
 export const POD_UID_ENV_VAR = {
@@ -132,7 +132,7 @@ export function renderSupervisorStatefulSet(
       replicas: 1,
       ...buildPodTemplate(topology, "supervisor", partCount, {
         annotations: {
-          "vedette.io/program": bundleVersion,
+          "vedette.io/bundle": bundleVersion,
           "vedette.io/topology": computeFingerprint(configText),
         },
         persistentMounts: [{ name: "state", mountPath: POD_STATE_DIR }],
@@ -143,7 +143,7 @@ export function renderSupervisorStatefulSet(
           {
             name: SUPERVISOR_COMPONENT,
             // Use the Redis image, because commands need its binaries to load backups and connect to nodes.
-            image: topology.docker.images.redis,
+            image: topology.images.redis,
             workingDir: POD_STATE_DIR,
             command: [
               `${POD_BUNDLE_DIR}/node`,
@@ -217,7 +217,7 @@ export function renderRoleLabelerDeployment(
       replicas: 1,
       ...buildPodTemplate(topology, ROLE_LABELER_COMPONENT, partCount, {
         annotations: {
-          "vedette.io/program": bundleVersion,
+          "vedette.io/bundle": bundleVersion,
           "vedette.io/topology": computeFingerprint(configText),
         },
         affinity: buildAntiAffinity(topology, "supervisor"),
@@ -228,7 +228,7 @@ export function renderRoleLabelerDeployment(
         containers: [
           {
             name: ROLE_LABELER_COMPONENT,
-            image: topology.docker.images.redis,
+            image: topology.images.redis,
             workingDir: POD_STATE_DIR,
             command: [
               `${POD_BUNDLE_DIR}/node`,

@@ -74,7 +74,7 @@ export const REPLICATION_ALERTS: ReadonlySet<AlertName> = new Set([
   "RedisReplicaLinkDown",
   "RedisReplicasMissing",
   "RedisReplicationLag",
-  "RedisReplicaSilent",
+  "RedisReplicaUnresponsive",
   "RedisFullResyncs",
   "RedisReplicaLinkFlapping",
 ]);

@@ -92,7 +92,7 @@ export function renderAlertmanagerConfig(
   });
   const doc = new Document({
     route: {
-      receiver: "people",
+      receiver: "operators",
       group_by: ["cluster", "alertname"],
       group_wait: formatPromDuration(10_000 * timeScale),
       group_interval: formatPromDuration(60_000 * timeScale),
@@ -107,8 +107,8 @@ export function renderAlertmanagerConfig(
         },
         // Informational alerts report requested actions or recoveries. They send no notification and appear
         // only in `vedette alerts`.
-        { receiver: "nobody", matchers: ['severity="info"'] },
-        { receiver: "people", matchers: ['severity="critical"'], repeat_interval: "1h" },
+        { receiver: "discard", matchers: ['severity="info"'] },
+        { receiver: "operators", matchers: ['severity="critical"'], repeat_interval: "1h" },
       ],
     },
     // A missing master explains the alerts for down nodes and broken replica links, so suppress those.
@@ -120,8 +120,8 @@ export function renderAlertmanagerConfig(
       },
     ],
     receivers: [
-      { name: "nobody" },
-      createReceiver("people", { send_resolved: true }),
+      { name: "discard" },
+      createReceiver("operators", { send_resolved: true }),
       createReceiver(TEST_RECEIVER, { send_resolved: false }),
     ],
   });

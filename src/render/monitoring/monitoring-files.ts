@@ -43,7 +43,7 @@ export async function renderMonitoringServiceFiles(
   kind: MonitoringService["kind"],
   environment: MonitoringEnvironment,
 ): Promise<RenderedFile[]> {
-  const { alertmanager, pace } = monitoring;
+  const { alertmanager, timeScale } = monitoring;
   switch (kind) {
     case "exporter":
       return [];
@@ -58,7 +58,7 @@ export async function renderMonitoringServiceFiles(
     case "alertmanager":
       if (alertmanager === null) return [];
       return [
-        { path: "alertmanager.yml", content: renderAlertmanagerConfig(alertmanager, pace, environment) },
+        { path: "alertmanager.yml", content: renderAlertmanagerConfig(alertmanager, timeScale, environment) },
       ];
     case "grafana":
       return renderGrafanaFiles(environment.grafana);

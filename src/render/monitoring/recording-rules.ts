@@ -18,7 +18,7 @@ const JOBS = { redis: "redis", sentinel: "redis-sentinel" } as const;
  */
 function buildDesiredCountExpr(kind: keyof typeof JOBS): string {
   return (
-    `(sum by (cluster) (vedette_node_wanted{job="vedette", kind="${kind}"})\n` +
+    `(sum by (cluster) (vedette_node_desired_up{job="vedette", kind="${kind}"})\n` +
     `  or count by (cluster) (up{job="${JOBS[kind]}"}))`
   );
 }
@@ -42,12 +42,12 @@ export function buildRecordingRules(monitoring: MonitoringSettings): RecordingRu
       help: "Nodes that say they are master. 1 is right; 2 for one scrape while the master moves.",
     },
     {
-      record: "cluster:redis_replicas:wanted",
+      record: "cluster:redis_replicas:desired",
       expr: `${buildDesiredCountExpr("redis")} - 1`,
       help: "Replicas that are meant to be up: without those that were stopped on request, as long as the supervisor tells of them.",
     },
     {
-      record: "cluster:redis_sentinels:wanted",
+      record: "cluster:redis_sentinels:desired",
       expr: buildDesiredCountExpr("sentinel"),
       help: "Sentinels that are meant to be up, in the same way.",
     },

@@ -12,7 +12,7 @@ const buildMasterChangedExpr = (window: string): string =>
 
 /** Selects the nodes that an operator stopped. Empty without a supervisor, which exports this metric. */
 const STOPPED_NODES_EXPR =
-  'label_replace(vedette_node_wanted{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
+  'label_replace(vedette_node_desired_up{job="vedette"} == 0, "instance", "$1", "node", "(.+)")';
 
 /** The alert templates that are based on metrics from Redis nodes and Sentinels. */
 export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTemplate> = {
@@ -80,7 +80,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   },
   RedisReplicasMissing: {
     expr: () =>
-      '(redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:wanted)\n' +
+      '(redis_connected_slaves{job="redis"} < on (cluster) group_left () cluster:redis_replicas:desired)\n' +
       "and on (cluster, instance) redis:is_master == 1",
     summary: "the master of {{ $labels.cluster }} has {{ $value }} replicas",
     description:
@@ -93,7 +93,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     description:
       "Should the master die now, this much could be lost with it. Writes come faster than the network or the replica's disk takes them.",
   },
-  RedisReplicaSilent: {
+  RedisReplicaUnresponsive: {
     expr: ({ threshold }) => `redis:replication_lag_seconds > ${threshold}`,
     summary:
       "{{ $labels.replica }} of {{ $labels.cluster }} has not acknowledged for {{ $value | humanizeDuration }}",
@@ -117,7 +117,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
   RedisSentinelPeersLost: {
     expr: () =>
       'redis_sentinel_master_ok_sentinels{job="redis-sentinel"}\n' +
-      "< on (cluster) group_left () cluster:redis_sentinels:wanted",
+      "< on (cluster) group_left () cluster:redis_sentinels:desired",
     summary: "{{ $labels.instance }} of {{ $labels.cluster }} sees {{ $value }} Sentinels",
     description:
       "It counts itself. Others are down, or it is cut off from them: look at `vedette sentinel-status`.",
@@ -163,7 +163,7 @@ export const REDIS_ALERTS: Record<Extract<AlertName, `Redis${string}`>, AlertTem
     // failover before the first scrape, it starts at 1 and never increases.
     expr: ({ window, windowSeconds }) =>
       `sum by (cluster) (increase(vedette_failovers_total{job="vedette"}[${window(600)}])) > 0\n` +
-      `or max by (cluster) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
+      `or max by (cluster) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="failover"}) < ${windowSeconds(600)}\n` +
       `or ${buildMasterChangedExpr(window(600))}\n  unless on (cluster) up{job="vedette"} == 1`,
     summary: "{{ $labels.cluster }} has a new master that nobody asked for",
     description:

@@ -3,25 +3,28 @@ import { ALERT_DEFAULTS } from "../../config/settings/alert-defaults.ts";
 import { parseTopology } from "../../config/load-topology.ts";
 import { getAlertForMs, getScrapeIntervalMs } from "./rule-timing.ts";
 
-function createMonitoring(pace: number, scrapeInterval = "15s") {
-  const text = `monitoring: { pace: ${pace}, prometheus: { scrapeInterval: ${scrapeInterval} } }`;
+function createMonitoring(timeScale: number, scrapeInterval = "15s") {
+  const text = `monitoring: { timeScale: ${timeScale}, prometheus: { scrapeInterval: ${scrapeInterval} } }`;
   const { monitoring } = parseTopology(text, "/x/vedette.yaml", "vedette.yaml").topology;
   if (monitoring === null) throw new Error("monitoring is on");
   return monitoring;
 }
 
-it("shortens the scrape interval with monitoring.pace, down to the minimum", () => {
-  expect([1, 0.05, 0.01, 10].map((pace) => getScrapeIntervalMs(createMonitoring(pace)))).toEqual([
+it("shortens the scrape interval with monitoring.timeScale, down to the minimum", () => {
+  expect([1, 0.05, 0.01, 10].map((timeScale) => getScrapeIntervalMs(createMonitoring(timeScale)))).toEqual([
     15_000, 750, 500, 15_000,
   ]);
   expect(getScrapeIntervalMs(createMonitoring(0.01, "250ms"))).toBe(250);
 });
 
-it.each([1, 0.05, 0.01])("requires at least two scrapes before a delayed alert fires at pace %s", (pace) => {
-  const monitoring = createMonitoring(pace);
-  const delayedAlerts = Object.values(ALERT_DEFAULTS).filter(({ forMs }) => forMs > 0);
-  for (const { forMs } of delayedAlerts)
-    expect(getAlertForMs(monitoring, forMs)).toBeGreaterThanOrEqual(2 * getScrapeIntervalMs(monitoring));
-  expect(getAlertForMs(monitoring, 0)).toBe(0);
-  expect(getAlertForMs(createMonitoring(1, "1m"), 30_000)).toBe(30_000);
-});
+it.each([1, 0.05, 0.01])(
+  "requires at least two scrapes before a delayed alert fires at timeScale %s",
+  (timeScale) => {
+    const monitoring = createMonitoring(timeScale);
+    const delayedAlerts = Object.values(ALERT_DEFAULTS).filter(({ forMs }) => forMs > 0);
+    for (const { forMs } of delayedAlerts)
+      expect(getAlertForMs(monitoring, forMs)).toBeGreaterThanOrEqual(2 * getScrapeIntervalMs(monitoring));
+    expect(getAlertForMs(monitoring, 0)).toBe(0);
+    expect(getAlertForMs(createMonitoring(1, "1m"), 30_000)).toBe(30_000);
+  },
+);

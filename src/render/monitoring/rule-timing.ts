@@ -4,7 +4,7 @@ import {
 } from "../../config/settings/monitoring-settings.ts";
 import { formatDuration } from "../../base/units.ts";
 
-/** Helpers for PromQL range windows, scaled by `monitoring.pace`. */
+/** Helpers for PromQL range windows, scaled by `monitoring.timeScale`. */
 export interface RuleWindows {
   /**
    * Returns a range window as a PromQL duration. It covers at least four scrapes, because a rate needs two
@@ -15,7 +15,7 @@ export interface RuleWindows {
   windowSeconds: (seconds: number) => number;
 }
 
-/** Returns the helpers that scale PromQL range windows by `monitoring.pace`. */
+/** Returns the helpers that scale PromQL range windows by `monitoring.timeScale`. */
 export function createRuleWindows(monitoring: MonitoringSettings): RuleWindows {
   return {
     window: (seconds) => formatPromDuration(getRuleWindowMs(monitoring, seconds)),
@@ -23,24 +23,24 @@ export function createRuleWindows(monitoring: MonitoringSettings): RuleWindows {
   };
 }
 
-/** The shortest scrape interval that `monitoring.pace` can produce, in ms. */
+/** The shortest scrape interval that `monitoring.timeScale` can produce, in ms. */
 const MIN_SCALED_SCRAPE_MS = 500;
 
 /**
- * Returns the interval between scrapes and between rule evaluations, in ms. A `monitoring.pace` below 1
+ * Returns the interval between scrapes and between rule evaluations, in ms. A `monitoring.timeScale` below 1
  * shortens it.
  */
-export function getScrapeIntervalMs({ pace, prometheus }: MonitoringSettings): number {
+export function getScrapeIntervalMs({ timeScale, prometheus }: MonitoringSettings): number {
   const configuredMs = prometheus?.scrapeMs ?? DEFAULT_SCRAPE_INTERVAL_MS;
-  return Math.max(configuredMs * Math.min(pace, 1), Math.min(configuredMs, MIN_SCALED_SCRAPE_MS));
+  return Math.max(configuredMs * Math.min(timeScale, 1), Math.min(configuredMs, MIN_SCALED_SCRAPE_MS));
 }
 
 /**
- * Returns an alert's `for` duration scaled by `monitoring.pace`, in ms. Scaling never reduces it below two
+ * Returns an alert's `for` duration scaled by `monitoring.timeScale`, in ms. Scaling never reduces it below two
  * scrapes, so a single sample cannot fire the alert.
  */
 export function getAlertForMs(monitoring: MonitoringSettings, forMs: number): number {
-  return Math.max(forMs * monitoring.pace, Math.min(forMs, 2 * getScrapeIntervalMs(monitoring)));
+  return Math.max(forMs * monitoring.timeScale, Math.min(forMs, 2 * getScrapeIntervalMs(monitoring)));
 }
 
 /** Returns the timeout for scraping one exporter, in ms. */
@@ -57,9 +57,9 @@ export function getLookbackDeltaMs(monitoring: MonitoringSettings): number {
   return Math.max(2 * getScrapeIntervalMs(monitoring), 2_000);
 }
 
-/** Returns a range window scaled by `monitoring.pace`, in ms. It covers at least four scrapes. */
+/** Returns a range window scaled by `monitoring.timeScale`, in ms. It covers at least four scrapes. */
 export function getRuleWindowMs(monitoring: MonitoringSettings, seconds: number): number {
-  return Math.max(seconds * 1000 * monitoring.pace, 4 * getScrapeIntervalMs(monitoring));
+  return Math.max(seconds * 1000 * monitoring.timeScale, 4 * getScrapeIntervalMs(monitoring));
 }
 
 /**

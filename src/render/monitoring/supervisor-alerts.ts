@@ -19,9 +19,9 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
     description:
       "The master was replaced and had taken writes that its successor never got. They are kept: `vedette lost-writes` shows them and puts them back.",
   },
-  VedetteKeysFell: {
+  VedetteKeyCountDrop: {
     expr: () =>
-      'max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEYS_FELL"}) > 0',
+      'max by (cluster) (vedette_findings{job="vedette", severity="warning", code="KEY_COUNT_DROP"}) > 0',
     summary: "{{ $labels.cluster }}: most keys of the last backup are gone",
     description:
       "Nothing but a command deletes so many before their time: a `FLUSHALL`, a script, an application that was pointed at the wrong server. The backup that has them is kept until somebody lets it go; `vedette status` names it.",
@@ -51,8 +51,8 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
   },
   VedetteMemoryLow: {
     expr: ({ threshold }) =>
-      'max by (cluster) (vedette_machine_memory_available_bytes{job="vedette"}\n' +
-      `  / vedette_machine_memory_total_bytes{job="vedette"}) < ${threshold}`,
+      'max by (cluster) (vedette_host_memory_available_bytes{job="vedette"}\n' +
+      `  / vedette_host_memory_total_bytes{job="vedette"}) < ${threshold}`,
     summary: "the machine of {{ $labels.cluster }} has {{ $value | humanizePercentage }} of its memory left",
     description:
       "Once nothing is left the kernel ends the largest process, which is often the master, and before that saves fail. `vedette ps` has what each process takes; another program may be the cause.",
@@ -76,14 +76,14 @@ export const VEDETTE_ALERTS: Record<Extract<AlertName, `Vedette${string}`>, Aler
       "The cluster goes on by itself: Sentinel fails over at its own pace, but nobody restarts what ends. `vedette up` starts it.",
   },
   VedetteNodeStopped: {
-    expr: () => 'max by (cluster, node) (vedette_node_wanted{job="vedette"}) == 0',
+    expr: () => 'max by (cluster, node) (vedette_node_desired_up{job="vedette"}) == 0',
     summary: "{{ $labels.node }} of {{ $labels.cluster }} was stopped on request",
     description:
       "Nobody is paged for it, and nothing starts it again but `vedette start NODE`, or `vedette up`. Until then the cluster survives less.",
   },
   VedetteMasterMoved: {
     expr: ({ windowSeconds }) =>
-      `max by (cluster, from, to) (time() - vedette_last_move_timestamp_seconds{job="vedette", kind="switchover"}) < ${windowSeconds(600)}`,
+      `max by (cluster, from, to) (time() - vedette_last_master_change_timestamp_seconds{job="vedette", kind="switchover"}) < ${windowSeconds(600)}`,
     summary:
       "the master of {{ $labels.cluster }} was moved on request, from {{ $labels.from }} to {{ $labels.to }}",
     description:

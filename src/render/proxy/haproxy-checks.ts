@@ -19,7 +19,7 @@ const MIN_INFO_REPLY_BYTES = 80;
 
 /** Returns the name of the HAProxy backend that polls a node or Sentinel and stores its reply. */
 export function getProbeBackendName({ id }: ClusterNode): string {
-  return `asks-${id}`;
+  return `probe-${id}`;
 }
 
 /**
@@ -27,7 +27,7 @@ export function getProbeBackendName({ id }: ClusterNode): string {
  * between polls.
  */
 export function getWatchBackendName({ id }: ClusterNode): string {
-  return `hears-${id}`;
+  return `watch-${id}`;
 }
 
 /** Returns the name of the HAProxy variable that holds a node's last reply. */
@@ -94,7 +94,7 @@ function buildReplyCondition(node: ClusterNode, ...substrings: string[]): string
 }
 
 /**
- * Returns the rules of the `gate` frontend. It responds to `/master/NODE` and `/replicas/NODE` with 200 if
+ * Returns the rules of the `admission` frontend. It responds to `/master/NODE` and `/replicas/NODE` with 200 if
  * that backend may route clients to the node, and otherwise with 503.
  */
 export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes: number): string[] {
@@ -118,7 +118,7 @@ export function buildAdmissionRules({ redis, sentinel }: Topology, requiredVotes
 }
 
 /**
- * Returns the check that keeps a client backend's servers up only while the `gate` frontend admits them. The
+ * Returns the check that keeps a client backend's servers up only while the `admission` frontend admits them. The
  * request stays within HAProxy, so it can run frequently.
  */
 export function buildAdmissionCheck(socket: string): string[] {

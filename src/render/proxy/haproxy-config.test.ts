@@ -15,7 +15,7 @@ const HAPROXY = findOnPath("haproxy", process.env);
 const PLAINTEXT_LAYOUT: ProxyLayout = {
   bind: null,
   tls: null,
-  admissionSocket: "gate.sock",
+  admissionSocket: "admission.sock",
   stateFile: "servers.state",
 };
 const TLS = { ca: "/t/ca.crt", cert: "/t/own.pem" };
@@ -48,7 +48,7 @@ function getSection(text: string, head: string): string[] {
 }
 
 function getMasterRules(text: string, master: string): string[] {
-  return getSection(text, "frontend gate").filter((rule) => rule.includes(`/master/${master} `));
+  return getSection(text, "frontend admission").filter((rule) => rule.includes(`/master/${master} `));
 }
 
 function createPasswords(password: string): UserPasswords {
@@ -58,10 +58,10 @@ function createPasswords(password: string): UserPasswords {
 describe("haproxy.cfg", () => {
   it("treats a node as master only if the node and a majority of the Sentinels agree", () => {
     const text = renderConfig(createTopology("sentinel: { count: 5, quorum: 2 }"));
-    expect(getSection(text, "backend master")).toContain("tcp-check connect addr unix@gate.sock");
+    expect(getSection(text, "backend master")).toContain("tcp-check connect addr unix@admission.sock");
     const rules = getMasterRules(text, "redis-slave-1");
     // Three of five. With only the quorum of two, two nodes could qualify at the same time.
-    expect(rules.pop()).toMatch(/status 200 .*asks-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
+    expect(rules.pop()).toMatch(/status 200 .*probe-redis-slave-1\) gt 0 .*"role:master" .* ge 3 }$/);
     expect(new Set(rules).size).toBe(5);
     for (const vote of rules) expect(vote).toContain(String.raw`"\$9\r\n127.0.0.1\r\n\$4\r\n6380\r\n"`);
   });
@@ -82,7 +82,7 @@ describe("haproxy.cfg", () => {
 
   it("derives the check timeout from the Sentinels' failure detection time", () => {
     expect(renderConfig(createTopology())).toContain("timeout check 2500ms");
-    expect(renderConfig(createTopology("failover: fast"))).toContain("timeout check 500ms");
+    expect(renderConfig(createTopology("failover: { detection: fast }"))).toContain("timeout check 500ms");
   });
 
   it("listens only on the configured ports and addresses", () => {
@@ -92,8 +92,8 @@ describe("haproxy.cfg", () => {
     expect(getSection(text, "frontend write")).toEqual([
       "bind 127.0.0.1:7000",
       "bind [::1]:7000",
-      ".if defined(VEDETTE_PLACES)",
-      'tcp-request connection reject if { fe_conn(write) gt "${VEDETTE_PLACES}" }',
+      ".if defined(VEDETTE_MAX_CLIENTS)",
+      'tcp-request connection reject if { fe_conn(write) gt "${VEDETTE_MAX_CLIENTS}" }',
       ".endif",
       "default_backend master",
     ]);

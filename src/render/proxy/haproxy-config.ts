@@ -36,7 +36,7 @@ export interface ProxyLayout {
    */
   tls: { ca: string; cert: string } | null;
   /**
-   * The path of the Unix socket through which HAProxy queries its own `gate` frontend. Must be short: socket
+   * The path of the Unix socket through which HAProxy queries its own `admission` frontend. Must be short: socket
    * paths are limited to about 100 bytes.
    */
   admissionSocket: string;
@@ -50,10 +50,10 @@ export interface ProxyLayout {
  */
 const PROXIED_CLIENT_RATIO = 0.9;
 /**
- * The environment variable with the proxy's client limit. `assets/companion-start.sh` derives it, with a
+ * The environment variable with the proxy's client limit. `assets/aux-service-start.sh` derives it, with a
  * margin, from the open file limit if there is one.
  */
-const MAX_CLIENTS_ENV = "VEDETTE_PLACES";
+const MAX_CLIENTS_ENV = "VEDETTE_MAX_CLIENTS";
 /** How long a new client may stay connected without sending data. */
 const FIRST_BYTE_TIMEOUT = "5s";
 /**
@@ -66,8 +66,8 @@ export const HAPROXY_HARD_STOP = "hard-stop-after 10s";
  * Renders `haproxy.cfg`. See docs/decisions/proxy.md for the rationale.
  *
  * One health check per node and Sentinel queries it and stores the reply; a second check refreshes that reply
- * as soon as something changes. The `gate` frontend treats a node as master only if the node itself and a
- * majority of the Sentinels report it as master. The client backends poll only `gate`, at a short interval.
+ * as soon as something changes. The `admission` frontend treats a node as master only if the node itself and a
+ * majority of the Sentinels report it as master. The client backends poll only `admission`, at a short interval.
  * When either condition fails, the node is marked down and its sessions are closed.
  */
 export function renderHaproxyConfig(
@@ -85,7 +85,7 @@ export function renderHaproxyConfig(
     // List these first. HAProxy starts checks in file order, and a master passes its first check only if
     // these have already run.
     ...listAllNodes(topology).map((node) => renderProbeBackend(topology, proxy, node, layout, isAuthEnabled)),
-    // Two masters can be up until the old one's next `gate` check. Reject connections during that time.
+    // Two masters can be up until the old one's next `admission` check. Reject connections during that time.
     renderClientBackend("master", "tcp-request content reject if { nbsrv(master) gt 1 }", topology, layout),
     ...(proxy.readPort === null
       ? []
@@ -104,7 +104,7 @@ function renderGlobalSection({ tls, stateFile }: ProxyLayout): string {
     "log stdout format iso daemon notice",
     HAPROXY_HARD_STOP,
     // No client is routed before the first checks, which HAProxy would otherwise stagger over a full
-    // `proxy.check` interval.
+    // `proxy.checkInterval` interval.
     "max-spread-checks 500ms",
     `server-state-file ${quotePath(stateFile)}`,
     ...(tls === null
@@ -117,7 +117,7 @@ function renderGlobalSection({ tls, stateFile }: ProxyLayout): string {
   ]);
 }
 
-function renderDefaultsSection(topology: Topology, { checkMs }: ProxySettings): string {
+function renderDefaultsSection(topology: Topology, { checkIntervalMs }: ProxySettings): string {
   return renderSection("defaults", [
     "mode tcp",
     "load-server-state-from-file global",
@@ -139,13 +139,13 @@ function renderDefaultsSection(topology: Topology, { checkMs }: ProxySettings): 
     `timeout check ${getProxyCheckTimeoutMs(topology.sentinel)}ms`,
     // Require two consecutive failures, with a quick second check, so that one lost packet does not
     // disconnect all clients.
-    `default-server check inter ${checkMs}ms fastinter ${Math.min(100, checkMs)}ms fall 2 rise 1 init-addr libc,none`,
+    `default-server check inter ${checkIntervalMs}ms fastinter ${Math.min(100, checkIntervalMs)}ms fall 2 rise 1 init-addr libc,none`,
   ]);
 }
 
 function renderAdmissionFrontend(topology: Topology, layout: ProxyLayout, requiredVotes: number): string {
   const bind = `bind unix@${layout.admissionSocket} mode 600`;
-  return renderSection("frontend gate", [
+  return renderSection("frontend admission", [
     "mode http",
     bind,
     "timeout client 5s",
@@ -155,7 +155,7 @@ function renderAdmissionFrontend(topology: Topology, layout: ProxyLayout, requir
 
 /**
  * Returns the rules that reject clients above the connection limit. Without them, clients could use up the
- * connections that the proxy's own `gate` checks need, and every session would be closed.
+ * connections that the proxy's own `admission` checks need, and every session would be closed.
  */
 function listConnectionLimitRules({ readPort }: ProxySettings): string[] {
   const countReadClients =
@@ -249,7 +249,7 @@ function renderClientBackend(
 
 function renderProbeBackend(
   topology: Topology,
-  { checkMs }: ProxySettings,
+  { checkIntervalMs }: ProxySettings,
   node: ClusterNode,
   layout: ProxyLayout,
   isAuthEnabled: boolean,
@@ -258,8 +258,8 @@ function renderProbeBackend(
     "log global",
     ...buildProbeCheck(topology, node, isAuthEnabled),
     // Recheck a down server sooner. Otherwise, one that starts just after a check would stay down for a full
-    // `proxy.check` interval, even as master.
-    `default-server downinter ${Math.min(500, checkMs)}ms`,
+    // `proxy.checkInterval` interval, even as master.
+    `default-server downinter ${Math.min(500, checkIntervalMs)}ms`,
     formatServerLine(topology, node, layout),
   ]);
 }

@@ -47,7 +47,7 @@ export function getLocalProxyLayout(tls: TlsSettings | null, dir: string): Proxy
   return {
     bind: null,
     tls: tls === null ? null : { ca: getTlsFiles(tls, PROXY_ID).ca, cert: join(dir, PROXY_PEM_FILE) },
-    admissionSocket: "gate.sock", // Relative, because an absolute path may exceed the socket path limit.
+    admissionSocket: "admission.sock", // Relative, because an absolute path may exceed the socket path limit.
     stateFile: join(dir, PROXY_STATE_FILE),
   };
 }

@@ -69,8 +69,8 @@ type SharedFile =
   | "hold"
   | "force"
   | "clean-stop"
-  | "places"
-  | `rest${"" | ".next"}${"" | ".rendered"}`;
+  | "peers.env"
+  | `suspended${"" | ".next"}${"" | ".rendered"}`;
 
 /** The Compose project directory from which `vedette up` creates the containers. */
 export class ComposeProject {
@@ -125,8 +125,8 @@ export class ComposeProject {
     for (const { id } of listAllNodes(topology)) {
       createDirWithMode(join(dir, "run", id), SHARED_DIR_MODE);
       createDirWithMode(join(dir, "tls", id), READABLE_DIR_MODE);
-      if (readText(this.getSharedPath(id, "places")) !== addressList)
-        replaceSharedFile(this.getSharedPath(id, "places"), addressList);
+      if (readText(this.getSharedPath(id, "peers.env")) !== addressList)
+        replaceSharedFile(this.getSharedPath(id, "peers.env"), addressList);
     }
     const files = await renderDockerFiles(withProxyOverrides(topology), {
       script: readFileSync(resolvePackageFile("assets/node-start.sh"), "utf8"),
@@ -299,7 +299,7 @@ export class ComposeProject {
   }
 
   private getCreatedHashesPath(): string {
-    return join(this.dir, "made.json");
+    return join(this.dir, "container-hashes.json");
   }
 }
 

@@ -34,7 +34,7 @@ export async function buildContainerInvocation(
   args.push("--network", network, "--env", "REDISCLI_AUTH", ...mountArgs);
   if (expendable) args.push("--oom-score-adj", "1000");
   if (tls !== null) args.push("--volume", `${tls}:${CONTAINER_TLS_DIR}:ro,z`);
-  args.push("--entrypoint", getEngineBinaryName(topology.docker.engine, name), topology.docker.images.redis);
+  args.push("--entrypoint", getEngineBinaryName(topology.docker.engine, name), topology.images.redis);
   return {
     path: docker,
     args,

@@ -28,7 +28,7 @@ export class ContainerProvisioner {
     ];
     if (outdated.length === 0) return;
     await this.assertNoNameConflicts(listAllNodes(this.topology).map(({ id }) => id));
-    await ensureImage(this.engine, this.topology.docker.images.redis, this.report);
+    await ensureImage(this.engine, this.topology.images.redis, this.report);
     await this.create(outdated);
   }
 
@@ -64,7 +64,7 @@ export class ContainerProvisioner {
   private async findWithOutdatedImage(ids: readonly NodeId[]): Promise<NodeId[]> {
     const stopped = (await this.table.getAll()).filter(({ node, pid }) => pid === null && ids.includes(node));
     const currentImageId =
-      stopped.length === 0 ? null : await getImageId(this.engine, this.topology.docker.images.redis);
+      stopped.length === 0 ? null : await getImageId(this.engine, this.topology.images.redis);
     return stopped
       .filter((each) => currentImageId !== null && each.imageId !== currentImageId)
       .map(({ node }) => node);
@@ -74,7 +74,7 @@ export class ContainerProvisioner {
     const available: NodeId[] = [];
     const failedImages = new Set<string>();
     for (const { id, kind } of services) {
-      const image = this.topology.docker.images[kind];
+      const image = this.topology.images[kind];
       if (failedImages.has(image)) continue;
       try {
         await ensureImage(this.engine, image, this.report);

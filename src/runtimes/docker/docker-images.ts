@@ -17,7 +17,7 @@ export async function ensureImage(
   } catch (cause) {
     throw new VedetteError(`fetching the image ${image}`, {
       cause,
-      next: `is this machine online, and the name right? Without a network, load it from a file that \`docker save ${image}\` wrote elsewhere: docker load -i FILE. Another image is a matter of docker.images.redis in vedette.yaml`,
+      next: `is this machine online, and the name right? Without a network, load it from a file that \`docker save ${image}\` wrote elsewhere: docker load -i FILE. Another image is a matter of images.redis in vedette.yaml`,
     });
   }
 }
@@ -30,7 +30,7 @@ export async function getImageId(engine: DockerEngine, image: string): Promise<s
 
 /**
  * Returns a name for the image that a container was created from. If the original tag now points to another
- * image, adds a permanent `kept-…` tag and returns that.
+ * image, adds a permanent `pinned-…` tag and returns that.
  */
 export async function pinContainerImage(
   engine: DockerEngine,
@@ -39,7 +39,7 @@ export async function pinContainerImage(
   if (containerImageId === null || (await getImageId(engine, image)) === containerImageId) return image;
   const query = {
     repo: image.replace(/(?::[^/:@]+)?(?:@.*)?$/, ""),
-    tag: `kept-${containerImageId.replace(/^.*:/, "").slice(0, 12)}`,
+    tag: `pinned-${containerImageId.replace(/^.*:/, "").slice(0, 12)}`,
   };
   await engine.json("POST", `/images/${containerImageId}/tag`, {
     action: `keeping what ${image} was`,

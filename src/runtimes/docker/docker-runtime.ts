@@ -197,7 +197,7 @@ export class DockerRuntime extends ControlPlane implements Runtime {
   }
 
   async getValidationSandbox() {
-    await ensureImage(this.engine, this.topology.docker.images.redis, this.report);
+    await ensureImage(this.engine, this.topology.images.redis, this.report);
     return createDockerSandbox(this.engine, this.topology);
   }
 
@@ -249,9 +249,10 @@ export class DockerRuntime extends ControlPlane implements Runtime {
     const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
     const getPid = async () => (await this.findContainer(id))?.pid ?? null;
     await this.stopRestartLoop(id);
-    if ((await getPid()) === null) return { node: id, outcome: "already", durationMs: getElapsedMs() };
+    if ((await getPid()) === null)
+      return { node: id, outcome: "already-stopped", durationMs: getElapsedMs() };
     if (
-      mode === "briefly" &&
+      mode === "restart" &&
       node?.kind === "sentinel" &&
       (await this.suspendedSentinels.suspend(id, this.getContainerName(id)))
     )

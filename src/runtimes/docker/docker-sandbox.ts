@@ -10,7 +10,7 @@ import { getImageId } from "./docker-images.ts";
 import { runScriptWithFiles } from "./docker-volumes.ts";
 
 /** The working directory in the temporary container. Every image has `/tmp`. */
-const SANDBOX_DIR = "/tmp/vedette-try";
+const SANDBOX_DIR = "/tmp/vedette-config-test";
 
 /**
  * Returns a validation sandbox that runs the nodes' image in a container without a network. Throws if the
@@ -20,7 +20,8 @@ export async function createDockerSandbox(
   engine: DockerEngine,
   topology: Topology,
 ): Promise<ValidationSandbox> {
-  const { images, engine: kind } = topology.docker;
+  const { images } = topology;
+  const { engine: kind } = topology.docker;
   const serverBuildId = await getImageId(engine, images.redis);
   if (serverBuildId === null) {
     throw new VedetteError(`looking for the image ${images.redis}: it is not here`, {
@@ -32,7 +33,7 @@ export async function createDockerSandbox(
     serverBuildId,
     ...validationCache,
     async run(files) {
-      const script = readFileSync(resolvePackageFile("assets/rehearse.sh"), "utf8");
+      const script = readFileSync(resolvePackageFile("assets/config-test.sh"), "utf8");
       const args = [
         getEngineBinaryName(kind, "redis-server"),
         getEngineBinaryName(kind, "redis-cli"),

@@ -25,8 +25,8 @@ export interface VolumeAccess {
 }
 
 /** Returns the parameters for accessing the volume of a node or auxiliary service. */
-export function getVolumeAccess(engine: DockerEngine, { name, docker }: Topology, id: NodeId): VolumeAccess {
-  return { engine, image: docker.images.redis, volume: getVolumeName(name, id) };
+export function getVolumeAccess(engine: DockerEngine, { name, images }: Topology, id: NodeId): VolumeAccess {
+  return { engine, image: images.redis, volume: getVolumeName(name, id) };
 }
 
 /**

@@ -17,7 +17,7 @@ const SUSPEND_TIMEOUT_MS = 1_000;
 
 /**
  * Manages Sentinels whose server is stopped temporarily while the container keeps running, so that they can
- * restart immediately. The counterpart is `rest` in assets/node-start.sh. The configuration is exchanged
+ * restart immediately. The counterpart is `wait_while_suspended` in assets/node-start.sh. The configuration is exchanged
  * through shared files, because each volume access through the engine takes about 100 ms.
  */
 export class SuspendedSentinels {
@@ -29,7 +29,7 @@ export class SuspendedSentinels {
   ) {}
 
   has(id: NodeId): boolean {
-    return existsSync(this.project.getSharedPath(id, "rest"));
+    return existsSync(this.project.getSharedPath(id, "suspended"));
   }
 
   /** Reports a suspended Sentinel's process as stopped, although its container runs and keeps its address. */
@@ -64,7 +64,7 @@ export class SuspendedSentinels {
   }
 
   clearSuspension(id: NodeId): void {
-    rmSync(this.project.getSharedPath(id, "rest"), { force: true });
+    rmSync(this.project.getSharedPath(id, "suspended"), { force: true });
   }
 
   private createSharedFileDisk(id: NodeId): Pick<NodeDisk, "readFiles" | "write"> {
@@ -73,13 +73,13 @@ export class SuspendedSentinels {
       readFiles: async (_, names) => {
         const texts = names.map((name) => [
           name,
-          readText(this.project.getSharedPath(id, `rest${getSuffix(name)}`)),
+          readText(this.project.getSharedPath(id, `suspended${getSuffix(name)}`)),
         ]);
         return new Map(texts.filter((each): each is [string, string] => each[1] !== null));
       },
       write: async (_, files: FileContents) => {
         for (const [name, text] of files)
-          replaceSharedFile(this.project.getSharedPath(id, `rest.next${getSuffix(name)}`), text);
+          replaceSharedFile(this.project.getSharedPath(id, `suspended.next${getSuffix(name)}`), text);
       },
     };
   }

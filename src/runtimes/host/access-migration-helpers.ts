@@ -34,14 +34,14 @@ const RUN_UNLESS_DISMISSED = 'read -r _ || exec "$@"';
 
 /**
  * Starts the recovery process for `AccessMigrationHost.startRecoveryProcess`: a shell that waits and, unless
- * dismissed, executes `vedette up`. Its output goes to `stand-in.log`.
+ * dismissed, executes `vedette up`. Its output goes to `watchdog.log`.
  */
 export function startRecoveryProcess(
   topology: Topology,
   paths: StatePaths,
-  { supervisor, finish = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
+  { supervisor, commit = false }: Parameters<AccessMigrationHost["startRecoveryProcess"]>[0],
 ): RecoveryProcess {
-  const log = paths.log("stand-in");
+  const log = paths.log("watchdog");
   const clusterArgs = [
     ...(topology.file === null ? [] : ["-f", topology.file]),
     "--runtime",
@@ -49,13 +49,13 @@ export function startRecoveryProcess(
   ];
   const upArgs = [
     "up",
-    "--stand-in",
+    "--recover",
     "--yes",
     ...(supervisor ? [] : ["--no-supervisor"]),
-    ...(finish ? ["--finish"] : []),
+    ...(commit ? ["--commit"] : []),
   ];
   const command = [process.execPath, resolvePackageFile("dist/vedette.js"), ...upArgs, ...clusterArgs];
-  const child = spawnLogged("sh", ["-c", RUN_UNLESS_DISMISSED, "stand-in", ...command], {
+  const child = spawnLogged("sh", ["-c", RUN_UNLESS_DISMISSED, "watchdog", ...command], {
     cwd: topology.baseDir,
     log,
     stdin: "pipe",

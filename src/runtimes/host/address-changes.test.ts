@@ -10,7 +10,7 @@ const parse = (yaml: string) =>
 function buildMarker(yaml: string): StateMarker {
   const topology = parse(yaml);
   return {
-    schema: 1,
+    schema: 2,
     name: topology.name,
     topology: "vedette.yaml",
     runtime: topology.runtime,

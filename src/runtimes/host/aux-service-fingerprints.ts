@@ -92,5 +92,5 @@ function readFingerprint(paths: StatePaths, id: NodeId): Partial<AuxServiceFinge
 }
 
 function getFingerprintFile(paths: StatePaths, id: NodeId): string {
-  return join(paths.run, `${id}.started-as`);
+  return join(paths.run, `${id}.fingerprint`);
 }

@@ -14,15 +14,15 @@ export interface RedisBinaries {
 }
 
 /**
- * Returns this process's environment with the configured `programs` directory prepended to PATH.
+ * Returns this process's environment with the configured `binaries` directory prepended to PATH.
  *
  * @throws {UsageError} if another user can replace the binaries in that directory
  */
-export function getEnvWithBinariesPath({ programs }: Pick<Topology, "programs">): NodeJS.ProcessEnv {
+export function getEnvWithBinariesPath({ binaries }: Pick<Topology, "binaries">): NodeJS.ProcessEnv {
   // PATH treats a name with a colon as several directories.
-  for (const dir of programs?.split(delimiter) ?? []) assertTrustedBinaries(resolve(dir));
+  for (const dir of binaries?.split(delimiter) ?? []) assertTrustedBinaries(resolve(dir));
   const { PATH = "" } = process.env;
-  return programs === null ? process.env : { ...process.env, PATH: `${programs}${delimiter}${PATH}` };
+  return binaries === null ? process.env : { ...process.env, PATH: `${binaries}${delimiter}${PATH}` };
 }
 
 /** Finds `redis-server` and `redis-cli` on PATH. Throws with installation instructions if one is missing. */

@@ -36,12 +36,12 @@ export function readCertificates(topology: Topology): CertificateStatus[] | null
     who: owner,
     file: getTlsFiles(tls, owner).cert,
   }));
-  const all = [{ who: "authority", file: getTlsFiles(tls, "client").ca }, ...files];
+  const all = [{ who: "ca", file: getTlsFiles(tls, "client").ca }, ...files];
   const unique = all.filter(({ file }, index) => all.findIndex((each) => each.file === file) === index);
   return unique.flatMap(({ who, file }) => {
     const text = readText(file);
     if (text === null) return [];
-    const cert = who === "authority" && tls.providedFiles !== null ? readText(tls.providedFiles.cert) : null;
+    const cert = who === "ca" && tls.providedFiles !== null ? readText(tls.providedFiles.cert) : null;
     return [{ owner: who, file, ...parseCertificateFile(file, text, cert) }];
   });
 }

@@ -18,11 +18,11 @@ let runtime: LocalRuntime;
 // The tests start real processes, with stub scripts instead of Redis.
 beforeEach(() => {
   dir = join(mkdtempSync(join(tmpdir(), "vedette-plane-")), `it's "here"`);
-  const programs = join(dir, "bin");
-  mkdirSync(programs, { recursive: true });
-  writeFileSync(join(programs, "redis-cli"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
-  writeFileSync(join(programs, "redis-server"), "#!/bin/sh\nexec sleep 60\n", { mode: 0o755 });
-  topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state"), programs };
+  const binaries = join(dir, "bin");
+  mkdirSync(binaries, { recursive: true });
+  writeFileSync(join(binaries, "redis-cli"), "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+  writeFileSync(join(binaries, "redis-server"), "#!/bin/sh\nexec sleep 60\n", { mode: 0o755 });
+  topology = { ...buildDefaultCluster().topology, stateDir: join(dir, "state"), binaries };
   topology.redis.nodes.forEach((node) => (node.dataDir = join(dir, "data", node.id)));
   runtime = new LocalRuntime(topology, NO_SECRETS);
 });

@@ -212,7 +212,7 @@ export abstract class ControlPlane {
 
   async acquireLease(name: string, kind: OperationKind, wait?: LeaseWaitOptions): Promise<Lease> {
     // A stop acts on processes, so their addresses do not matter.
-    if (kind !== "stop" && kind !== "new-way") await this.assertNoAddressDrift(`beginning ${name}`);
+    if (kind !== "stop" && kind !== "access-migration") await this.assertNoAddressDrift(`beginning ${name}`);
     return this.store.acquireLease(name, kind, wait);
   }
 

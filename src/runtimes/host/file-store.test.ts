@@ -36,7 +36,7 @@ it("waits for a concurrent update of a state record and keeps both changes", asy
   const topology = { ...buildDefaultCluster().topology, stateDir };
   const paths = getStatePaths(topology);
   const store = new FileStore(topology, paths, systemClock);
-  const other = tryAcquireLock(paths.lockDir("notes"), COUNTS.name, 0);
+  const other = tryAcquireLock(paths.lockDir("records"), COUNTS.name, 0);
   const changed = store.update(COUNTS, (before) => ({ ...before, ours: 1 }));
   await store.write(COUNTS, { theirs: 1 });
   if (isLockAcquired(other)) other.release();
@@ -121,7 +121,7 @@ describe("the operation lease", () => {
   });
 
   it("waits for an access migration, which may be the recovery process of a killed `up`", async () => {
-    const release = holdLeaseInOtherProcess("up", "command", "new-way");
+    const release = holdLeaseInOtherProcess("up", "command", "access-migration");
     useFakeClock((ms) => ms > 20_000 && release());
     await expect(runtime.acquireLease("restart of redis-slave-2", "repair")).rejects.toThrow("`up` (pid");
     await (await runtime.acquireLease("down", "stop")).release();

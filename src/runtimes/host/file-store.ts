@@ -137,7 +137,7 @@ export class FileStore implements ClusterStore {
 
   async update<T>(record: StateRecord<T>, change: (before: T | null) => T | null): Promise<void> {
     const lock = await acquireLock(
-      this.paths.lockDir("notes"),
+      this.paths.lockDir("records"),
       record.name,
       RECORD_LOCK_TIMEOUT_MS,
       this.clock,
@@ -301,6 +301,6 @@ function describeBackgroundHolder(
   if (holder.pid === process.pid) return null;
   if (holder.pid === getSupervisorLock(paths)?.pid) return `the supervisor, which is at work: ${holder.name}`;
   // The holder may be the recovery process of an access migration that was killed.
-  const isMigrating = holder.kind === "new-way" && kind !== "repair";
+  const isMigrating = holder.kind === "access-migration" && kind !== "repair";
   return isMigrating ? `\`${holder.name}\` (pid ${holder.pid}), which changes how clients come in` : null;
 }

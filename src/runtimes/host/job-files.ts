@@ -11,7 +11,7 @@ import { getProcessIdentity, isProcessAlive } from "../../state/process-identity
 export interface JobStatus extends Omit<z.infer<typeof jobFileSchema>, "process"> {
   id: string;
   /** `cut` means that the job was interrupted: its command was killed or the host went down. */
-  state: "running" | "done" | "failed" | "cut";
+  state: "running" | "done" | "failed" | "interrupted";
   /** The end of the command's output. */
   output: string;
 }
@@ -43,7 +43,7 @@ export class JobFiles {
   private readonly dir: string;
 
   constructor(protected readonly topology: Topology) {
-    this.dir = join(topology.stateDir, "console", "orders");
+    this.dir = join(topology.stateDir, "console", "jobs");
   }
 
   /** Runs Node.js with `args` as a detached job and returns the job ID. */
@@ -79,7 +79,8 @@ export class JobFiles {
     const { process: identity, ...job } = stored;
     const isRunning = isProcessAlive(identity); // check first, because the job writes its exit code before it exits
     const exitCode = readText(`${file}.end`)?.trim() ?? null;
-    const state = exitCode === null ? (isRunning ? "running" : "cut") : exitCode === "0" ? "done" : "failed";
+    const state =
+      exitCode === null ? (isRunning ? "running" : "interrupted") : exitCode === "0" ? "done" : "failed";
     return { id, ...job, state, output: (readText(`${file}.log`) ?? "").slice(-MAX_OUTPUT_CHARS) };
   }
 

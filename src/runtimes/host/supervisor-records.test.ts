@@ -16,7 +16,7 @@ it("marks a temporarily stopped node as desired again once the operation ends", 
     return lock;
   };
   const restart = startOperation("restart a");
-  updateDesiredState(paths, { a: "down-for-now", b: false });
+  updateDesiredState(paths, { a: "temporarily-down", b: false });
   expect(readDesiredState(paths)).toEqual({ a: false, b: false });
   restart.release();
   expect(readDesiredState(paths)).toEqual({ a: true, b: false });

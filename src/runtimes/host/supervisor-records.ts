@@ -53,7 +53,7 @@ export function updateDesiredState(
   const { token = true } = getLockHolder(paths.lockDir("operation")) ?? {};
   const entries = Object.entries(updates).map(([id, desired]) => [
     id,
-    desired === "down-for-now" ? token : desired,
+    desired === "temporarily-down" ? token : desired,
   ]);
   replaceJson(paths.desiredState, { ...readStoredDesiredState(paths), ...Object.fromEntries(entries) });
 }

@@ -7,7 +7,7 @@ import { getEnvWithBinariesPath } from "./binaries.ts";
 const OTHER_UID = 54_321;
 let root: string;
 const inRoot = (path: string) => join(root, path);
-const check = (path: string) => () => getEnvWithBinariesPath({ programs: inRoot(path) });
+const check = (path: string) => () => getEnvWithBinariesPath({ binaries: inRoot(path) });
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "vedette-trusted-"));

@@ -157,7 +157,7 @@ export interface DeployedImages {
  * The annotation with the previous image. It is on the StatefulSet rather than in a state record, because the
  * supervisor's pod uses the nodes' image and does not start with a broken one.
  */
-const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/ran-before";
+const PREVIOUS_IMAGE_ANNOTATION = "vedette.io/previous-image";
 
 /**
  * Returns the current and previous image of the data nodes, or null if they are not deployed.

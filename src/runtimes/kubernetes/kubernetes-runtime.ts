@@ -61,7 +61,7 @@ export const SUPERVISOR_RESTART_SIGNAL = "SIGUSR2";
 const POD_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE}`;
 
 /** Stops the server in a pod and keeps it stopped. */
-const STOP_SCRIPT = `${POD_SCRIPT} end "$1" "$2"`;
+const STOP_SCRIPT = `${POD_SCRIPT} stop "$1" "$2"`;
 
 /** How long to wait, in ms, for a node's process to appear after a start request. */
 const START_TIMEOUT_MS = 5_000;
@@ -198,11 +198,11 @@ export class KubernetesRuntime extends RemoteRuntime implements Runtime {
       return { node: id, outcome, durationMs: Math.round(this.clock.monotonic() - startedAt) };
     };
     const output = await stopWithSignal(mode === "kill" ? "KILL" : "TERM");
-    if (output === "already") return buildResult("already");
-    if (output === "gone") return buildResult(mode === "kill" ? "killed" : "graceful");
+    if (output === "not-running") return buildResult("already-stopped");
+    if (output === "exited") return buildResult(mode === "kill" ? "killed" : "graceful");
     if (findNode(this.topology, id)?.kind === "redis" && !(await this.startsFromAof(id)))
       throw createUnsavedDataError(id, timeoutMs);
-    if ((await stopWithSignal("KILL")) !== "living") return buildResult("killed");
+    if ((await stopWithSignal("KILL")) !== "timeout") return buildResult("killed");
     throw new VedetteError(`stopping ${id}: its process survived SIGKILL for ${timeoutMs} ms`, {
       next: "a process that cannot be killed waits for a disk: look at `dmesg` of its pod's machine",
     });

@@ -54,7 +54,7 @@ export async function ensureTlsSecret(
   if (cert !== undefined && isCertificateUsable(cert, hosts, now)) return;
   const { issueCertificate, createCertificateAuthority } =
     await import("../../certificates/certificate-authority.ts");
-  const caMetadata = buildObjectMetadata(topology, "authority");
+  const caMetadata = buildObjectMetadata(topology, "ca");
   const existingCa = await readSecretData(operation, caMetadata.name ?? "");
   const validity = { notBefore: now, notAfter: now + CERTIFICATE_VALIDITY_MS };
   const ca: PemKeyPair =

@@ -143,6 +143,15 @@ describe("state records", () => {
     expect(readClusterId(next)).toBe(readClusterId(old));
   });
 
+  it("refuses to restore the records of another schema to a new volume", async () => {
+    const pod = createPod("new");
+    const records = { "cluster.json": '{"schema":99}', "run.pause.json": "{}" };
+    configMapData = { ...records };
+    await expect(pod.start()).rejects.toThrow("a later version of Vedette");
+    expect([existsSync(pod.paths.marker), existsSync(pod.paths.pause)]).toEqual([false, false]);
+    expect(configMapData).toEqual(records);
+  });
+
   it("replaces the ConfigMap's records with those of an existing volume", async () => {
     const holder = createPod("own");
     await holder.start();
@@ -155,7 +164,7 @@ describe("state records", () => {
     });
     configMapData = { "run.pause.json": "{}" };
     await holder.store.takeOver(() => {});
-    expect(Object.keys(configMapData).toSorted()).toEqual(["cluster.json", "ran-before.json"]);
+    expect(Object.keys(configMapData).toSorted()).toEqual(["cluster.json", "previous-binary.json"]);
     expect(existsSync(holder.paths.pause)).toBe(false);
   });
 

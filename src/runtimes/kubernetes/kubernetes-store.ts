@@ -5,6 +5,7 @@ import type { ObjectMeta } from "kubernetes-types/meta/v1.d.ts";
 import { pollUntil, type Clock } from "../../base/clock.ts";
 import type { OperationKind } from "../../cluster/snapshot.ts";
 import { createRefusalError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/file-reads.ts";
 import { buildObjectMetadata } from "../../render/kubernetes/object-helpers.ts";
 import { STATE_CONFIG_MAP_SUFFIX, SUPERVISOR_COMPONENT } from "../../render/kubernetes/supervisor-objects.ts";
 import { getKubernetesObjectName } from "../../config/settings/kubernetes-settings.ts";
@@ -12,6 +13,7 @@ import type { Topology } from "../../config/topology.ts";
 import type { Lease, LeaseWaitOptions, StateRecord } from "../../state/cluster-store.ts";
 import { FileStore } from "../host/file-store.ts";
 import { readText, replaceFile } from "../../state/state-files.ts";
+import { assertStateSchemaSupported } from "../../state/state-marker.ts";
 import type { StatePaths } from "../../state/state-paths.ts";
 import { nullOnStatus, type KubernetesApi } from "./kubernetes-api.ts";
 import { PodLease, LEASE_TAKEOVER_TIMEOUT_MS } from "./pod-lease.ts";
@@ -162,6 +164,11 @@ export class KubernetesStore extends FileStore {
       return name === undefined ? [] : [{ file: join(this.paths.root, dir, name), text }];
     });
     const isMarker = ({ file }: { file: string }) => Number(file === this.paths.marker);
+    assertStateSchemaSupported(
+      this.topology,
+      this.paths,
+      tryParseJson(records.find(isMarker)?.text ?? "null"),
+    );
     for (const { file, text } of records.toSorted((a, b) => isMarker(a) - isMarker(b)))
       replaceFile(file, text);
   }

@@ -59,7 +59,7 @@ export class PodNodeData extends ShellNodeData implements NodeData {
 }
 
 /** Prints the PID if the node's process is running, and nothing otherwise. */
-const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE} lives`;
+const PRINT_PID_SCRIPT = `sh ${POD_BUNDLE_DIR}/assets/pod.sh ${POD_NODE} pid`;
 
 /**
  * Writes exactly `$2` bytes of input to a file. The length is needed because EOF cannot be signaled; see

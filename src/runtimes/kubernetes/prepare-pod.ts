@@ -31,6 +31,7 @@ import {
   replaceFile,
   replaceFileIfChanged,
 } from "../../state/state-files.ts";
+import { assertStateSchemaSupported } from "../../state/state-marker.ts";
 import { getStatePaths } from "../../state/state-paths.ts";
 import { getPinnedFilesDir } from "../node-data.ts";
 import { parseSentinelRecord } from "../node-records.ts";
@@ -50,6 +51,7 @@ export function preparePod(podName: string): void {
   const file = join(POD_STATE_DIR, TOPOLOGY_FILE);
   replaceFile(file, readText(join(POD_BUNDLE_PARTS_DIR, TOPOLOGY_FILE)) ?? "");
   const { topology } = loadUntrustedTopology(file, POD_STATE_DIR, "kubernetes");
+  assertStateSchemaSupported(topology, getStatePaths(topology));
   installPasswords(topology);
   const node = listAllNodes(topology).find(
     ({ id }) => getKubernetesObjectName(topology.name, id) === podName,
@@ -153,7 +155,7 @@ function renderPodStartEnv(topology: Topology, node: ClusterNode): string {
     ...(topology.security.auth === "acl" && { CLI_USER: "operator" }),
     ...(topology.security.tls !== null && buildTlsEnv(CONTAINER_TLS_FILES)),
     RESTART_GRACE: RESTART_GRACE_SECONDS,
-    COPIES_ON: "yes",
-    SPREAD_DECISION: topology.failover.propagate ? "on" : "off",
+    TRUST_CONFIGURED_MASTER: "yes",
+    FAILOVER_PROPAGATE: topology.failover.propagate ? "on" : "off",
   });
 }

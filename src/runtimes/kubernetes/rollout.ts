@@ -36,16 +36,16 @@ export function computeRolloutStatus(items: readonly (StatefulSet | Deployment |
     const isUpdated = status?.updatedReplicas === desired || hasNoPendingUpdate(workload);
     const [ready, existing] = [status?.readyReplicas ?? 0, status?.replicas ?? 0];
     return {
-      wanted: desired,
+      desired,
       ready,
       done: isObserved && isUpdated && ready === desired && existing === desired,
     };
   });
-  const sum = (field: "wanted" | "ready") => counts.reduce((total, each) => total + each[field], 0);
+  const sum = (field: "desired" | "ready") => counts.reduce((total, each) => total + each[field], 0);
   return {
     done: counts.length > 0 && counts.every(({ done }) => done),
     ready: sum("ready"),
-    desired: sum("wanted"),
+    desired: sum("desired"),
     problems: pods.flatMap((pod) => {
       const problem = findPodProblem(pod);
       return problem === null ? [] : [`${pod.metadata?.name}: ${problem}`];

@@ -155,7 +155,7 @@ class LocalAuxServices implements AuxServiceHost {
     clearRestartState(id, this.paths);
     saveAuxServiceFingerprint(this.paths, id, await this.computeFingerprint(auxService));
     const command = [binary.path, ...binary.args, ...this.buildArgs(auxService)];
-    const script = [resolvePackageFile("assets/companion-start.sh"), this.paths.pid(id), ...command];
+    const script = [resolvePackageFile("assets/aux-service-start.sh"), this.paths.pid(id), ...command];
     const pid = await spawnStartScript(
       { id, script, dir: this.getServiceDir(auxService), env: this.buildEnv(auxService) },
       this.paths,

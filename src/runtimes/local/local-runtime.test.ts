@@ -129,7 +129,7 @@ describe("stop", () => {
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toMatchObject({ outcome: "graceful" });
     expect(await runtime.stop(SENTINEL, "graceful", 5_000)).toEqual({
       node: SENTINEL,
-      outcome: "already",
+      outcome: "already-stopped",
       durationMs: 0,
     });
     writeStub(

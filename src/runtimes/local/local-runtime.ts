@@ -174,7 +174,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     await writeStartFiles(this, node);
     if (initialMaster?.bootstrap !== true) return;
     const untilSeconds = Math.ceil((this.clock.now() + BOOTSTRAP_PERIOD_MS) / 1000);
-    replaceFile(`${this.paths.nodeDir(node)}/newborn`, `${untilSeconds}\n`);
+    replaceFile(`${this.paths.nodeDir(node)}/bootstrap`, `${untilSeconds}\n`);
   }
 
   async start(id: NodeId, options: { force?: boolean } = {}): Promise<StartResult> {
@@ -209,7 +209,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
     const startedAt = this.clock.monotonic();
     const getElapsedMs = () => Math.round(this.clock.monotonic() - startedAt);
     const target = findLiveProcess(id, this.paths);
-    if (target === null) return { node: id, outcome: "already", durationMs: 0 };
+    if (target === null) return { node: id, outcome: "already-stopped", durationMs: 0 };
     const wasServing = !existsSync(this.paths.wait(id));
     const progress = async () => (await this.getProgress(id))?.done;
     const resendSigterm = mode !== "kill" ? createSigtermRepeater(target.pid, this.clock) : () => {};
@@ -219,7 +219,7 @@ export class LocalRuntime extends ControlPlane implements Runtime {
       return false;
     };
     const waitForExit = () =>
-      pollUntil(hasExited, { timeoutMs, intervalMs: mode === "briefly" ? 5 : 20, progress });
+      pollUntil(hasExited, { timeoutMs, intervalMs: mode === "restart" ? 5 : 20, progress });
     if (mode !== "kill") {
       // A stopped (SIGSTOP) process handles SIGTERM only after it is resumed.
       signalProcess(target.pid, "SIGTERM");

@@ -22,11 +22,11 @@ export function createLocalSandbox(topology: Topology, { server, cli }: RedisBin
     ...validationCache,
     async run(files) {
       const dir = withFileErrorAdvice("making a directory to try configurations in", () =>
-        mkdtempSync(join(tmpdir(), "vedette-try-")),
+        mkdtempSync(join(tmpdir(), "vedette-config-test-")),
       );
       try {
         writeSandboxFiles(dir, files);
-        const args = [resolvePackageFile("assets/rehearse.sh"), server, cli, dir];
+        const args = [resolvePackageFile("assets/config-test.sh"), server, cli, dir];
         return await runDetachedScript(args);
       } catch (cause) {
         throw new VedetteError(`trying the configuration in ${dir}`, { cause });
@@ -47,7 +47,7 @@ async function runDetachedScript(args: readonly string[]): Promise<string> {
   if (stdout === null || stderr === null) throw new Error("a child without its output");
   const [output, errorOutput, [code]] = await Promise.all([text(stdout), text(stderr), once(child, "close")]);
   if (code === 0) return output;
-  throw new VedetteError(`assets/rehearse.sh ended with exit code ${String(code)}: ${errorOutput.trim()}`);
+  throw new VedetteError(`assets/config-test.sh ended with exit code ${String(code)}: ${errorOutput.trim()}`);
 }
 
 function writeSandboxFiles(dir: string, files: SandboxFiles): void {

@@ -81,7 +81,7 @@ export function renderStartEnv(
     force: paths.force(node.id),
   });
   const externalMasterVars = externalMaster !== null && {
-    GUEST: `${externalMaster.host} ${externalMaster.port}`,
+    EXTERNAL_MASTER: `${externalMaster.host} ${externalMaster.port}`,
   };
   return renderShellVariables({
     ...facts,

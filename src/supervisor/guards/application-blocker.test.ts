@@ -30,7 +30,7 @@ async function setUpBlocker(restrictApplication = true) {
     ...defaults,
     redis: { ...defaults.redis, nodes },
     security: { ...defaults.security, auth: "acl" },
-    supervise: { restrictApplication },
+    supervisor: { restrictApplication },
   };
   const store = createMemoryStore();
   const clock = { monotonic: () => 0, now: () => 1 };

@@ -21,7 +21,7 @@ const HEALTHY_TIMEOUT_MS = 15_000;
  * The hung nodes are killed and restarted. Without the block, the next waiting command would hang them again
  * before a replica can be promoted.
  *
- * Without `supervise.restrictApplication: on`, only records the overload. An existing block is lifted
+ * Without `supervisor.restrictApplication: on`, only records the overload. An existing block is lifted
  * regardless of that setting.
  */
 export class ApplicationBlocker {
@@ -40,7 +40,7 @@ export class ApplicationBlocker {
   async onNodesKilled(nodes: readonly NodeId[], snapshot: Snapshot): Promise<void> {
     const { clock, runtime, topology, report } = this.ctx;
     if (topology.security.auth !== "acl" || hasMaster(snapshot)) return;
-    if (!topology.supervise.restrictApplication) return this.overloads.record("blocked-nodes");
+    if (!topology.supervisor.restrictApplication) return this.overloads.record("blocked-nodes");
     const before = await runtime.store.read(DATA_NODE_BLOCK_RECORD);
     const all = [...new Set([...(before?.nodes ?? []), ...nodes])];
     await runtime.store.write(DATA_NODE_BLOCK_RECORD, { since: clock.now(), nodes: all });

@@ -17,7 +17,7 @@ const KILL_BATCH_SIZE = 500;
  * An attacker needs no credentials to open connections, and a full node refuses replicas, Sentinels and
  * operators. The guard therefore uses the supervisor's pooled connections.
  *
- * The application's connections are closed only with `supervise.restrictApplication: on`.
+ * The application's connections are closed only with `supervisor.restrictApplication: on`.
  */
 export class ConnectionSlotGuard {
   /** Nodes for which a cleanup is in progress. A cleanup can outlast an observation interval. */
@@ -84,7 +84,7 @@ export class ConnectionSlotGuard {
     const ids = selectClientsToKill(
       list,
       auth,
-      topology.supervise.restrictApplication ? application.name : null,
+      topology.supervisor.restrictApplication ? application.name : null,
       slots,
     );
     for (let offset = 0; offset < ids.length; offset += KILL_BATCH_SIZE)

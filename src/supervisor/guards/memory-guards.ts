@@ -12,13 +12,13 @@ import type { OverloadRecorder } from "./overload-recorder.ts";
  * Redis caches every script without limit. The cache counts toward `maxmemory`, so it evicts keys and
  * eventually exhausts the host's memory. Flushing is safe, because clients resend unknown scripts.
  *
- * Does nothing without `supervise.restrictApplication: on`.
+ * Does nothing without `supervisor.restrictApplication: on`.
  */
 export async function flushLargeScriptCaches(
   ctx: Context,
   { nodes }: Pick<Snapshot, "nodes">,
 ): Promise<void> {
-  if (!ctx.topology.supervise.restrictApplication) return;
+  if (!ctx.topology.supervisor.restrictApplication) return;
   const flush = async (id: NodeId) => {
     try {
       await queryNode(ctx, id, "SCRIPT", "FLUSH", "ASYNC");
@@ -49,7 +49,7 @@ const DISCONNECT_COOLDOWN_MS = 30_000;
  * Channel names can be megabytes long, are not counted as client memory (`getClientMemoryUsage`), and are not
  * limited by any setting.
  *
- * Without `supervise.restrictApplication: on`, only records the overload.
+ * Without `supervisor.restrictApplication: on`, only records the overload.
  */
 export class SentinelMemoryGuard {
   /** When each Sentinel's subscribers were last disconnected (monotonic ms). */
@@ -67,7 +67,7 @@ export class SentinelMemoryGuard {
     const checkSentinel = async ({ id }: SentinelNode) => {
       const isLarge = ((await runtime.getUsage(id))?.memoryBytes ?? 0) > MAX_SENTINEL_MEMORY_BYTES;
       if (!isLarge) return;
-      if (!topology.supervise.restrictApplication) await this.overloads.record("sentinel-memory", id);
+      if (!topology.supervisor.restrictApplication) await this.overloads.record("sentinel-memory", id);
       else if (now - (this.lastDisconnectAt.get(id) ?? -Infinity) > DISCONNECT_COOLDOWN_MS)
         await this.disconnectSubscribers(id, now);
     };

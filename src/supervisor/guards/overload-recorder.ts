@@ -7,7 +7,7 @@ import type { NodeId } from "../../config/topology.ts";
 
 /**
  * Records an overload that only the supervisor can detect, so that every interface reports the same finding. It takes the place of
- * the automatic action while `supervise.restrictApplication` is off.
+ * the automatic action while `supervisor.restrictApplication` is off.
  */
 export class OverloadRecorder {
   /** Serializes updates: all causes share one state record. */
@@ -33,7 +33,7 @@ export class OverloadRecorder {
       event,
     ]);
     report(
-      `${describeOverload(event)}; the application is not restricted (supervise.restrictApplication is off)`,
+      `${describeOverload(event)}; the application is not restricted (supervisor.restrictApplication is off)`,
     );
   }
 }

@@ -13,7 +13,7 @@ import { OverloadRecorder } from "./overload-recorder.ts";
 import { SentinelAccessBlocker } from "./sentinel-access-blocker.ts";
 import { ConnectionSlotGuard } from "./connection-slot-guard.ts";
 
-const ENABLED = "supervise: { restrictApplication: on }";
+const ENABLED = "supervisor: { restrictApplication: on }";
 const { snapshot: healthy } = buildDefaultCluster();
 
 /**

@@ -29,7 +29,7 @@ async function setUpGuard(restrictApplication = true) {
     ...defaults,
     redis: { ...defaults.redis, nodes },
     security: { ...defaults.security, auth: "acl" },
-    supervise: { restrictApplication },
+    supervisor: { restrictApplication },
   };
   const store = createMemoryStore();
   const clock = { monotonic: () => now, now: () => 1 };

@@ -37,7 +37,7 @@ interface NodeScriptState {
  * The Sentinels and the supervisor kill each such script, but no replica can be promoted while every node is
  * busy in one. An operator restores the permission after finding the faulty script.
  *
- * Without `supervise.restrictApplication: on`, only records the overload.
+ * Without `supervisor.restrictApplication: on`, only records the overload.
  */
 export class RunawayScriptGuard {
   private readonly nodeStates = new Map<NodeId, NodeScriptState>();
@@ -65,7 +65,7 @@ export class RunawayScriptGuard {
       ...Array<number>(count).fill(now),
     ];
     if (count === 0 || this.killTimes.length < SCRIPT_KILL_THRESHOLD) return;
-    if (!this.ctx.topology.supervise.restrictApplication) await this.overloads.record("endless-scripts");
+    if (!this.ctx.topology.supervisor.restrictApplication) await this.overloads.record("endless-scripts");
     else if (!(await this.areScriptsDenied())) await this.denyScripts();
   }
 

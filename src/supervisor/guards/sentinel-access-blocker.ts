@@ -22,7 +22,7 @@ const STOP_TIMEOUT_MS = 5_000;
  * Blocks the application on the Sentinels while its queries keep them too busy to fail over a dead master.
  * They have no useful answer until there is a new master, and the block is then lifted immediately.
  *
- * Blocking requires `supervise.restrictApplication: on`. An existing block is lifted regardless of that
+ * Blocking requires `supervisor.restrictApplication: on`. An existing block is lifted regardless of that
  * setting.
  */
 export class SentinelAccessBlocker {
@@ -50,7 +50,7 @@ export class SentinelAccessBlocker {
     const now = clock.monotonic();
     this.masterlessSince = hasMaster(snapshot) ? null : (this.masterlessSince ?? now);
     const masterlessMs = now - (this.masterlessSince ?? now);
-    const { restrictApplication } = topology.supervise;
+    const { restrictApplication } = topology.supervisor;
     const canAct =
       restrictApplication && getActiveOperation(snapshot.operation) === null && snapshot.pause === null;
     const block = await runtime.store.read(SENTINEL_BLOCK_RECORD);

@@ -7,7 +7,7 @@ import { getConnectTarget, type RedisNode, type NodeId } from "../../../config/t
 import { QUERY_TIMEOUT_MS, withNode, type Context } from "../../context.ts";
 
 /** The `CLIENT LIST` name of the connection that is held open to demote an unresponsive master. */
-export const DEMOTION_CLIENT_NAME = "vedette-standing-order";
+export const DEMOTION_CLIENT_NAME = "vedette-pending-demotion";
 
 type CommandList = [string, ...RedisArgument[]][];
 

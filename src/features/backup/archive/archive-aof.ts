@@ -234,8 +234,10 @@ async function cleanUpAfterNewChain(
 /** Deletes expired chains. A failed deletion is reported and retried later, and does not stop archiving. */
 async function deleteExpiredChains({ ctx, store }: ArchiveJob): Promise<void> {
   const { own } = await readChainCatalog(store, await loadBackupOwner(ctx));
-  for (const chain of findExpiredChains(own, ctx.topology.backup.archiveKeepMs, ctx.clock.now()))
+  for (const chain of findExpiredChains(own, ctx.topology.backup.archiveRetentionMs, ctx.clock.now()))
     await deleteChain(store, chain).catch((error: unknown) =>
-      ctx.report(`could not delete ${chain.id}, which is older than archiveKeep: ${describeError(error)}`),
+      ctx.report(
+        `could not delete ${chain.id}, which is older than archiveRetention: ${describeError(error)}`,
+      ),
     );
 }

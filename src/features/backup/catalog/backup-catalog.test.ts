@@ -38,7 +38,7 @@ const createOrigin = (id: string): BackupOrigin => ({
 const createOwner = (change: Partial<BackupOwner> = {}): BackupOwner => ({
   cluster: "mymaster",
   origin: { ...createOrigin("aaaaaaaa"), hasOwnHistory: true },
-  adopted: [],
+  imported: [],
   isInHistory: () => false,
   now: Date.parse("2027-02-01"),
   ...change,
@@ -196,7 +196,7 @@ describe("backup catalog", () => {
       message: expect.stringMatching(
         /no good one of mymaster's own.*mymaster-bbbbbbbb .in \/srv\/bbbbbbbb on db-1/,
       ),
-      next: expect.stringMatching(/vedette restore dump-2 .*vedette backup adopt mymaster-bbbbbbbb/),
+      next: expect.stringMatching(/vedette restore dump-2 .*vedette backup import mymaster-bbbbbbbb/),
     });
     await storeBackups(createOwnBackup("dump-1"));
     expect((await findBackup({ store, owner: createOwner() }, "latest", "restoring")).id).toBe("dump-1");
@@ -204,22 +204,24 @@ describe("backup catalog", () => {
     expect(() =>
       assertNoForeignBackups(createOwner(), [createOwnBackup("dump-1"), foreign], "deleting"),
     ).toThrow(/dump-2 is of another cluster/);
-    const adopted = createOwner({ adopted: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
-    expect((await findBackup({ store, owner: adopted }, "latest", "restoring")).id).toBe("dump-2");
-    assertNoForeignBackups(adopted, [foreign], "deleting");
+    const imported = createOwner({ imported: [{ cluster: "mymaster", id: "bbbbbbbb-0000", at: 0 }] });
+    expect((await findBackup({ store, owner: imported }, "latest", "restoring")).id).toBe("dump-2");
+    assertNoForeignBackups(imported, [foreign], "deleting");
   });
 });
 
 describe("backup without an origin", () => {
   const old = summarizeBackup(createManifestFixture("dump-1"));
 
-  it("belongs to a cluster only if its history records the backup or an operator has adopted it", () => {
-    const adoption = { cluster: "mymaster", id: null, at: old.time };
+  it("belongs to a cluster only if its history records the backup or an operator has imported it", () => {
+    const importedOrigin = { cluster: "mymaster", id: null, at: old.time };
     expect(isOwnedBy(createOwner(), old)).toBe(false);
     expect(isOwnedBy(createOwner({ isInHistory: ({ id }) => id === "dump-1" }), old)).toBe(true);
-    expect(isOwnedBy(createOwner({ adopted: [adoption] }), old)).toBe(true);
-    expect(isOwnedBy(createOwner({ adopted: [adoption] }), { ...old, time: old.time + 1 })).toBe(false);
-    expect(isOwnedBy(createOwner({ adopted: [adoption] }), { ...old, cluster: "other" })).toBe(false);
+    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), old)).toBe(true);
+    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, time: old.time + 1 })).toBe(
+      false,
+    );
+    expect(isOwnedBy(createOwner({ imported: [importedOrigin] }), { ...old, cluster: "other" })).toBe(false);
   });
 
   it("matches the history by ID and size, except in a copy of the cluster's directory", async () => {

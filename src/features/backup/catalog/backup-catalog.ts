@@ -186,7 +186,7 @@ export function assertNoForeignBackups(
   const name = formatOriginName(foreign);
   throw new VedetteError(
     `${action}: ${id} is of another cluster, ${name} in ${origin.directory} on ${origin.host}; nothing was done`,
-    { next: `do it there; or, if that cluster is gone for good, first vedette backup adopt ${name}` },
+    { next: `do it there; or, if that cluster is gone for good, first vedette backup import ${name}` },
   );
 }
 
@@ -213,7 +213,7 @@ function describeAlternatives(
   if (last !== undefined)
     return {
       detail: `'s own; what is there is of ${describeForeignOrigin(last)}${more.length === 0 ? "" : `, and of ${more.length} more`}`,
-      next: `vedette restore ${last.newest.id} takes that one all the same; vedette backup adopt ${last.name}, if this cluster has taken the place of that one`,
+      next: `vedette restore ${last.newest.id} takes that one all the same; vedette backup import ${last.name}, if this cluster has taken the place of that one`,
     };
   if (unreadable[0] === undefined) return { detail: "", next: "vedette backup makes one" };
   return {

@@ -60,7 +60,8 @@ it("returns the time of the last restore drill that passed", () => {
 it("finds the newest backup despite foreign, damaged and special files in the directory", async () => {
   const backupDir = mkdtempSync(join(tmpdir(), "vedette-newest-"));
   onTestFinished(() => rmSync(backupDir, { recursive: true }));
-  const topology = { ...buildDefaultCluster().topology, backupDir };
+  const defaults = buildDefaultCluster().topology;
+  const topology = { ...defaults, backup: { ...defaults.backup, dir: backupDir } };
   const writeManifest = (id: string, time: string, change = {}) =>
     writeFileSync(
       join(backupDir, `${id}.json`),
@@ -79,6 +80,10 @@ it("finds the newest backup despite foreign, damaged and special files in the di
     bytes: 7,
   });
   expect(
-    await findNewestLocalBackup({ ...topology, backupDir: join(backupDir, "none") }, [], now),
+    await findNewestLocalBackup(
+      { ...topology, backup: { ...topology.backup, dir: join(backupDir, "none") } },
+      [],
+      now,
+    ),
   ).toBeNull();
 });

@@ -77,19 +77,19 @@ const MAX_MANIFESTS_READ = 1_000;
  * @param ids the origin IDs that belong to this cluster
  */
 export async function findNewestLocalBackup(
-  { name, backupDir }: Topology,
+  { name, backup }: Topology,
   ids: readonly (string | null)[],
   now: number,
 ): Promise<NewestBackup | null> {
   const isOwnBackup = ({ cluster, origin }: z.infer<typeof minimalManifestSchema>) =>
     origin == null ? cluster === name : ids.includes(origin.id);
-  const names = await readdir(backupDir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // No backup has been created yet.
+  const names = await readdir(backup.dir).catch(fallbackOnErrorCode<string[]>("ENOENT", [])); // No backup has been created yet.
   const newestFirst = names
     .filter((fileName) => /^dump-.*\.json$/.test(fileName))
     .toSorted()
     .toReversed();
   for (const file of newestFirst.slice(0, MAX_MANIFESTS_READ)) {
-    const manifest = await readManifest(join(backupDir, file));
+    const manifest = await readManifest(join(backup.dir, file));
     if (manifest === null || !isOwnBackup(manifest) || manifest.verified?.ok === false) continue;
     const time = Date.parse(manifest.time);
     if (!isFutureTimestamp(time, now)) return { time, bytes: manifest.bytes };

@@ -1,6 +1,6 @@
-import type { AdoptedOrigin, BackupOrigin, ClusterOrigin } from "../../../state/backup-origin.ts";
+import type { ImportedOrigin, BackupOrigin, ClusterOrigin } from "../../../state/backup-origin.ts";
 import type { Context } from "../../../engine/context.ts";
-import { ADOPTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { IMPORTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
 
 /** Identifies the cluster that created an item in a backup store. */
 interface OriginLabel {
@@ -24,7 +24,7 @@ export interface BackupOwner {
   cluster: string;
   /** The cluster's identity; null if it has never been started and so has created no backups. */
   origin: ClusterOrigin | null;
-  adopted: readonly AdoptedOrigin[];
+  imported: readonly ImportedOrigin[];
   /**
    * Returns true if the cluster's own history records that it created the backup. Unlike a manifest, the
    * history cannot be forged with write access to the store.
@@ -35,17 +35,17 @@ export interface BackupOwner {
 }
 
 /**
- * Loads the cluster's identity, adopted origins and backup history, which determine the backups that it owns.
+ * Loads the cluster's identity, imported origins and backup history, which determine the backups that it owns.
  */
 export async function loadBackupOwner({ topology, runtime, clock }: Context): Promise<BackupOwner> {
-  const [origin, adopted] = [
+  const [origin, imported] = [
     await runtime.getOrigin(),
-    (await runtime.store.read(ADOPTED_ORIGINS_RECORD)) ?? [],
+    (await runtime.store.read(IMPORTED_ORIGINS_RECORD)) ?? [],
   ];
   const history = origin?.hasOwnHistory === true ? await runtime.store.readHistory() : [];
   const createdBackups = new Set(history.map(({ cause = "" }) => parseBackupIdAndSize(cause)));
   const isInHistory: BackupOwner["isInHistory"] = ({ id, bytes }) => createdBackups.has(`${id} ${bytes}`);
-  return { cluster: topology.name, origin, adopted, isInHistory, now: clock.now() };
+  return { cluster: topology.name, origin, imported, isInHistory, now: clock.now() };
 }
 
 /**
@@ -65,15 +65,15 @@ function parseBackupIdAndSize(cause: string): string {
   return `${id} ${bytes}`;
 }
 
-/** Returns true if the owner has created or adopted the backup or chain. */
+/** Returns true if the owner has created or imported the backup or chain. */
 export function isOwnedBy(owner: BackupOwner, item: StoredItemSummary): boolean {
   const { cluster, origin, time } = item;
   if (origin !== null)
-    return origin.id === owner.origin?.id || owner.adopted.some(({ id }) => id === origin.id);
-  const isAdopted = owner.adopted.some(
-    ({ id, at, ...adoption }) => id === null && adoption.cluster === cluster && time <= at,
+    return origin.id === owner.origin?.id || owner.imported.some(({ id }) => id === origin.id);
+  const isImported = owner.imported.some(
+    ({ id, at, ...importedOrigin }) => id === null && importedOrigin.cluster === cluster && time <= at,
   );
-  return isAdopted || (cluster === owner.cluster && owner.isInHistory(item));
+  return isImported || (cluster === owner.cluster && owner.isInHistory(item));
 }
 
 /**

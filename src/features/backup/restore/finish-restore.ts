@@ -79,7 +79,7 @@ async function rollBackRestore(ctx: Context, record: RestoreRecord): Promise<voi
     });
     // Stay in the `aside` phase if moving the old data was interrupted: the files still in place are part of
     // the old data.
-    if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "back" });
+    if (record.phase !== "aside") await runtime.store.write(RESTORE_RECORD, { ...record, phase: "rollback" });
     await runSteps(ctx, operation, lease, steps);
     await startRestoredCluster(ctx, lease, master, record);
     await runtime.store.write(KEY_COUNTS_RECORD, createEmptyKeyBaseline(ctx.clock.now()));

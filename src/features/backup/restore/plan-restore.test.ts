@@ -87,7 +87,9 @@ describe("restore plan", () => {
     expect(install.filter((step) => step.do === "install-data").map((step) => step.node)).toEqual([
       "redis-master",
     ]);
-    expect(install.filter((step) => step.do === "appoint" && step.initialMaster.epoch === 5)).toHaveLength(5);
+    expect(
+      install.filter((step) => step.do === "set-initial-master" && step.initialMaster.epoch === 5),
+    ).toHaveLength(5);
     for (const step of [...steps, ...install]) expect(describeStep(step)).not.toMatch(/delete/);
   });
 
@@ -100,7 +102,7 @@ describe("restore plan", () => {
         [],
         { stamp: 42, phase },
         { master: topology.redis.nodes[0], epoch: 7 },
-      ).every((step) => step.do !== "take-back" || step.merge),
+      ).every((step) => step.do !== "restore-aside" || step.merge),
     );
     expect(merges).toEqual(["aside"]);
   });
@@ -108,31 +110,35 @@ describe("restore plan", () => {
   it("starts replicas in batches and marks none as desired before its turn", () => {
     const createStartStep = (node: string): Step => ({ do: "start", node, force: false });
     const up: Step[] = [
-      { do: "want", nodes: ["s", "m", "a", "b", "c"], up: true },
+      { do: "set-desired-state", nodes: ["s", "m", "a", "b", "c"], up: true },
       createStartStep("s"),
       createStartStep("m"),
       createStartStep("a"),
       createStartStep("b"),
       createStartStep("c"),
-      { do: "hurry-sentinels" },
+      { do: "shorten-info-period" },
     ];
     expect(batchReplicaStarts(up, ["a", "b", "c"], null)).toEqual(up);
     const summaries = batchReplicaStarts(up, ["a", "b", "c"], 2).map((step) =>
-      "nodes" in step ? `want ${step.nodes.join()}` : "node" in step ? `${step.do} ${step.node}` : step.do,
+      "nodes" in step
+        ? `set-desired-state ${step.nodes.join()}`
+        : "node" in step
+          ? `${step.do} ${step.node}`
+          : step.do,
     );
     expect(summaries).toEqual([
-      "want s,m",
+      "set-desired-state s,m",
       "start s",
       "start m",
-      "want a,b",
+      "set-desired-state a,b",
       "start a",
       "start b",
       "await-synced a",
       "await-synced b",
-      "want c",
+      "set-desired-state c",
       "start c",
       "await-synced c",
-      "hurry-sentinels",
+      "shorten-info-period",
     ]);
   });
 });

@@ -48,7 +48,7 @@ export function planMoveDataAside(
   stamp: number,
 ): Step[] {
   return [
-    { do: "claim-state" },
+    { do: "bind-state-dir" },
     ...planStopNodes(topology, snapshot, droppedNodes),
     ...topology.redis.nodes.map(({ id }): Step => ({ do: "set-aside", node: id, stamp })),
   ];
@@ -86,7 +86,7 @@ export function planRestoreRollback(
   return [
     ...planStopNodes(topology, snapshot, droppedNodes),
     ...topology.redis.nodes.map(({ id }): Step => ({
-      do: "take-back",
+      do: "restore-aside",
       node: id,
       stamp,
       merge: phase === "aside",
@@ -114,7 +114,7 @@ function planSetInitialMaster(
 ): Step[] {
   const initialMaster = { master: { host, port }, epoch };
   return [...redis.nodes, ...sentinel.nodes].map(({ id }): Step => ({
-    do: "appoint",
+    do: "set-initial-master",
     node: id,
     initialMaster,
   }));
@@ -137,14 +137,15 @@ export function batchReplicaStarts(
   for (let offset = 0; offset < replicas.length; offset += batchSize) {
     const nodes = replicas.slice(offset, offset + batchSize);
     batchSteps.push(
-      { do: "want", nodes, up: true },
+      { do: "set-desired-state", nodes, up: true },
       ...nodes.map((node): Step => ({ do: "start", node, force: false })),
       ...nodes.map((node): Step => ({ do: "await-synced", node, stallTimeoutMs: SYNC_STALL_TIMEOUT_MS })),
     );
   }
   return steps.flatMap((step, index): Step[] => {
     if (step.do === "start" && isBatched(step.node)) return [];
-    if (step.do === "want") return [{ ...step, nodes: step.nodes.filter((id) => !isBatched(id)) }];
+    if (step.do === "set-desired-state")
+      return [{ ...step, nodes: step.nodes.filter((id) => !isBatched(id)) }];
     return index === lastStartIndex ? [step, ...batchSteps] : [step];
   });
 }

@@ -204,7 +204,9 @@ function createTimeNotCoveredError(
   if (spans.length === 0 && foreignOrigin !== undefined)
     return new VedetteError(
       `${action}: ${location} has no archive of this cluster's own${unreadableText}; what is there is of ${describeForeignOrigin(foreignOrigin)}`,
-      { next: `vedette backup adopt ${foreignOrigin.name}, if this cluster has taken the place of that one` },
+      {
+        next: `vedette backup import ${foreignOrigin.name}, if this cluster has taken the place of that one`,
+      },
     );
   if (spans.length === 0)
     return new VedetteError(`${action}: ${location} has no archive of append-only files${unreadableText}`, {

@@ -43,7 +43,7 @@ interface RestoreArgs {
 }
 
 /**
- * Implements `vedette restore` and its `--commit`, `--rollback`, `--resume` and `--look` modes. Returns 1 if
+ * Implements `vedette restore` and its `--commit`, `--rollback`, `--resume` and `--inspect` modes. Returns 1 if
  * the cluster's data does not match the backup afterward.
  */
 export async function runRestoreCommand(invocation: Invocation): Promise<number> {
@@ -52,7 +52,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
   const parallel = parseParallelOption(options); // validate now: fetching the backup may take an hour
   assertSingleMode(options);
   const targetOptions = options.into === undefined ? options : { ...options, file: options.into };
-  const isReadOnly = options.dryRun === true || options.look === true;
+  const isReadOnly = options.dryRun === true || options.inspect === true;
   const ctx = isReadOnly ? openContext(io, targetOptions) : await openContextForStart(io, targetOptions);
   if (options.node !== undefined) assertDataNode(ctx, options.node, "restoring");
   if (options.commit === true)
@@ -77,7 +77,7 @@ export async function runRestoreCommand(invocation: Invocation): Promise<number>
     options,
     signal: createInterruptSignal(io, `restoring ${sourceName}`),
   };
-  if (options.look === true)
+  if (options.inspect === true)
     return withRestoreSource(restoreArgs, (source) => inspectBackup(restoreArgs, source, passthroughArgs));
   await assertNoPendingRestore(ctx, `restoring ${sourceName}`);
   const request = {
@@ -100,8 +100,8 @@ const resultPresenter = {
   hasFailed: ({ problems }: RestoreResult) => problems.length > 0,
 };
 
-function assertSingleMode({ commit, rollback, resume, look }: CliOptions): void {
-  const modes = Object.entries({ commit, rollback, resume, look }).filter(([, isSet]) => isSet === true);
+function assertSingleMode({ commit, rollback, resume, inspect }: CliOptions): void {
+  const modes = Object.entries({ commit, rollback, resume, inspect }).filter(([, isSet]) => isSet === true);
   if (modes.length < 2) return;
   throw new UsageError(`restoring: ${modes.map(([name]) => `--${name}`).join(" and ")} exclude each other`);
 }
@@ -142,7 +142,7 @@ async function withRestoreSource(
   const activity = `restoring ${sourceName}`;
   // Backups belong to the source cluster, even when `--into` restores them into another one.
   const { ctx: sourceCtx, store, owner } = await openBackupContext(io, options);
-  const isReadOnly = options.look === true || options.dryRun === true;
+  const isReadOnly = options.inspect === true || options.dryRun === true;
   const resolvedName =
     sourceName === "latest"
       ? await selectLatestBackup(io, { store, owner }, options.yes === true, isReadOnly)
@@ -233,7 +233,7 @@ async function resumeRestore(invocation: Invocation, ctx: Context): Promise<numb
 }
 
 /**
- * Implements `restore --look`: runs redis-cli against a temporary server that has loaded the backup, passing
+ * Implements `restore --inspect`: runs redis-cli against a temporary server that has loaded the backup, passing
  * on any command after `--`. Does not touch the cluster.
  */
 async function inspectBackup(

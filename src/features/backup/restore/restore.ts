@@ -193,7 +193,7 @@ export async function assertNoPendingRestore({ runtime }: Context, action: strin
  * Throws if a rollback of the restore has started, because the data in place may then be either old or new.
  */
 export function assertRestoreResumable({ phase, source }: RestoreRecord): void {
-  if (phase !== "back") return;
+  if (phase !== "rollback") return;
   throw new VedetteError(`going on with the restore of ${source}: it was being rolled back`, {
     next: "vedette restore --rollback",
   });

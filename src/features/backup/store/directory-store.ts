@@ -166,7 +166,7 @@ function getAdvice(error: unknown): string | null {
   if (["ENOSPC", "EDQUOT", "EFBIG"].includes(getErrorCode(error) ?? ""))
     return "no more fits there: delete old backups (vedette backup prune), or back up to a larger disk";
   if (getErrorCode(error) === "EACCES" || getErrorCode(error) === "EPERM")
-    return "give this user the right to write there, or set backupDir";
+    return "give this user the right to write there, or set backup.dir";
   return null;
 }
 

@@ -15,8 +15,8 @@ export async function openBackupStore(
   to: string | null,
   cwd: string,
 ): Promise<BackupStore> {
-  const { backupDir, backup } = topology;
-  if (to === null) return backup.s3 === null ? new DirectoryStore(backupDir) : openS3Store(backup.s3);
+  const { backup } = topology;
+  if (to === null) return backup.s3 === null ? new DirectoryStore(backup.dir) : openS3Store(backup.s3);
   if (!to.includes("://")) return new DirectoryStore(resolve(cwd, to));
   return openS3Store(resolveBucketSettings(to, backup.s3));
 }

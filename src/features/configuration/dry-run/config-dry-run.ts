@@ -137,7 +137,7 @@ async function runConfigTests(
   return tests.map((_, i) => findConfigFailures(outputs.get(String(i)) ?? {}, hasPassword));
 }
 
-/** Increase this when `assets/rehearse.sh` gains a check, so that cached results expire. */
+/** Increase this when `assets/config-test.sh` gains a check, so that cached results expire. */
 const CHECKS_VERSION = 2;
 
 /** Returns a hash of all inputs that the result of the config dry run depends on. */
@@ -244,7 +244,7 @@ function describeFailure({ kind, message }: ConfigFailure): string {
       return `keeps Vedette, replicas or Sentinels from what they must do: ${message}`;
     case "unwritable":
       return `the server cannot start again from what it writes back: ${message}`;
-    case "forgets":
+    case "loses-data":
       return "loses what was written as soon as the node is restarted";
     case "impaired":
       return `keeps these from working: ${message}`;

@@ -7,7 +7,7 @@ import { renderAuthLines } from "../../../runtimes/auth-config.ts";
 import type { ClusterNode, Directive, Topology } from "../../../config/topology.ts";
 
 /**
- * Renders a node's configuration for `assets/rehearse.sh`: every setting from the topology, without the
+ * Renders a node's configuration for `assets/config-test.sh`: every setting from the topology, without the
  * node's addresses and paths.
  */
 
@@ -37,7 +37,7 @@ const SCRIPT_OPTIONS = new Set(["notification-script", "client-reconfig-script"]
  * An invalid last line for a configuration that is only parsed. If the server reports this line, it has
  * accepted all previous lines.
  */
-export const PARSE_CHECK_MARKER = "vedette-has-read-it-all";
+export const PARSE_CHECK_MARKER = "vedette-end-of-config";
 
 /** The master name in every config test, so that clusters that differ only by name share one result. */
 export const TEST_MASTER_NAME = "mymaster";

@@ -3,7 +3,7 @@ import { findConfigFailures, parseConfigTestOutput, type ConfigTestOutput } from
 
 const PASSING_OUTPUT: ConfigTestOutput = {
   started: "",
-  stranger: "PONG",
+  unauthenticated: "PONG",
   replies: 'OK\n1) "master"',
   restarted: "",
   kept: '"kept"',
@@ -15,10 +15,10 @@ const listFailures = (overrides: ConfigTestOutput, hasPassword = false) =>
 
 describe("dry run script output", () => {
   it("splits the output by test and phase, even if server output resembles a header", () => {
-    const stdout = "0 started\n  1 replies\n  \n  a  b\n0 stranger\n  PONG\n10 started\n";
+    const stdout = "0 started\n  1 replies\n  \n  a  b\n0 unauthenticated\n  PONG\n10 started\n";
     expect(parseConfigTestOutput(stdout)).toEqual(
       new Map([
-        ["0", { started: "1 replies\n\na  b", stranger: "PONG" }],
+        ["0", { started: "1 replies\n\na  b", unauthenticated: "PONG" }],
         ["10", { started: "" }],
       ]),
     );
@@ -30,7 +30,7 @@ describe("config test failures", () => {
   it("finds no failures in a passing test", () => {
     expect(listFailures({})).toEqual([]);
     expect(listFailures({ kept: "PONG" })).toEqual([]);
-    expect(listFailures({ stranger: "NOAUTH Authentication required." }, true)).toEqual([]);
+    expect(listFailures({ unauthenticated: "NOAUTH Authentication required." }, true)).toEqual([]);
   });
 
   it("ignores errors that are unrelated to the configuration", () => {
@@ -64,7 +64,7 @@ describe("config test failures", () => {
     const denial = "User default has no permissions to run the 'psync' command";
     expect(listFailures({ replies: `OK\n"${denial}"\n"x"` })).toEqual([`locked: ${denial}`]);
     expect(listFailures({ kept: "(nil)" })).toEqual([
-      "forgets: a key that was written is gone after a restart",
+      "loses-data: a key that was written is gone after a restart",
     ]);
     const { kept: _, ...unwritable } = PASSING_OUTPUT;
     expect(

@@ -4,12 +4,20 @@ import { listImpairedFeatures } from "./required-commands.ts";
 import { PARSE_CHECK_MARKER } from "./config-test-conf.ts";
 
 /**
- * The output of one config test by phase, as captured by `assets/rehearse.sh`: server logs and command
+ * The output of one config test by phase, as captured by `assets/config-test.sh`: server logs and command
  * replies. A phase is absent if the test did not reach it.
  */
 export type ConfigTestOutput = Partial<Record<(typeof TEST_PHASES)[number], string>>;
 
-const TEST_PHASES = ["checked", "started", "stranger", "replies", "restarted", "kept", "replicated"] as const;
+const TEST_PHASES = [
+  "checked",
+  "started",
+  "unauthenticated",
+  "replies",
+  "restarted",
+  "kept",
+  "replicated",
+] as const;
 
 /**
  * The ways in which a configuration can fail, most severe first:
@@ -17,7 +25,7 @@ const TEST_PHASES = ["checked", "started", "stranger", "replies", "restarted", "
  * - `open`: unauthenticated clients are accepted although a password is set;
  * - `locked`: Vedette, a replica or a Sentinel cannot run a required command;
  * - `unwritable`: the server cannot start from its own rewritten configuration;
- * - `forgets`: a key is lost in a graceful restart;
+ * - `loses-data`: a key is lost in a graceful restart;
  * - `impaired`: the cluster runs, but some Vedette commands do not work.
  */
 export const CONFIG_FAILURE_KINDS = [
@@ -25,7 +33,7 @@ export const CONFIG_FAILURE_KINDS = [
   "open",
   "locked",
   "unwritable",
-  "forgets",
+  "loses-data",
   "impaired",
 ] as const;
 export type ConfigFailureKind = (typeof CONFIG_FAILURE_KINDS)[number];
@@ -65,7 +73,7 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
     return [{ kind: "refused", ...checkError }];
   if (output.replies === undefined) return [{ kind: "refused", ...findFatalLogLine(output.started ?? "") }];
   const failures: ConfigFailure[] = [];
-  if (hasPassword && !/^NOAUTH\b/.test(output.stranger ?? ""))
+  if (hasPassword && !/^NOAUTH\b/.test(output.unauthenticated ?? ""))
     failures.push({ kind: "open", message: "clients without a password are let in", configLine: null });
   const errors = extractErrors(output.replies);
   const impairments = errors.filter(
@@ -79,7 +87,7 @@ export function findConfigFailures(output: ConfigTestOutput, hasPassword: boolea
     failures.push({ kind: "unwritable", ...findFatalLogLine(output.restarted ?? "") });
   else if (!/^(?:"kept"|PONG)$/m.test(output.kept))
     failures.push({
-      kind: "forgets",
+      kind: "loses-data",
       message: "a key that was written is gone after a restart",
       configLine: null,
     });

@@ -25,7 +25,7 @@ export interface ConfigTest {
   renames: Directive[];
 }
 
-/** The contents of the files that `assets/rehearse.sh` reads for one config test, by file name. */
+/** The contents of the files that `assets/config-test.sh` reads for one config test, by file name. */
 export type ConfigTestFiles = Map<string, string>;
 
 /**

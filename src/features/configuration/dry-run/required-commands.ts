@@ -13,7 +13,7 @@ export const FEATURE_COMMANDS: readonly { feature: string; commands: readonly st
   { feature: "vedette backup archive", commands: ["BGREWRITEAOF"] },
   { feature: "vedette flush-all", commands: ["FLUSHALL"] },
   { feature: "vedette lost-writes", commands: ["COMMAND", "WATCH k", "MEMORY USAGE k", "EVAL x 0"] },
-  { feature: "vedette monitor", commands: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
+  { feature: "vedette slowlog", commands: ["MONITOR", "SLOWLOG GET", "LATENCY LATEST"] },
   { feature: "vedette test-failover", commands: ["HINCRBY k f 1", "HMGET k f", "EXPIRE k 1", "UNLINK k"] },
   { feature: "vedette test-replication", commands: ["GET k", "EXISTS k", "UNLINK k"] },
   {

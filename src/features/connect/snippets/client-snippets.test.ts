@@ -91,7 +91,7 @@ describe("client connection settings", () => {
 
   it("derives the reply and failover timeouts from the Sentinels' down-after", () => {
     expect(createClientConfig("").timeouts).toEqual({ connectMs: 1_000, replyMs: 2_000, failoverMs: 10_000 });
-    expect(createClientConfig("failover: fast").timeouts).toEqual({
+    expect(createClientConfig("failover: { detection: fast }").timeouts).toEqual({
       connectMs: 1_000,
       replyMs: 1_000,
       failoverMs: 6_000,

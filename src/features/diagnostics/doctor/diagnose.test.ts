@@ -132,10 +132,10 @@ describe("access checks", () => {
     const scenario: DoctorCase = { fixture: nodes, topology: createTlsOverride };
     expect(
       summarizeDiagnoses({ ...scenario, master: { settings: createNodeSettings({ port: "6379" }) } }),
-    ).toContain("error PLAIN_TEXT_OPEN redis-master");
+    ).toContain("error PLAINTEXT_PORT_OPEN redis-master");
     expect(
       summarizeDiagnoses({ ...scenario, master: { settings: createNodeSettings({ port: "0" }) } }),
-    ).not.toContain("error PLAIN_TEXT_OPEN redis-master");
+    ).not.toContain("error PLAINTEXT_PORT_OPEN redis-master");
   });
 
   it("reports wrong replication credentials on the master, except during an operation", () => {
@@ -144,7 +144,10 @@ describe("access checks", () => {
         topology: createAclOverride,
         master: { isMasterAuthValid: false, settings: createNodeSettings({ masterauth: "" }) },
       }),
-    ).toMatchObject({ code: "MASTER_LOGIN_WRONG", fix: { do: "use-passwords", node: "redis-master" } });
+    ).toMatchObject({
+      code: "REPLICATION_AUTH_MISMATCH",
+      fix: { do: "use-passwords", node: "redis-master" },
+    });
     expect(
       summarizeDiagnoses({
         fixture: buildDefaultCluster().operation("rotate password"),
@@ -170,7 +173,7 @@ describe("access checks", () => {
       replica: rejecting,
     });
     expect(diagnosis).toMatchObject({
-      code: "PASSWORD_NOT_IN_FORCE",
+      code: "PASSWORD_NOT_APPLIED",
       severity: "error",
       node: null,
       fix: null,
@@ -293,10 +296,10 @@ describe("memory checks", () => {
         settings: createNodeSettings({ "maxmemory-policy": policy }),
       },
     });
-    expect(summarizeDiagnoses(withEvictions("volatile-lru"))).toEqual(["warning EVICTING redis-master"]);
+    expect(summarizeDiagnoses(withEvictions("volatile-lru"))).toEqual(["warning KEYS_EVICTED redis-master"]);
     expect(summarizeDiagnoses(withEvictions("allkeys-lru"))).toEqual([
-      "info EVICTION",
-      "info EVICTING redis-master",
+      "info EVICTION_ENABLED",
+      "info KEYS_EVICTED redis-master",
     ]);
   });
 });
@@ -315,7 +318,7 @@ describe("client checks", () => {
     expect(expectOneDiagnosis(createScenario("25%", 100 * MB)).message).toContain(
       "app from 10.0.0.7:5 took 100 MiB",
     );
-    expect(expectOneDiagnosis(createScenario(String(MB), 100 * MB)).code).toBe("CLIENTS_ENDED");
+    expect(expectOneDiagnosis(createScenario(String(MB), 100 * MB)).code).toBe("CLIENTS_EVICTED");
     expect(summarizeDiagnoses(createScenario("50%", 100 * MB))).toEqual([]);
     expect(summarizeDiagnoses(createScenario("0", 100 * MB))).toEqual([]);
   });
@@ -392,7 +395,7 @@ describe("host checks", () => {
       { log: createLogEntries("Asynchronous AOF fsync is taking too long (disk is busy?).") },
       { log: createLogEntries("Asynchronous AOF fsync is taking too long (disk is busy?).", 700_000) },
     ],
-    ["HEALTH_CHECK_BLIND", { healthCheck: ["CMD", "redis-cli", "ping"] }, { healthCheck: null }],
+    ["HEALTH_CHECK_INEFFECTIVE", { healthCheck: ["CMD", "redis-cli", "ping"] }, { healthCheck: null }],
   ])("reports %s only when its condition is met", (code, bad, good) => {
     expect(summarizeDiagnoses({ master: bad })).toEqual([`warning ${code} redis-master`]);
     expect(summarizeDiagnoses({ master: good })).toEqual([]);

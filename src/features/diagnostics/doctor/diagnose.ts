@@ -60,8 +60,8 @@ export function diagnoseCluster(
  * checks are skipped.
  */
 const BLOCKING_CODES: ReadonlySet<string> = new Set([
-  "ELSEWHERE",
-  "NOT_APPLIED",
+  "ADDRESS_MISMATCH",
+  "CONFIG_NOT_APPLIED",
   "RESTORE_UNFINISHED",
   "NOT_STARTED",
   "ALL_DOWN",
@@ -87,7 +87,7 @@ function runDoctorChecks(ctx: DoctorContext): Diagnosis[] {
 
 /** Returns true if a doctor diagnosis identifies the cause of a regular finding and therefore replaces it. */
 function isCauseOf(diagnosis: Diagnosis, { code, node }: Finding): boolean {
-  if (diagnosis.code === "EVICTING") return code === "MEMORY_HIGH";
+  if (diagnosis.code === "KEYS_EVICTED") return code === "MEMORY_HIGH";
   if (diagnosis.code === "SENTINEL_SETTING")
     return code === "SENTINEL_QUORUM" && diagnosis.node === node && "quorum" in diagnosis.evidence;
   return (
@@ -103,7 +103,7 @@ function isCauseOf(diagnosis: Diagnosis, { code, node }: Finding): boolean {
  */
 function isConsequenceOf({ code, evidence }: Diagnosis, baseFindings: readonly Diagnosis[]): boolean {
   const hasCode = (expectedCode: string) => baseFindings.some((each) => each.code === expectedCode);
-  if (code === "LOGINS_REFUSED")
+  if (code === "ACL_DENIALS")
     return hasCode("REPLICA_LINK_DOWN") && REPLICATION_USERS.has(String(evidence["users"]));
   return (code === "BACKUP_OLD" || code === "BACKUP_UNVERIFIED") && hasCode("BACKUP_FAILED");
 }

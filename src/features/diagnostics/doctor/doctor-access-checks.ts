@@ -29,7 +29,7 @@ function checkPlaintextPorts({ topology, nodes }: DoctorContext): DoctorFinding[
   return nodes
     .filter(({ diagnostics }) => !["0", undefined].includes(diagnostics.settings["port"]))
     .map(({ id, diagnostics }) =>
-      createDoctorFinding("PLAIN_TEXT_OPEN", "error", id, {
+      createDoctorFinding("PLAINTEXT_PORT_OPEN", "error", id, {
         message: `${id} also listens in plain text, on port ${diagnostics.settings["port"] ?? ""}, though security.tls is on`,
         action: "vedette doctor --fix",
         risk: "passwords and data of whoever connects there can be read on the way",
@@ -48,7 +48,7 @@ function checkMasterAuth({ nodes, snapshot }: DoctorContext): DoctorFinding[] {
   return nodes
     .filter(({ diagnostics, status }) => diagnostics.isMasterAuthValid === false && status.link !== "down")
     .map(({ id, diagnostics }) =>
-      createDoctorFinding("MASTER_LOGIN_WRONG", "warning", id, {
+      createDoctorFinding("REPLICATION_AUTH_MISMATCH", "warning", id, {
         message: `${id} would go to a master with ${diagnostics.settings["masterauth"] === "" ? "no password" : "a login that nobody lets in"} (masterauth, masteruser)`,
         action: "vedette doctor --fix",
         risk: `after the next failover ${id} cannot join the new master: it keeps old data and one replica is missing`,
@@ -69,7 +69,7 @@ function checkApplicationPassword({ topology, nodes, snapshot }: DoctorContext):
   const isChanging = snapshot.operation !== null || (snapshot.rotation ?? null) !== null;
   if (isChanging || rejecting.length === 0) return null;
   const names = formatList(rejecting.map(({ id }) => id));
-  return createDoctorFinding("PASSWORD_NOT_IN_FORCE", "error", null, {
+  return createDoctorFinding("PASSWORD_NOT_APPLIED", "error", null, {
     message: `${names} ${rejecting.length === 1 ? "does" : "do"} not let ${application.name} in with the password in ${describeSecretSource(password)}: it was changed there alone`,
     action: `vedette up, from which on it is the only one; or put the former one back there, and have vedette rotate password --user ${application.name} change it without refusing anybody`,
     risk: "clients that read it there are refused",
@@ -112,7 +112,7 @@ function checkRecentDenials(
   const count = recent.reduce((sum, entry) => sum + entry.count, 0);
   const users = [...new Set(recent.map(({ user }) => user))];
   const request = last.reason === "auth" ? "a login" : `${last.object} (${last.reason})`;
-  return createDoctorFinding("LOGINS_REFUSED", "warning", id, {
+  return createDoctorFinding("ACL_DENIALS", "warning", id, {
     message: `${id} has refused ${count} ${count === 1 ? "request" : "requests"} of ${formatList(users)} in the last hour; the last, ${formatTimeAgo(last.time, now)}, was ${request}${last.client === null ? "" : ` from ${last.client}`}`,
     action:
       suggestChannelSetting(ctx, recent) ??
@@ -193,7 +193,7 @@ function checkUserDrift(
       .filter(({ isRejected, name }) => isRejected && !pendingUsers.includes(name))
       .map(({ name }) => name),
     open: listPasswordlessUsers(users),
-    unlike: listDifferingUsers(nodes, node),
+    different: listDifferingUsers(nodes, node),
     exceeding: exceeding.map(({ name }) => name),
   };
   const names = Object.values(mismatches).flat();
@@ -221,22 +221,24 @@ function checkUserDrift(
     // When rules differ, it is unknown which node is correct, so the fix applies the configured users to all
     // nodes.
     fix: isFixable
-      ? { do: "set-users", nodes: mismatches.unlike.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
+      ? { do: "set-users", nodes: mismatches.different.length > 0 ? nodes.map(({ id }) => id) : [node.id] }
       : null,
   });
 }
 
-type UserMismatchKind = "unknown" | "refused" | "open" | "unlike";
+type UserMismatchKind = "unknown" | "refused" | "open" | "different";
 
 function describeUserMismatches(
-  { unknown, refused, open, unlike }: Record<UserMismatchKind, string[]>,
+  { unknown, refused, open, different }: Record<UserMismatchKind, string[]>,
   exceeding: readonly AclUserDiagnostics[],
 ): string {
   const parts = [
     unknown.length > 0 ? `does not know ${formatList(unknown)}` : null,
     refused.length > 0 ? `refuses ${formatList(refused)}, with the password of vedette.yaml` : null,
     open.length > 0 ? `lets ${formatList(open)} in without a password` : null,
-    unlike.length > 0 ? `has other rules or passwords for ${formatList(unlike)} than the other nodes` : null,
+    different.length > 0
+      ? `has other rules or passwords for ${formatList(different)} than the other nodes`
+      : null,
     ...exceeding.map(
       ({ name, excess = [] }) =>
         `grants ${name} more than vedette.yaml does (${excess.slice(0, 5).join(", ")}${excess.length > 5 ? ", ..." : ""})`,
@@ -258,7 +260,7 @@ function listMissingUsers(
   );
 }
 
-/** Lists the users that need no password. Skips `default`, which `OPEN_TO_ALL` covers. */
+/** Lists the users that need no password. Skips `default`, which `ANONYMOUS_ACCESS` covers. */
 function listPasswordlessUsers(users: readonly AclUserDiagnostics[]): string[] {
   return users.filter((user) => user.isPasswordless && user.name !== "default").map(({ name }) => name);
 }

@@ -82,7 +82,7 @@ export function diagnoseMissingDataFiles({ nodes, snapshot }: DoctorContext): Do
   const affected = nodes.filter(isAofMissing);
   const replicas = affected.filter(({ status }) => status.role === "replica").map(({ id }) => id);
   return affected.map((node) =>
-    createDoctorFinding("FILES_GONE", "error", node.id, {
+    createDoctorFinding("NODE_FILES_DELETED", "error", node.id, {
       message: `the files of ${node.id} are gone from ${node.node.dataDir}: what it holds is in memory alone`,
       action:
         node.status.role === "master" ? suggestMasterRebuild(node.id, replicas) : `vedette reinit ${node.id}`,

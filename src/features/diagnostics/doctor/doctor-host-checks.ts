@@ -217,7 +217,7 @@ function checkContainerHealthCheck({
   diagnostics: { healthCheck },
 }: DoctorNodeContext): DoctorFinding | null {
   if (healthCheck === null || !isHealthCheckIneffective(healthCheck)) return null;
-  return createDoctorFinding("HEALTH_CHECK_BLIND", "warning", id, {
+  return createDoctorFinding("HEALTH_CHECK_INEFFECTIVE", "warning", id, {
     message: `the health check of ${id} cannot fail while the server answers anything: ${healthCheck.join(" ")}`,
     action:
       "take it out of your Compose file, or use redis-cli -e and compare the answer with PONG; then docker compose up -d",

@@ -42,7 +42,7 @@ function checkSlowCommands(
     : "";
   return createDoctorFinding("SLOW_COMMANDS", isNearDownAfter ? "warning" : "info", id, {
     message: `${id} was blocked by ${slow.length} slow ${slow.length === 1 ? "command" : "commands"} in the last hour, the longest ${longest.command} for ${Math.round(longest.ms)} ms ${formatTimeAgo(longest.time, now)}${failoverHint}`,
-    action: `vedette monitor shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
+    action: `vedette slowlog shows them; ask for less at once (SCAN in place of KEYS, UNLINK in place of DEL); then vedette connect ${id} -- SLOWLOG RESET`,
     risk: "everybody waits meanwhile; long enough, and a healthy master is failed over",
     evidence: { slowCommands: slow.length, longestMs: Math.round(longest.ms), command: longest.command },
   });

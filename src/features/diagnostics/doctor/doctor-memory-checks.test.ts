@@ -9,7 +9,7 @@ const MB = 2 ** 20;
 
 it.each([
   ["MEMORY_HIGH", 0],
-  ["EVICTING", 50],
+  ["KEYS_EVICTED", 50],
 ])("names the replication backlog in %s when it takes more than a third of maxmemory", (code, evicted) => {
   const readMessage = (backlogBytes: number) => {
     const built = buildClusterWithMaster({ memoryBytes: 64 * MB, maxMemoryBytes: 64 * MB });

@@ -100,7 +100,7 @@ function checkEvictedClients(
   const [largest] = evicted.toSorted((one, other) => other.usedBytes - one.usedBytes);
   if (largest === undefined) return null;
   const { from, user, usedBytes } = largest;
-  return createDoctorFinding("CLIENTS_ENDED", "warning", id, {
+  return createDoctorFinding("CLIENTS_EVICTED", "warning", id, {
     message: `${id} has ended ${evicted.length} ${evicted.length === 1 ? "client" : "clients"} in the last hour: together they may take ${formatBytes(limit)} (maxmemory-clients), and ${user} from ${from} took ${formatBytes(usedBytes)}`,
     action:
       "where it may: raise maxmemory-clients under redis.config in vedette.yaml (such as 50%), then vedette up",
@@ -141,7 +141,7 @@ function checkKeyEviction(ctx: DoctorContext): DoctorFinding[] {
     .map(({ id, status, diagnostics: { rates } }): DoctorFinding => {
       const policy = getConfiguredEvictionPolicy(view, id);
       const severity = policy.startsWith("allkeys-") ? "info" : "warning";
-      return createDoctorFinding("EVICTING", severity, id, {
+      return createDoctorFinding("KEYS_EVICTED", severity, id, {
         message: `${id} drops ${Math.ceil(rates?.evicted ?? 0)} keys a second to stay below maxmemory ${formatBytes(status.maxMemoryBytes ?? 0)} (${policy})${describeLargeBacklog(ctx, id)}`,
         action:
           "raise maxmemory under redis.config in vedette.yaml, then vedette up; for data that you must keep: profile: store",

@@ -78,7 +78,7 @@ function checkProxyRouting(ctx: DoctorContext): DoctorFinding | null {
   const proxy = ctx.snapshot.auxServices.find(({ kind }) => kind === "proxy");
   if (proxy === undefined || ctx.diagnostics.proxyReachesMaster !== false || findMasterContext(ctx) === null)
     return null;
-  return createDoctorFinding("PROXY_LEADS_NOWHERE", "error", proxy.node, {
+  return createDoctorFinding("PROXY_NOT_ROUTING", "error", proxy.node, {
     message: `${proxy.node} runs at ${proxy.url}, and leads nobody to the master`,
     action: `fix what else is found here; then kill -9 ${proxy.pid ?? "its process"}, which the supervisor starts anew; vedette logs ${proxy.node}`,
     risk: "clients that know the proxy alone reach nothing",

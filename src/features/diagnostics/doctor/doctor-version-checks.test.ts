@@ -15,7 +15,7 @@ function diagnoseServers(product: ServerEngine, version: string, origin: string)
   const isLocal = origin.startsWith("/");
   if (!isLocal) {
     topology.runtime = "docker";
-    topology.docker.images.redis = origin;
+    topology.images.redis = origin;
   }
   const diagnostics = createClusterDiagnostics(
     { topology, snapshot },
@@ -56,7 +56,7 @@ it.each<[ServerEngine, string, string]>([
   expect(diagnoses).toMatchObject([
     { code: "VERSION_UNVERIFIED", message: expect.stringMatching(/^cannot tell/) },
   ]);
-  expect([isHealthy(diagnoses), result]).toEqual([true, "unseen"]);
+  expect([isHealthy(diagnoses), result]).toEqual([true, "unverified"]);
 });
 
 it.each(["redis", "valkey"] as const)("accepts the default %s image", (product) => {

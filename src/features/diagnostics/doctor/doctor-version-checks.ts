@@ -100,7 +100,7 @@ function explainUnknownOrigin(
       ? "it is a distribution build, and distributions backport fixes"
       : null;
   }
-  const image = topology.docker.images.redis;
+  const image = topology.images.redis;
   const official = OFFICIAL_IMAGE.exec(image);
   if (official === null) return `${image} is not an official image, and may contain backported fixes`;
   const [, line = server.version] = official;

@@ -47,9 +47,9 @@ it("accepts a webhook URL in a file as an alert receiver", () => {
 });
 
 it.each([
-  ["security: on", "unseen"],
-  ["security: on\nsupervise: { restrictApplication: on }", "pass"],
-  ["supervise: { restrictApplication: on }", "fail"],
+  ["security: on", "unverified"],
+  ["security: on\nsupervisor: { restrictApplication: on }", "pass"],
+  ["supervisor: { restrictApplication: on }", "fail"],
 ])("rates the overload policy of %j as %s", (yaml, result) => {
   expect(evaluateItem("application-overload", yaml, () => ({}))?.result).toBe(result);
 });

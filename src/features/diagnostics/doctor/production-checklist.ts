@@ -25,7 +25,7 @@ export interface ChecklistItem {
   /** A stable identifier for scripts. */
   item: string;
   title: string;
-  result: "pass" | "fail" | "unseen";
+  result: "pass" | "fail" | "unverified";
   /** The observed state. */
   observed: string;
   /** How to make the item pass, or how to verify it manually. Empty if it passed. */
@@ -67,7 +67,7 @@ const ITEMS_REQUIRING_NODES: ReadonlySet<string> = new Set([
   "versions",
 ]);
 const NO_NODE_REACHABLE: ChecklistResult = {
-  result: "unseen",
+  result: "unverified",
   observed: "no node answers",
   action: "vedette up",
 };
@@ -102,7 +102,7 @@ function fail(observed: string, action: string): ChecklistResult {
   return { result: "fail", observed, action };
 }
 
-const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --finish";
+const FINISH_MIGRATION_HINT = "update the clients (vedette connect-info), then vedette up --commit";
 const APPLY_SECURITY_HINT =
   "vedette up applies vedette.yaml; vedette doctor reports nodes that differ from it";
 
@@ -172,7 +172,7 @@ function checkSecurityFixes(inputs: ChecklistInputs): ChecklistResult {
   const [unverified] = results;
   return unverified === undefined
     ? pass("every server that answers has at least the minimum version of its release line")
-    : { result: "unseen", observed: unverified.message, action: unverified.action };
+    : { result: "unverified", observed: unverified.message, action: unverified.action };
 }
 
 function checkAlerting({ topology, snapshot }: ChecklistInputs): ChecklistResult {
@@ -250,11 +250,11 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
       `${unlimited.join(", ")} may take all memory`,
       "maxmemory under redis.config in vedette.yaml, then vedette up",
     );
-  const { docker, runtime } = topology;
-  if (runtime === "docker" && (docker.memoryBytes === null || docker.cpus === null))
+  const { resources, runtime } = topology;
+  if (runtime === "docker" && (resources.memoryBytes === null || resources.cpus === null))
     return fail(
       "maxmemory is set, but containers have no limits",
-      "docker.memory and docker.cpus in vedette.yaml, then vedette up",
+      "resources.memory and resources.cpus in vedette.yaml, then vedette up",
     );
   return pass(
     runtime === "docker" ? "maxmemory, and the containers' memory and processors" : "maxmemory is set",
@@ -262,21 +262,21 @@ function checkResourceLimits({ topology, diagnostics }: ChecklistInputs): Checkl
 }
 
 /**
- * Rates `supervise.restrictApplication`. Reporting an overload without acting is a valid choice, so the
+ * Rates `supervisor.restrictApplication`. Reporting an overload without acting is a valid choice, so the
  * default does not fail the checklist.
  */
-function checkOverloadPolicy({ topology: { supervise, security } }: ChecklistInputs): ChecklistResult {
-  if (!supervise.restrictApplication)
+function checkOverloadPolicy({ topology: { supervisor, security } }: ChecklistInputs): ChecklistResult {
+  if (!supervisor.restrictApplication)
     return {
-      result: "unseen",
+      result: "unverified",
       observed: "the supervisor only reports it; an outage lasts until an operator stops the client",
       action:
-        "make sure that an operator responds to alerts, or set supervise.restrictApplication: on (docs/security.md)",
+        "make sure that an operator responds to alerts, or set supervisor.restrictApplication: on (docs/security.md)",
     };
   return security.auth === "acl"
-    ? pass("the supervisor restricts it (supervise.restrictApplication: on)")
+    ? pass("the supervisor restricts it (supervisor.restrictApplication: on)")
     : fail(
-        "supervise.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
+        "supervisor.restrictApplication is on, but without ACL users the supervisor can only flush scripts",
         "security.auth: acl in vedette.yaml, then vedette up",
       );
 }
@@ -285,7 +285,7 @@ function checkLogCollection({ topology }: ChecklistInputs): ChecklistResult {
   const location =
     topology.runtime === "docker" ? "the containers' logs" : `the files in ${topology.stateDir}/log`;
   return {
-    result: "unseen",
+    result: "unverified",
     observed: "they are rotated, and kept on this machine",
     action: `have your collector read ${location}`,
   };

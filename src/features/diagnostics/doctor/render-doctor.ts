@@ -98,7 +98,7 @@ export function renderRemediations(remedies: readonly DoctorFix[], colors: Color
   return [colors.bold("Vedette would now do this:"), ...lines, ""].join("\n");
 }
 
-const RESULT_LABELS = { pass: "pass", fail: "FAIL", unseen: "?   " } as const;
+const RESULT_LABELS = { pass: "pass", fail: "FAIL", unverified: "?   " } as const;
 
 /** Renders the checklist of `vedette doctor --production`. */
 export function renderProductionChecklist(
@@ -106,7 +106,7 @@ export function renderProductionChecklist(
   items: readonly ChecklistItem[],
   colors: Colors,
 ): string {
-  const colorByResult = { pass: colors.green, fail: colors.red, unseen: colors.yellow };
+  const colorByResult = { pass: colors.green, fail: colors.red, unverified: colors.yellow };
   const width = Math.max(...items.map(({ title }) => title.length));
   const lines = items.flatMap(({ title, result, observed, action }) => [
     `${colorByResult[result](RESULT_LABELS[result])}  ${title.padEnd(width)}  ${observed}`,
@@ -115,6 +115,6 @@ export function renderProductionChecklist(
       : wrapText(`→ ${action}`, TERMINAL_WIDTH - 6).map((line) => `      ${colors.cyan(line)}`)),
   ]);
   const count = (outcome: ChecklistItem["result"]) => items.filter(({ result }) => result === outcome).length;
-  const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unseen")} for you to check`;
+  const totals = `${count("pass")} passed, ${count("fail")} failed, ${count("unverified")} for you to check`;
   return [`${colors.bold(cluster)}  for production?`, "", ...lines, "", totals, ""].join("\n");
 }

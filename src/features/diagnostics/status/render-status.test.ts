@@ -123,8 +123,8 @@ describe("status table", () => {
     const progress = { done: 43, total: 100, unit: "bytes" } as const;
     const fixture = createClusterBuilder()
       .master("redis-master", { state: "loading", progress: { ...progress, work: "load" } })
-      .replica("redis-slave-1", { link: "sync", progress: { ...progress, work: "copy" } })
-      .replica("redis-slave-2", { link: "sync", progress: { ...progress, total: null, work: "copy" } })
+      .replica("redis-slave-1", { link: "sync", progress: { ...progress, work: "sync" } })
+      .replica("redis-slave-2", { link: "sync", progress: { ...progress, total: null, work: "sync" } })
       .sentinels(3);
     const text = renderers.status(fixture);
     expect(text).toMatch(/redis-master .* loading 43 % /);

@@ -192,13 +192,14 @@ export function formatReportedMaster(
 
 function renderSupervisorLines(topology: Topology, snapshot: Snapshot, colors: Colors): string[] {
   const { supervisor, operation, observedAt } = snapshot;
-  const fastFailover = supervisor.running && topology.failover.fast && snapshot.pause === null ? "on" : "off";
+  const fastFailover =
+    supervisor.running && topology.failover.onCrash && snapshot.pause === null ? "on" : "off";
   const uptime = supervisor.startedAt === null ? "" : `, up ${formatAge(observedAt - supervisor.startedAt)}`;
   const pid = supervisor.pid === null ? "" : ` (process ${supervisor.pid}${uptime})`;
   const line = supervisor.running ? `supervisor running${pid}` : `supervisor ${colors.yellow("not running")}`;
-  const { profile } = topology.failover;
+  const { detection } = topology.failover;
   const lines = [
-    `${line}, fast failover ${fastFailover}${profile === "standard" ? "" : `, failover: ${profile}`}`,
+    `${line}, fast failover ${fastFailover}${detection === "standard" ? "" : `, failover.detection: ${detection}`}`,
   ];
   if (operation === null) return lines;
   const elapsed = formatAge(observedAt - operation.since);

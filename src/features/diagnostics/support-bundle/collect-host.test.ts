@@ -15,7 +15,7 @@ function writeTestFile(path: string, text: string): void {
 
 it("includes the contents of state records and only the names of other files", () => {
   writeTestFile("cluster.json", "{}");
-  writeTestFile("run/wanted.json", "{}");
+  writeTestFile("run/desired-state.json", "{}");
   writeTestFile("run/redis-slave-1.wait", "no majority\n");
   writeTestFile("plans/last.json", "x".repeat(300_000));
   writeTestFile("secrets/operator", "hunter2\n");
@@ -30,8 +30,8 @@ it("includes the contents of state records and only the names of other files", (
   expect(files.map(({ name }) => name)).toEqual([
     "state/files.txt",
     "state/cluster.json",
+    "state/run/desired-state.json",
     "state/run/redis-slave-1.wait",
-    "state/run/wanted.json",
   ]);
   expect(missing).toEqual([
     { path: "state/plans/last.json", reason: expect.stringContaining("300000 bytes") },

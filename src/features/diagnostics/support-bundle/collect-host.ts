@@ -83,10 +83,10 @@ function readProcessStats(pid: number) {
   };
 }
 
-async function collectDiskUsage({ stateDir, backupDir, redis }: Topology): Promise<Record<string, unknown>> {
+async function collectDiskUsage({ stateDir, backup, redis }: Topology): Promise<Record<string, unknown>> {
   const directories: [string, string][] = [
     ["stateDir", stateDir],
-    ["backupDir", backupDir],
+    ["backup.dir", backup.dir],
     ...redis.nodes.map(({ id, dataDir }): [string, string] => [id, dataDir]),
   ];
   return Object.fromEntries(

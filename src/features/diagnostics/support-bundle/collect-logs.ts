@@ -101,7 +101,7 @@ const SAFE_LINE_PATTERNS = [
   /^Reading the configuration file/,
   /^>>> '/,
   /^(?:Bad directive|Unrecognized|Invalid|argument must|Missing|Failed|Can't|Unknown|wrong number)/i,
-  /^\S*(?:sh|node-start\.sh|companion-start\.sh|redis-server): /,
+  /^\S*(?:sh|node-start\.sh|aux-service-start\.sh|redis-server): /,
   /^=== REDIS BUG REPORT/,
   /^------ .* ------$/,
 ];

@@ -140,7 +140,7 @@ it("produces the same doctor findings after key names and unknown user names are
     diagnoseCluster(topology, snapshot, diagnostics).map(({ code }) => code),
   );
   expect(doctorFindings.map(({ code }) => code)).toEqual(
-    expect.arrayContaining(["BIG_KEYS", "SLOW_COMMANDS", "LOGINS_REFUSED"]),
+    expect.arrayContaining(["BIG_KEYS", "SLOW_COMMANDS", "ACL_DENIALS"]),
   );
   expect(JSON.stringify([redacted, doctorFindings])).not.toMatch(/user:42|hunter2/i);
   expect(redacted.nodes[0]?.aclDenials.map(({ object, user }) => [object, user])).toEqual([

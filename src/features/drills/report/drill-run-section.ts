@@ -53,7 +53,7 @@ function renderSummaryTiles(run: DrillRun): Html {
     ${renderTile(gap, "longest time without an acknowledged write", getTileClass("writeGap"))}
     ${renderTile(`${writes.lost ?? "?"}`, `of ${writes.acknowledged} acknowledged writes lost`, getTileClass("lostWrites"))}
     ${renderTile(promoted.join(", ") || "nobody", "promoted by the Sentinels", getTileClass("promotions"), true)}
-    ${renderTile(recoveryTime, "until the cluster was whole again", getTileClass("whole"))}
+    ${renderTile(recoveryTime, "until the cluster was whole again", getTileClass("healthy"))}
   </div>`;
 }
 

@@ -107,7 +107,7 @@ it("ignores a decision whose events were split by a disconnect", async () => {
   await vi.waitFor(() => expect(reports).toEqual([reportForEpoch(6)]));
 });
 
-it("ignores decisions when `spreadDecision` is off", async () => {
+it("ignores decisions when `failover.propagate` is off", async () => {
   await startListener(false);
   publishElection(5);
   publishSelectedReplica();

@@ -107,7 +107,7 @@ export class FailoverPropagator {
   }
 
   private async findBlockedReason(operation: OperationStatus | null): Promise<string | null> {
-    if (operation !== null && operation.kind !== "practise") return `\`${operation.name}\` is at work`;
+    if (operation !== null && operation.kind !== "drill") return `\`${operation.name}\` is at work`;
     const now = this.ctx.clock.now();
     const pause = getActivePause(await this.ctx.runtime.store.read(PAUSE_RECORD), now);
     return pause === null ? null : describePause(pause, now);
@@ -122,7 +122,7 @@ export class FailoverPropagator {
     // An operation propagates the failover that it requests, and so does the supervisor during a drill. A pod
     // that a drill terminates does not.
     const isOwnedByOperation =
-      operation !== null && (operation.kind !== "practise" || this.events.isRequestingFailover());
+      operation !== null && (operation.kind !== "drill" || this.events.isRequestingFailover());
     if (decided.forced && isOwnedByOperation) return `\`${operation.name}\` has asked for it`;
     const receivedAt = ctx.clock.monotonic();
     const elapsedMs = () => Math.round(ctx.clock.monotonic() - receivedAt);

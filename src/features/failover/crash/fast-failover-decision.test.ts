@@ -25,7 +25,7 @@ function decide(
   change(snapshot);
   const epoch = snapshot.epoch;
   return decideFastFailover(
-    { ...topology, durability, failover: { profile: "standard" as const, fast, propagate: true } },
+    { ...topology, durability, failover: { detection: "standard" as const, onCrash: fast, propagate: true } },
     { ...MASTER_EXIT, epoch, ...exit },
     snapshot,
   );
@@ -33,9 +33,9 @@ function decide(
 
 describe("fast failover after the master's process exits", () => {
   it("uses the Sentinel that clients query last", () => {
-    expect(decide()).toEqual({ action: "ask", sentinel: "redis-sentinel-3" });
+    expect(decide()).toEqual({ action: "request", sentinel: "redis-sentinel-3" });
     expect(decide({}, (observed) => Object.assign(observed.sentinels[2]!, { up: false }))).toEqual({
-      action: "ask",
+      action: "request",
       sentinel: "redis-sentinel-2",
     });
   });
@@ -49,7 +49,7 @@ describe("fast failover after the master's process exits", () => {
     const decision = decide({}, (observed) =>
       observed.sentinels.forEach((each) => Object.assign(each, { lastPingReplyMs: silentMs, downAfterMs })),
     );
-    expect(decision.action).toBe("ask");
+    expect(decision.action).toBe("request");
   });
 
   it.each<[string, Partial<MasterExit>]>([
@@ -79,8 +79,8 @@ describe("fast failover after the master's process exits", () => {
     expect(decision).toEqual({ action: "skip", reason: expect.stringContaining("paused by ann") });
   });
 
-  it("skips when `fastFailover` is off", () => {
-    expect(decide({}, () => {}, false)).toEqual({ action: "skip", reason: "fastFailover is off" });
+  it("skips when `failover.onCrash` is off", () => {
+    expect(decide({}, () => {}, false)).toEqual({ action: "skip", reason: "failover.onCrash is off" });
   });
 
   it.each(["s_down", "o_down", "failover_in_progress"])(
@@ -128,7 +128,7 @@ describe("fast failover after the master's process exits", () => {
 
   it("avoids a Sentinel in TILT mode, which would not act", () => {
     const decision = decide({}, (observed) => Object.assign(observed.sentinels[2]!, { tilt: true }));
-    expect(decision).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
+    expect(decision).toEqual({ action: "request", sentinel: "redis-sentinel-2" });
   });
 
   it.each([
@@ -139,10 +139,10 @@ describe("fast failover after the master's process exits", () => {
       observed.sentinels
         .slice(-count)
         .forEach(({ replicas }) => replicas.forEach((each) => Object.assign(each, entry)));
-    expect(decide({}, withUnpolledReplicas(1))).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
+    expect(decide({}, withUnpolledReplicas(1))).toEqual({ action: "request", sentinel: "redis-sentinel-2" });
     expect(decide({}, withUnpolledReplicas(3))).toMatchObject({ action: "wait" });
     expect(decide({}, (observed) => Object.assign(observed.sentinels[2]!.replicas[0]!, entry))).toEqual({
-      action: "ask",
+      action: "request",
       sentinel: "redis-sentinel-3",
     });
   });
@@ -152,7 +152,7 @@ describe("fast failover after the master's process exits", () => {
       Object.assign(observed.nodes[1]!, { priority: 0 });
       observed.sentinels[2]!.replicas.slice(1).forEach((each) => Object.assign(each, { runId: null }));
     });
-    expect(decision).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
+    expect(decision).toEqual({ action: "request", sentinel: "redis-sentinel-2" });
   });
 
   it("uses only the prepared Sentinel, and skips if it is down", () => {
@@ -160,7 +160,7 @@ describe("fast failover after the master's process exits", () => {
     Object.assign(snapshot.nodes[0]!, { state: "down", role: null });
     const decideWithPrepared = () =>
       decideFastFailover(topology, { ...MASTER_EXIT, epoch: snapshot.epoch }, snapshot, "redis-sentinel-2");
-    expect(decideWithPrepared()).toEqual({ action: "ask", sentinel: "redis-sentinel-2" });
+    expect(decideWithPrepared()).toEqual({ action: "request", sentinel: "redis-sentinel-2" });
     Object.assign(snapshot.sentinels[1]!, { up: false });
     expect(decideWithPrepared()).toMatchObject({ action: "skip" });
   });
@@ -170,7 +170,7 @@ describe("fast failover after the master's process exits", () => {
       Object.assign(observed.sentinels[0]!, { up: false });
       observed.sentinels.slice(1).forEach((each) => Object.assign(each, { quorum }));
     };
-    expect(decide({}, withQuorumAndOneDown(2)).action).toBe("ask");
+    expect(decide({}, withQuorumAndOneDown(2)).action).toBe("request");
     expect(decide({}, withQuorumAndOneDown(3))).toEqual({
       action: "skip",
       reason: "only 2 Sentinels can act",
@@ -182,9 +182,9 @@ describe("fast failover after the master's process exits", () => {
   const unreachable = { state: "unreachable", role: null, offset: null };
 
   it("proceeds with confirmed durability if a visible replica must have every write", () => {
-    expect(decideConfirmed(() => {})).toMatchObject({ action: "ask" });
+    expect(decideConfirmed(() => {})).toMatchObject({ action: "request" });
     expect(decideConfirmed((observed) => Object.assign(observed.nodes[1]!, unreachable))).toMatchObject({
-      action: "ask",
+      action: "request",
     });
   });
 
@@ -193,7 +193,7 @@ describe("fast failover after the master's process exits", () => {
       observed.nodes.slice(1, 3).forEach((node) => Object.assign(node, unreachable));
     const reason = "durability is confirmed, and only 1 of 2 replicas show what they have";
     expect(decideConfirmed(hideTwoReplicas)).toEqual({ action: "skip", reason });
-    expect(decide({}, hideTwoReplicas)).toMatchObject({ action: "ask" });
+    expect(decide({}, hideTwoReplicas)).toMatchObject({ action: "request" });
   });
 });
 
@@ -242,7 +242,7 @@ describe("fast failover when a master exits right after its promotion", () => {
 
   const promotion = { masterNode: "redis-master", epoch: 4 };
   const reconfiguration = { masterNode: master, epoch: 5 };
-  const usesSecondSentinel = { action: "ask", sentinel: "redis-sentinel-2" };
+  const usesSecondSentinel = { action: "request", sentinel: "redis-sentinel-2" };
 
   it("uses a Sentinel other than the current leader", () => {
     expect(decideDuringFailover(promotion, { [master]: "promoted" })).toEqual(usesSecondSentinel);

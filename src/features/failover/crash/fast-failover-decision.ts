@@ -42,7 +42,7 @@ const MIN_TIME_TO_SDOWN_MS = 400;
  * few Sentinel ticks.
  */
 export type FastFailoverDecision =
-  | { action: "ask"; sentinel: NodeId }
+  | { action: "request"; sentinel: NodeId }
   | { action: "wait" | "skip"; reason: string };
 
 /**
@@ -77,11 +77,11 @@ export function decideFastFailover(
   const leader = free.findLast((sentinel) => hasPolledCandidate(topology, sentinel, snapshot));
   return leader === undefined
     ? { action: "wait", reason: "no Sentinel that is free to lead has polled a replica that may be promoted" }
-    : { action: "ask", sentinel: leader.node };
+    : { action: "request", sentinel: leader.node };
 }
 
 function findSupervisorBlocker(topology: Topology, exit: MasterExit): string | null {
-  if (!topology.failover.fast) return "fastFailover is off";
+  if (!topology.failover.onCrash) return "failover.onCrash is off";
   if (!exit.desired) return "the master was stopped on request";
   if (exit.operation !== null) return `\`${exit.operation}\` is at work`;
   return exit.tilted ? "we were frozen or the clock jumped" : null;

@@ -118,7 +118,7 @@ export class MasterWatcher {
     this.handledPid = knownMaster.pid;
     const operation = getActiveOperation(await this.ctx.runtime.store.getOperation());
     const { runtime, topology } = this.ctx;
-    const holdEarly = runtime.autoRestarts && topology.failover.fast && operation === null;
+    const holdEarly = runtime.autoRestarts && topology.failover.onCrash && operation === null;
     // The runtime is already restarting the node, which would become master again before the decision is
     // made.
     if (holdEarly) await this.holdRestart(knownMaster.master);
@@ -127,7 +127,7 @@ export class MasterWatcher {
       epoch: knownMaster.epoch,
       desired: process.shouldRun,
       // A drill kills the master to test the cluster's response, which includes fast failover.
-      operation: operation === null || operation.kind === "practise" ? null : operation.name,
+      operation: operation === null || operation.kind === "drill" ? null : operation.name,
       tilted,
     };
     const reaction = await this.attemptFailover(exit, operation !== null);
@@ -152,7 +152,7 @@ export class MasterWatcher {
 
   private async attemptFailover(exit: MasterExit, isLeaseHeld: boolean): Promise<MasterExitReaction> {
     const { decision, snapshot } = await this.pollDecision(exit);
-    if (decision.action !== "ask")
+    if (decision.action !== "request")
       return { from: exit.master, skipReason: decision.reason, failoverRequested: false };
     const ready = await this.prepareSentinel(exit, decision.sentinel, snapshot);
     if ("skipReason" in ready)
@@ -189,7 +189,7 @@ export class MasterWatcher {
       return { skipReason: "durability is confirmed, and the Sentinel does not know who has the most data" };
     const later = await observeWithoutLogs(this.ctx);
     const decision = decideFastFailover(topology, exit, later, sentinel);
-    return decision.action === "ask" ? later : { skipReason: decision.reason };
+    return decision.action === "request" ? later : { skipReason: decision.reason };
   }
 
   private async forceFailover(

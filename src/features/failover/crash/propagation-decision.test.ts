@@ -56,7 +56,7 @@ function decide(
 describe("propagating a failover that a Sentinel leads", () => {
   it("uses the leader's ID and targets the replicas other than the promoted one", () => {
     const decision = decide();
-    expect(decision).toMatchObject({ action: "spread", id: "id2", promoted: { id: "redis-slave-2" } });
+    expect(decision).toMatchObject({ action: "propagate", id: "id2", promoted: { id: "redis-slave-2" } });
     expect(decision).toHaveProperty("others.length", 2);
     expect(decision).toHaveProperty("others.0.id", "redis-slave-1");
     expect(decision).toHaveProperty("others.1.id", "redis-slave-3");
@@ -71,16 +71,16 @@ describe("propagating a failover that a Sentinel leads", () => {
   });
 
   it("propagates if one Sentinel is down, or if Redis 6.2 reports no ping period", () => {
-    expect(decide({ replies: [reply(2), reply(3)] })).toMatchObject({ action: "spread" });
+    expect(decide({ replies: [reply(2), reply(3)] })).toMatchObject({ action: "propagate" });
     expect(decide({ replies: [reply(2, { pingMs: null }), reply(3, { pingMs: null })] })).toMatchObject({
-      action: "spread",
+      action: "propagate",
     });
   });
 
   it("propagates with short down-after and ping periods", () => {
     const fast = { downAfterMs: 1000, pingMs: 250 };
     expect(decide({ replies: [reply(1, fast), reply(2, fast), reply(3, fast)] })).toMatchObject({
-      action: "spread",
+      action: "propagate",
     });
   });
 
@@ -135,6 +135,6 @@ describe("propagating a failover that a Sentinel leads", () => {
     expect(decide({}, { selectedReplica: { host: "127.0.0.1", port: 26379 } })).toBe(
       "the chosen replica is no node of this cluster",
     );
-    expect(decide({}, {}, false)).toBe("spreadDecision is off");
+    expect(decide({}, {}, false)).toBe("failover.propagate is off");
   });
 });

@@ -33,7 +33,7 @@ export interface PropagationInput {
 }
 
 export type PropagationDecision =
-  | { action: "spread"; id: string; promoted: RedisNode; others: RedisNode[] }
+  | { action: "propagate"; id: string; promoted: RedisNode; others: RedisNode[] }
   | { action: "skip"; reason: string };
 
 /**
@@ -66,7 +66,7 @@ export function decidePropagation(
     return { action: "skip", reason: "the chosen replica is no node of this cluster" };
   if (lastSnapshot === null) return { action: "skip", reason: "the supervisor has not looked around yet" };
   return {
-    action: "spread",
+    action: "propagate",
     id,
     promoted,
     others: listReplicasToReconfigure(topology, decided, promoted, lastSnapshot),
@@ -77,7 +77,7 @@ function findSupervisorBlocker(
   topology: Topology,
   { blockedReason, ageMs }: PropagationInput,
 ): string | null {
-  if (!topology.failover.propagate) return "spreadDecision is off";
+  if (!topology.failover.propagate) return "failover.propagate is off";
   if (blockedReason !== null) return blockedReason;
   return ageMs > PROMOTION_TIMEOUT_MS ? "we were frozen, or the promotion took too long" : null;
 }

@@ -21,8 +21,8 @@ describe("failover pause", () => {
 
   it("records the pause and starts its timer before changing any Sentinel", () => {
     expect(planPause(topology, first)).toEqual([
-      { do: "note-pause", record: first },
-      { do: "time-pause" },
+      { do: "record-pause", record: first },
+      { do: "start-pause-timer" },
       { do: "raise-down-after", ms: 1_800_000 },
     ]);
   });
@@ -52,6 +52,6 @@ describe("failover pause", () => {
   });
 
   it("marks the pause as expired before restoring the Sentinels", () => {
-    expect(planResume().map((step) => step.do)).toEqual(["cut-pause", "end-pause"]);
+    expect(planResume().map((step) => step.do)).toEqual(["expire-pause", "end-pause"]);
   });
 });

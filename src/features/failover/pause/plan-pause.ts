@@ -44,7 +44,7 @@ export function buildPauseRecord(
  */
 export function planPause(topology: Topology, record: PauseRecord): Step[] {
   const ms = getEffectiveDownAfterMs(topology.sentinel.downAfterMs, record, record.since);
-  return [{ do: "note-pause", record }, { do: "time-pause" }, { do: "raise-down-after", ms }];
+  return [{ do: "record-pause", record }, { do: "start-pause-timer" }, { do: "raise-down-after", ms }];
 }
 
 /**
@@ -52,5 +52,5 @@ export function planPause(topology: Topology, record: PauseRecord): Step[] {
  * leaves an expired pause, which any other process will revert.
  */
 export function planResume(): Step[] {
-  return [{ do: "cut-pause" }, { do: "end-pause" }];
+  return [{ do: "expire-pause" }, { do: "end-pause" }];
 }

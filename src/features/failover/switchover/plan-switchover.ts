@@ -45,10 +45,10 @@ export function planSwitchover(
     pauseMs,
     replicas: { before: nodes.filter((id) => id !== from), after: nodes.filter((id) => id !== to) },
     steps: [
-      { do: "prefer", node: to },
+      { do: "prefer-replica", node: to },
       { do: "move-master", from, to, pauseMs },
       { do: "restore-settings" },
-      { do: "hurry-sentinels" },
+      { do: "shorten-info-period" },
       { do: "await", condition: "settled", stallTimeoutMs: SETTLE_TIMEOUT_MS },
       { do: "set-periods" },
     ],

@@ -5,7 +5,7 @@ import { preferReplica } from "./switchover-settings.ts";
 
 /** Executes the steps of a switchover. Pass it to `runSteps`. */
 export const switchoverExecutors: StepExecutors<SwitchoverStepKind> = {
-  prefer: async (ctx, step) => preferReplica(ctx, step.node),
+  "prefer-replica": async (ctx, step) => preferReplica(ctx, step.node),
   "move-master": moveMaster,
   "restore-settings": restoreSwitchoverSettings,
 };

@@ -126,7 +126,7 @@ export async function switchoverWithLease(
     await runSteps(ctx, "switchover", lease, plan.steps, {
       executors: switchoverExecutors,
       beforeStep: ({ do: step }) => {
-        if (step === "prefer" || step === "move-master") signal.throwIfAborted();
+        if (step === "prefer-replica" || step === "move-master") signal.throwIfAborted();
       },
     });
   } catch (error) {

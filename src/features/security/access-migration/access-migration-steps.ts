@@ -54,7 +54,7 @@ const ACCESS_SETTING_DEFAULTS: Record<string, string> = {
  * Connections to the first batch are opened beforehand, because TLS handshakes took a third of the Sentinels'
  * downtime. Later batches are not connected early, because another node still listens on their new address.
  */
-export async function migrateNodeAccess(ctx: Context, step: StepOf<"go-over">): Promise<void> {
+export async function migrateNodeAccess(ctx: Context, step: StepOf<"migrate-access">): Promise<void> {
   const oldConnections = new Map<NodeId, RedisConnection>();
   const connections = new ConnectionPool();
   const getOldConnection = async (id: NodeId) => {
@@ -64,7 +64,7 @@ export async function migrateNodeAccess(ctx: Context, step: StepOf<"go-over">): 
   };
   try {
     await awaitAllOrThrow((step.batches[0] ?? []).map(getOldConnection));
-    await awaitAllOrThrow(step.stoppedNodes.map((id) => ctx.runtime.stop(id, "briefly", step.timeoutMs)));
+    await awaitAllOrThrow(step.stoppedNodes.map((id) => ctx.runtime.stop(id, "restart", step.timeoutMs)));
     ctx.report(`${step.stoppedNodes.join(", ")} stopped for a moment`);
     for (const ids of step.batches)
       await awaitAllOrThrow(

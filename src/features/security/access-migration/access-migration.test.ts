@@ -7,14 +7,14 @@ import { shouldEndLegacyAccess } from "./access-migration.ts";
 const MINUTE = 60_000;
 
 /** Checks whether legacy access should end, one hour after the migration. */
-function shouldEnd(usage: { clients: string[]; lastUsedAt: number }, finish = false): Promise<boolean> {
+function shouldEnd(usage: { clients: string[]; lastUsedAt: number }, commit = false): Promise<boolean> {
   const records = {
     [LEGACY_ACCESS_RECORD.name]: { since: 0, forwarders: [], users: { redis: [], sentinel: [] } },
     [LEGACY_CLIENTS_RECORD.name]: usage,
   };
   const store = { read: async ({ name }: StateRecord<unknown>) => records[name] };
   const ctx = { runtime: { store }, clock: { now: () => 60 * MINUTE }, report: () => {} };
-  return shouldEndLegacyAccess(ctx as unknown as Context, finish);
+  return shouldEndLegacyAccess(ctx as unknown as Context, commit);
 }
 
 it("ends legacy access once no client has used it for ten minutes", async () => {
@@ -22,7 +22,7 @@ it("ends legacy access once no client has used it for ten minutes", async () => 
   expect(await shouldEnd({ clients: [], lastUsedAt: 51 * MINUTE })).toBe(false);
 });
 
-it("keeps legacy access while a client is connected, unless --finish is given", async () => {
+it("keeps legacy access while a client is connected, unless --commit is given", async () => {
   const usage = { clients: ["10.0.0.9 at redis-master"], lastUsedAt: 0 };
   expect([await shouldEnd(usage), await shouldEnd(usage, true)]).toEqual([false, true]);
 });

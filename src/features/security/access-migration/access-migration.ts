@@ -36,18 +36,18 @@ const STABILIZE_TIMEOUT_MS = 15_000;
 export interface AccessMigrationOptions {
   supervisor: boolean;
   /** Disables the previous ports, passwords and TLS mode, even if clients still use them. */
-  finish?: boolean;
+  commit?: boolean;
 }
 
 /**
  * Returns the steps that migrate a running cluster to the configured addresses, users and TLS settings
  * without interrupting clients. Returns no steps if nothing has changed or the cluster is not running.
  * @throws {UsageError} if the nodes cannot apply the change while running, or if it would lock out existing
- *   clients and `finish` is not set
+ *   clients and `commit` is not set
  */
 export async function getAccessMigrationSteps(
   ctx: Context,
-  { supervisor, finish = false }: AccessMigrationOptions,
+  { supervisor, commit = false }: AccessMigrationOptions,
 ): Promise<Step[]> {
   const { topology, runtime, clock, report } = ctx;
   const change = runtime.accessMigration === null ? null : await describeAccessChange(ctx);
@@ -72,7 +72,7 @@ export async function getAccessMigrationSteps(
     return planAccessMigration(
       topology,
       { running: runningCtx.topology, snapshot },
-      finish ? toClosingLegacyAccess(previousLegacyAccess) : previousLegacyAccess,
+      commit ? toClosingLegacyAccess(previousLegacyAccess) : previousLegacyAccess,
     );
   }
   // All nodes of a kind have the same users, so query the first one that was not stopped on request.
@@ -102,7 +102,7 @@ export async function getAccessMigrationSteps(
   if (reason !== null)
     throw createRestartRequiredError(activity, `they cannot take that while they run: ${reason}`);
   await assertNewPortsFree(ctx);
-  const legacyAccess = finish
+  const legacyAccess = commit
     ? toClosingLegacyAccess(previousLegacyAccess)
     : planLegacyAccess(topology, facts);
   if (legacyAccess !== null && "reason" in legacyAccess)
@@ -126,7 +126,7 @@ function createAddressChangeError(
 ): UsageError {
   const enablesAuth = security.auth !== "off" && effective?.access.password === null;
   const twoSteps =
-    "use two steps: change only `security` (vedette up, then vedette up --finish), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
+    "use two steps: change only `security` (vedette up, then vedette up --commit), then change the addresses and run vedette restart --all-at-once. To apply both now, run vedette restart --all-at-once (reads and writes stop for some seconds)";
   return new UsageError(`${activity}; nothing was touched`, {
     next: enablesAuth ? twoSteps : APPLY_BY_RESTART_ADVICE,
   });
@@ -139,7 +139,7 @@ function createLockoutError(
   { reason, hintPrefix }: LegacyAccessConflict,
 ): UsageError {
   return new UsageError(`${activity}; ${reason}; nothing was touched`, {
-    next: `${hintPrefix}vedette up --finish: ${runtime.autoRestarts ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
+    next: `${hintPrefix}vedette up --commit: ${runtime.autoRestarts ? "everybody" : "connected clients stay, and everybody else"} has to come in the new way; vedette connect-info prints it`,
   });
 }
 
@@ -183,12 +183,12 @@ async function listAclUsers(ctx: Context, node: ServerEndpoint): Promise<string[
  */
 export async function shouldEndLegacyAccess(
   { runtime, clock, report }: Context,
-  finish: boolean,
+  commit: boolean,
 ): Promise<boolean> {
   const legacyAccess = await readLegacyAccessStatus(runtime.store);
   if (legacyAccess === null) return false;
-  const shouldEnd = finish || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
-  if (!shouldEnd) report("clients may still come in the old way as well; vedette up --finish ends that");
+  const shouldEnd = commit || legacyAccess.isClosing || isUnused(legacyAccess, clock.now());
+  if (!shouldEnd) report("clients may still come in the old way as well; vedette up --commit ends that");
   return shouldEnd;
 }
 

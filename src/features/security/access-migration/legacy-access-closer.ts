@@ -11,7 +11,7 @@ import { BackgroundTask } from "../../../engine/background-task.ts";
  */
 const RETRY_INTERVAL_MS = 10_000;
 
-/** Finishes disabling legacy access after `vedette up --finish` was interrupted. */
+/** Finishes disabling legacy access after `vedette up --commit` was interrupted. */
 export class LegacyAccessCloser {
   private readonly task: BackgroundTask;
   private lastAttempt = -Infinity;

@@ -63,7 +63,7 @@ export async function disableLegacyAccess(ctx: Context, unreachable: readonly No
   if (failed.length > 0)
     throw new VedetteError(`could not remove the previous users from ${failed.join(", ")}`, {
       cause,
-      next: "vedette up --finish",
+      next: "vedette up --commit",
     });
   await store.write(LEGACY_ACCESS_RECORD, null);
   await store.write(LEGACY_CLIENTS_RECORD, null);

@@ -34,7 +34,7 @@ it("migrates nodes from last to first when all ports increase by one", () => {
   const topology = parseYaml("redis: { port: 6380 }");
   expect(findOnlineMigrationBlocker(topology, createInputs())).toBeNull();
   const order = planAccessMigration(topology, createInputs(), null).flatMap((step) =>
-    step.do === "go-over" ? step.batches : [],
+    step.do === "migrate-access" ? step.batches : [],
   );
   expect(order).toEqual([["redis-slave-3"], ["redis-slave-2"], ["redis-slave-1"], ["redis-master"]]);
   // Only the first of the old ports becomes unused.

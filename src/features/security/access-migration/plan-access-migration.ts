@@ -259,18 +259,18 @@ export function planAccessMigration(
   const holdProxySteps: Step[] = isProxyRunning ? [{ do: "hold-proxy" }] : [];
   return [
     { do: "stop-supervisor", timeoutMs: NODE_STOP_TIMEOUT_MS },
-    { do: "begin-new-way", legacyAccess },
+    { do: "begin-access-migration", legacyAccess },
     // Hold the proxy: it would disconnect all clients once no majority of the Sentinels reports a master,
     // although the master itself keeps serving.
     ...holdProxySteps,
-    { do: "go-over", stoppedNodes: sentinels, batches, timeoutMs: NODE_STOP_TIMEOUT_MS },
-    { do: "note-places" },
+    { do: "migrate-access", stoppedNodes: sentinels, batches, timeoutMs: NODE_STOP_TIMEOUT_MS },
+    { do: "record-addresses" },
     // The proxy may need different credentials or TLS settings now.
-    ...(isProxyRunning ? [{ do: "prepare-companions" } as const] : []),
+    ...(isProxyRunning ? [{ do: "prepare-aux-services" } as const] : []),
     ...holdProxySteps,
-    { do: "start-again", nodes: sentinels },
+    { do: "start-nodes", nodes: sentinels },
     // Release the proxy now rather than later in `up`: a drained proxy accepts no new clients until then.
     ...(isProxyRunning ? [{ do: "release-proxy" } as const] : []),
-    { do: "end-new-way" },
+    { do: "end-access-migration" },
   ];
 }

@@ -63,7 +63,7 @@ describe.each(RENDERED_DASHBOARDS)("dashboard %s", (_, dashboard) => {
     expect(dashboard.annotations.list).toMatchObject([
       {
         enable: true,
-        expr: 'vedette_last_move_timestamp_seconds{cluster="$cluster"} * 1000',
+        expr: 'vedette_last_master_change_timestamp_seconds{cluster="$cluster"} * 1000',
         useValueForTime: true,
         titleFormat: "{{kind}}",
         textFormat: "{{from}} -> {{to}}",

@@ -71,7 +71,7 @@ function createMasterChangeAnnotation(): AnnotationQueryBuilder {
     .datasource(PROMETHEUS_DATA_SOURCE)
     .enable(true)
     .iconColor("red")
-    .expr('vedette_last_move_timestamp_seconds{cluster="$cluster"} * 1000')
+    .expr('vedette_last_master_change_timestamp_seconds{cluster="$cluster"} * 1000')
     .step("15s")
     .useValueForTime(true)
     .titleFormat("{{kind}}")

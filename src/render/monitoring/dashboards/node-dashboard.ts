@@ -89,7 +89,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Time per command",
       description:
-        "The ten slowest on average. Redis runs one at a time, so a slow one holds up all others: `vedette monitor` shows it with its arguments.",
+        "The ten slowest on average. Redis runs one at a time, so a slow one holds up all others: `vedette slowlog` shows it with its arguments.",
       unit: "s",
       queries: [
         createPanelQuery(
@@ -111,7 +111,7 @@ const COMMANDS_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Slow commands",
       description:
-        "How many new ones the slow log got (`slowlog-log-slower-than`). `vedette monitor` shows which they were.",
+        "How many new ones the slow log got (`slowlog-log-slower-than`). `vedette slowlog` shows which they were.",
       width: 8,
       queries: [
         createPanelQuery(

@@ -128,7 +128,7 @@ const HEALTH_ROW: DashboardRow = {
     createTimeSeriesPanel({
       title: "Sentinels that it finds well",
       description:
-        "Itself included, beside those it knows. Fewer well: they are down, or it is cut off. More known than there are: `vedette reset`.",
+        "Itself included, beside those it knows. Fewer well: they are down, or it is cut off. More known than there are: `vedette sentinel reset`.",
       queries: [
         createPanelQuery(`redis_sentinel_master_ok_sentinels${SELECTED_SENTINELS}`, "{{instance}} well"),
         createPanelQuery(`redis_sentinel_master_sentinels${SELECTED_SENTINELS}`, "{{instance}} known"),

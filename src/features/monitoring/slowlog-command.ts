@@ -4,9 +4,9 @@ import { UsageError } from "../../base/errors.ts";
 import { requireNode, type Context } from "../../engine/context.ts";
 import {
   formatMonitoredCommandJson,
-  formatMonitorEventJson,
+  formatSlowlogEventJson,
   watchSlowCommands,
-  type MonitorEvent,
+  type SlowlogEvent,
 } from "./slow-watch.ts";
 import type { ConnectionCredentials } from "../../redis/access.ts";
 import { parseMonitorLine } from "../../redis/diagnostic-replies.ts";
@@ -24,16 +24,16 @@ const RETRY_INTERVAL_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 1_000;
 
 /**
- * Implements `vedette monitor`: streams slow log entries and latency events until Ctrl-C, or every command
+ * Implements `vedette slowlog`: streams slow log entries and latency events until Ctrl-C, or every command
  * with `--raw`.
  */
-export async function runMonitorCommand({ io, args, options }: Invocation): Promise<number> {
+export async function runSlowlogCommand({ io, args, options }: Invocation): Promise<number> {
   const ctx = openLenientContext(io, options);
   await warnAboutForeignNodes(io, ctx);
   const nodes = selectNodes(ctx.topology, args[0]);
   const names = nodes.map(({ id }) => id);
-  const format = options.json ? formatMonitorEventJson : createSlowEventFormatter(names, io.colors);
-  const printEvent = (event: MonitorEvent) => io.out(format(event, ctx.clock.now()));
+  const format = options.json ? formatSlowlogEventJson : createSlowEventFormatter(names, io.colors);
+  const printEvent = (event: SlowlogEvent) => io.out(format(event, ctx.clock.now()));
   if (options.raw) return streamRawCommands(io, ctx, nodes, options.json === true, printEvent);
   const signal = createStopSignal();
   if (!options.json) io.log("new entries of the slow log and latency events; Ctrl-C ends");
@@ -47,12 +47,12 @@ async function streamRawCommands(
   ctx: Context,
   nodes: readonly RedisNode[],
   asJson: boolean,
-  printEvent: (event: MonitorEvent) => void,
+  printEvent: (event: SlowlogEvent) => void,
 ): Promise<number> {
   const [node, extraNode] = nodes;
   if (node === undefined || extraNode !== undefined) {
     throw new UsageError("monitoring every command: of which node?", {
-      next: `name one, since it slows the node down: vedette monitor --raw ${nodes.at(-1)?.id ?? "NODE"}`,
+      next: `name one, since it slows the node down: vedette slowlog --raw ${nodes.at(-1)?.id ?? "NODE"}`,
     });
   }
   io.log(`every command of ${node.id}: MONITOR can halve its throughput while this runs; Ctrl-C ends`);
@@ -66,7 +66,7 @@ async function streamRawCommands(
   // If the node goes down, report it and resume MONITOR when the node is back.
   let isDisconnected = false;
   const onStarted = () => {
-    if (isDisconnected) printEvent({ node: node.id, kind: "back", restarted: false });
+    if (isDisconnected) printEvent({ node: node.id, kind: "reconnected", restarted: false });
     isDisconnected = false;
   };
   while (!signal.aborted) {

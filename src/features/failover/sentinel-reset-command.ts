@@ -1,18 +1,20 @@
 import type { StaleSentinelEntries } from "./plan-sentinel-reset.ts";
-import { resetOperation } from "./reset-sentinels.ts";
+import { sentinelResetOperation } from "./reset-sentinels.ts";
 import { runOperationInCli } from "../../terminal/run-operation.ts";
 import type { Invocation } from "../../terminal/command.ts";
 import { openContext } from "../../terminal/open-context.ts";
 import type { Colors } from "../../terminal/colors.ts";
 import { renderPlanSteps } from "../../terminal/render-steps.ts";
 
-/** Implements `vedette reset`: removes stale replica and Sentinel entries from the Sentinels. */
-export async function runResetCommand(invocation: Invocation): Promise<number> {
+/** Implements `vedette sentinel reset`: removes stale replica and Sentinel entries from the Sentinels. */
+export async function runSentinelResetCommand(invocation: Invocation): Promise<number> {
   const { io, options } = invocation;
   const request = { all: options.all === true };
-  return runOperationInCli(invocation, openContext(io, options), resetOperation, request, {
+  return runOperationInCli(invocation, openContext(io, options), sentinelResetOperation, request, {
     plan: ({ stale, steps }, colors) =>
-      steps.length === 0 ? "" : renderStaleEntries(stale, colors) + renderPlanSteps("reset", steps, colors),
+      steps.length === 0
+        ? ""
+        : renderStaleEntries(stale, colors) + renderPlanSteps("sentinel reset", steps, colors),
     result: ({ reset, remaining }, colors) =>
       reset.length > 0 && remaining.length === 0
         ? "no stale entries are left"

@@ -2,7 +2,7 @@
 # Writes a PID file, and then replaces itself with an auxiliary service (an exporter, Prometheus, Alertmanager, Grafana
 # or HAProxy).
 #
-#   sh companion-start.sh PID_FILE PROGRAM ARG...
+#   sh aux-service-start.sh PID_FILE PROGRAM ARG...
 #
 # Unlike node-start.sh, this script takes no lock: a second instance finds its port in use and exits. HAProxy can share
 # its port with another instance, so callers must serialize its starts.
@@ -16,7 +16,7 @@ shift
 max_open_files=$(ulimit -Hn)
 case $max_open_files in
 *[!0-9]*) ;; # unlimited
-*) [ "$max_open_files" -gt 132 ] && export VEDETTE_PLACES=$(((max_open_files - 130) / 2)) ;;
+*) [ "$max_open_files" -gt 132 ] && export VEDETTE_MAX_CLIENTS=$(((max_open_files - 130) / 2)) ;;
 esac
 
 # read_identity PID: prints the start time of the process, which distinguishes it from a later process with the same

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs a config dry run: starts temporary servers with new configurations and prints their logs and replies.
 #
-#   sh rehearse.sh REDIS_SERVER REDIS_CLI DIR
+#   sh config-test.sh REDIS_SERVER REDIS_CLI DIR
 #
 # Each directory DIR/N describes one test, with these files:
 #   conf      the configuration
@@ -27,15 +27,15 @@ noop_binary=/bin/true
 # start_server LOG_FILE: starts the server in the current directory. Returns 0 once it replies, or 1 if it exits or
 # never replies. Sets `unauthenticated_reply` to its reply to a PING without a password.
 start_server() {
-  rm -f s pid ended
-  # The inner shell writes its PID and becomes the server. The outer subshell creates `ended` when the server exits.
+  rm -f s pid exited
+  # The inner shell writes its PID and becomes the server. The outer subshell creates `exited` when the server exits.
   # shellcheck disable=SC2016 # the inner shell expands these variables
   (
     sh -c 'echo $$ >pid; exec "$0" "$@"' "$server" conf $mode >"$1" 2>&1 </dev/null
-    echo >ended
+    echo >exited
   ) &
   tries=0
-  while [ ! -e ended ]; do
+  while [ ! -e exited ]; do
     if [ -S s ]; then
       unauthenticated_reply=$($timeout_prefix "$cli" -s s PING 2>&1 </dev/null)
       # A server that rejects its ACL users exits after it has started listening: `Error: Server closed the connection`.
@@ -56,7 +56,7 @@ stop_server() {
   read -r pid <./pid
   kill "-$1" "$pid" 2>/dev/null
   tries=0
-  while [ ! -e ended ]; do
+  while [ ! -e exited ]; do
     tries=$((tries + 1))
     [ "$tries" -le 1000 ] || kill -KILL "$pid" 2>/dev/null
     sleep 0.005
@@ -135,7 +135,7 @@ test_config() {
   [ ! -e check ] || "$server" check $mode >checked 2>&1 </dev/null
   [ -n "$mode" ] || { mkdir replica && cp conf replica/conf; }
   start_server started || return
-  printf '%s\n' "$unauthenticated_reply" >stranger
+  printf '%s\n' "$unauthenticated_reply" >unauthenticated
   send_commands <first >replies
   stop_server "$stop_signal"
   start_server restarted || return
@@ -152,7 +152,7 @@ wait
 # Print each output file under the header "N NAME". Indent its lines, so that they cannot be mistaken for a header.
 cd "$dir" || exit
 set --
-for output_file in */checked */started */stranger */replies */restarted */kept */replicated; do
+for output_file in */checked */started */unauthenticated */replies */restarted */kept */replicated; do
   [ ! -e "$output_file" ] || set -- "$@" "$output_file"
 done
 awk 'FNR == 1 { split(FILENAME, part, "/"); print part[1], part[2] } { print "  " $0 }' "$@" </dev/null

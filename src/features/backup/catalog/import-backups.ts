@@ -1,21 +1,21 @@
 import { UsageError } from "../../../base/errors.ts";
-import { ADOPTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
+import { IMPORTED_ORIGINS_RECORD } from "../../../state/state-records.ts";
 import type { Operation } from "../../../engine/operation.ts";
 import { readChainCatalog, summarizeChain as keptOfChain } from "../archive/chain-store.ts";
 import { readBackupCatalog, summarizeBackup, type BackupRepository } from "./backup-catalog.ts";
 import { groupByOrigin, toForeignBackupsJson, type ForeignBackupGroup } from "./backup-ownership.ts";
 
-interface AdoptBackupsRequest extends BackupRepository {
+interface ImportBackupsRequest extends BackupRepository {
   /** The origin name that `backup list` shows, or the plain cluster name if that is unambiguous. */
   name: string;
 }
 
 /**
- * Implements `vedette backup adopt`: makes this cluster the owner of the backups and archive of a lost
+ * Implements `vedette backup import`: makes this cluster the owner of the backups and archive of a lost
  * cluster that it replaces.
  */
-export const adoptBackupsOperation: Operation<
-  AdoptBackupsRequest,
+export const importBackupsOperation: Operation<
+  ImportBackupsRequest,
   { group: ForeignBackupGroup },
   { group: ForeignBackupGroup }
 > = {
@@ -32,11 +32,11 @@ export const adoptBackupsOperation: Operation<
     };
   },
   run: async ({ runtime, clock }, _, { group }) => {
-    const adoption = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
-    await runtime.store.update(ADOPTED_ORIGINS_RECORD, (before) => [...(before ?? []), adoption]);
+    const importedOrigin = { cluster: group.cluster, id: group.origin?.id ?? null, at: clock.now() };
+    await runtime.store.update(IMPORTED_ORIGINS_RECORD, (before) => [...(before ?? []), importedOrigin]);
     return { group };
   },
-  toJson: ({ group }) => ({ adopted: toForeignBackupsJson([group]) }),
+  toJson: ({ group }) => ({ imported: toForeignBackupsJson([group]) }),
 };
 
 function selectForeignGroup(
@@ -50,8 +50,8 @@ function selectForeignGroup(
   const names = (only === undefined ? groups : [only, ...more]).map((group) => group.name).join(", ");
   throw new UsageError(
     only === undefined
-      ? `adopting ${name}: ${location} has nothing of another cluster called so`
-      : `adopting ${name}: ${more.length + 1} clusters of that name have left something in ${location}`,
+      ? `importing ${name}: ${location} has nothing of another cluster called so`
+      : `importing ${name}: ${more.length + 1} clusters of that name have left something in ${location}`,
     { next: names === "" ? "vedette backup list has all that is there" : `name one of ${names}` },
   );
 }
